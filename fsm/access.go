@@ -59,7 +59,7 @@ func (b *batch) changeAccess(c kv.AccessChange) Result {
 	switch {
 	case r.Err != nil:
 		return r
-	case next.Enabled && !next.administered():
+	case next.Enabled && !(accessedit.State{Policies: next.policies, Tokens: next.tokens}).Administered():
 		return rejected(kv.CodeConflict, command.MsgLastAdministrator)
 	case next.Enabled && !old.Enabled && third:
 		next.EnabledAt = b.f.state.Clock
@@ -187,17 +187,6 @@ func (a *access) memory() (n int) {
 		}
 	}
 	return n
-}
-
-// administered reports whether a token without an expiry can change tokens.
-func (a *access) administered() bool {
-	for _, t := range a.tokens {
-		p := a.policyOf(t)
-		if t.ExpiresAt.IsZero() && p.Has(kv.PermissionAuth) {
-			return true
-		}
-	}
-	return false
 }
 
 // Access is a view of the policies and tokens at one moment. Views of equal state are equal.

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -16,8 +18,8 @@ import (
 )
 
 // etcdFile writes a member's db file with the lease 7 and one key of that lease, unless that is "", and returns its path.
-// With a user, it requires a login.
-func etcdFile(t *testing.T, key string, rev int64, root ...*authpb.User) string {
+// With users or roles, it requires a login.
+func etcdFile(t *testing.T, key string, rev int64, auth ...proto.Message) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "db")
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{NoSync: true})
@@ -26,27 +28,29 @@ func etcdFile(t *testing.T, key string, rev int64, root ...*authpb.User) string 
 	}
 	change, err := proto.Marshal(&mvccpb.KeyValue{Key: []byte(key), Value: []byte("v"), CreateRevision: 2, ModRevision: rev, Version: 3, Lease: 7})
 	if err := errors.Join(err, db.Update(func(tx *bbolt.Tx) error {
-		buckets := map[string][2][]byte{
-			"key":   {append(binary.BigEndian.AppendUint64(nil, uint64(rev)), "_\x00\x00\x00\x00\x00\x00\x00\x00"...), change},
-			"lease": {binary.BigEndian.AppendUint64(nil, 7), {8, 7, 16, 0x90, 0x1c}}, // 3600 s
-			"meta":  {[]byte("consistent_index"), make([]byte, 8)},
+		entries := [][3]string{
+			{"key", string(binary.BigEndian.AppendUint64(nil, uint64(rev))) + "_\x00\x00\x00\x00\x00\x00\x00\x00", string(change)},
+			{"lease", string(binary.BigEndian.AppendUint64(nil, 7)), "\x08\x07\x10\x90\x1c"}, // 3600 s
+			{"meta", "consistent_index", strings.Repeat("\x00", 8)},
 		}
-		for _, u := range root {
-			user, err := proto.Marshal(u)
+		for _, m := range auth {
+			value, err := proto.Marshal(m)
 			if err != nil {
 				return err
 			}
-			buckets["authUsers"], buckets["auth"] = [2][]byte{u.Name, user}, [2][]byte{[]byte("authEnabled"), {1}}
+			bucket := "auth" + string(m.ProtoReflect().Descriptor().Name()) + "s"
+			name := m.(interface{ GetName() []byte }).GetName()
+			entries = append(entries, [3]string{bucket, string(name), string(value)}, [3]string{"auth", "authEnabled", "\x01"})
 		}
-		for name, entry := range buckets {
-			b, err := tx.CreateBucket([]byte(name))
+		for _, entry := range entries {
+			b, err := tx.CreateBucketIfNotExists([]byte(entry[0]))
 			if err != nil {
 				return err
 			}
-			if name == "key" && key == "" {
+			if entry[0] == "key" && key == "" {
 				continue
 			}
-			if err := b.Put(entry[0], entry[1]); err != nil {
+			if err := b.Put([]byte(entry[1]), []byte(entry[2])); err != nil {
 				return err
 			}
 		}
@@ -93,11 +97,14 @@ func TestImportFromEtcdSnapshot(t *testing.T) {
 	})
 }
 
+func etcdUser(name string, roles ...string) *authpb.User {
+	return &authpb.User{Name: []byte(name), Password: []byte("$2a$04$" + strings.Repeat("a", 53)), Roles: roles}
+}
+
 func TestImportFromEtcdClosesTheClusterBeforeTheKeysArrive(t *testing.T) {
 	t.Parallel()
-	root := &authpb.User{Name: []byte("root"), Password: []byte("$2a$04$" + strings.Repeat("a", 53)), Roles: []string{"root"}}
 	from := func(key string, rev int64) string {
-		return "import --from-etcd-snapshot " + etcdFile(t, key, rev, root)
+		return "import --from-etcd-snapshot " + etcdFile(t, key, rev, etcdUser("root", "root"))
 	}
 	closed := writeStep{line: "get /a", code: exitCode(&kv.Error{Code: kv.CodeUnauthenticated}), stderr: "token"}
 	runWriteSteps(t, []writeStep{
@@ -107,4 +114,64 @@ func TestImportFromEtcdClosesTheClusterBeforeTheKeysArrive(t *testing.T) {
 		closed,
 	})
 	runWriteSteps(t, []writeStep{{line: from(strings.Repeat("k", 5000), 40), code: exitOther, stderr: "SETT_TOKEN="}, closed})
+}
+
+// withToken starts a node. The result runs a command there with a token, and checks that it prints want and exits with code.
+func withToken(t *testing.T) func(token, line string, code int, want string) (output string) {
+	t.Helper()
+	_, addr := serveNode(t, t.TempDir())
+	return func(token, line string, code int, want string) string {
+		t.Helper()
+		var out bytes.Buffer
+		a := &app{out: &out, err: &out, environ: []string{"SETT_ENDPOINTS=http://" + addr, "SETT_TIMEOUT=30s", "SETT_TOKEN=" + token}}
+		if got := a.run(t.Context(), strings.Fields(line)); got != code || !strings.Contains(out.String(), want) {
+			t.Fatalf("sett %s: exit code %d, output %q; want %d, %q", line, got, &out, code, want)
+		}
+		return out.String()
+	}
+}
+
+var printedToken = regexp.MustCompile(`sett_[\w-]+`)
+
+func TestFailedImportFromEtcdCanBeRepeated(t *testing.T) {
+	t.Parallel()
+	run := withToken(t)
+	from := func(key, granted string, roles ...string) string {
+		shop := &authpb.Role{Name: []byte("shop"), KeyPermission: []*authpb.Permission{{Key: []byte(granted)}, {Key: []byte{0xff}, RangeEnd: []byte{0}}}}
+		return "import --from-etcd-snapshot " + etcdFile(t, key, 40, etcdUser("root", "root"), etcdUser("app", roles...), etcdUser("idle"),
+			shop, &authpb.Role{Name: []byte("root")}, &authpb.Role{Name: []byte("empty")})
+	}
+	token := printedToken.FindString(run("", from(strings.Repeat("k", 5000), "a", "shop", "empty"), exitOther, "no key was imported"))
+	run(token, from("/a", "b", "shop", "empty"), exitOther, `"shop", which etcd's user or role would replace`)
+	run(token, from("/a", "a", "shop"), exitOther, `"app", which etcd's user or role would replace`)
+	run(token, from("/a", "a", "shop", "empty"), 0, "imported 1 keys")
+}
+
+func TestImportFromEtcdKeepsAnAdministrator(t *testing.T) {
+	t.Parallel()
+	for _, admin := range []proto.Message{etcdUser("admin"), &authpb.Role{Name: []byte("admin")}} {
+		run := withToken(t)
+		token := printedToken.FindString(run("", "auth enable", 0, "sett_"))
+		line := "import --replace --from-etcd-snapshot " + etcdFile(t, "/a", 40, &authpb.Role{Name: []byte("a")}, admin, etcdUser("root", "root"))
+		state := func() string { return run(token, "token list", 0, "") + run(token, "policy list", 0, "") }
+		before := state()
+		run(token, line, exitOther, "last administrator")
+		if after := state(); after != before {
+			t.Errorf("the refused import has changed\n%s\nto\n%s", before, after)
+		}
+		run(token, "policy put operator --cluster auth", 0, "")
+		run(token, "token create operator --policy operator", 0, "")
+		run(token, "policy put root --allow a/=read", 0, "")
+		run(token, line, exitOther, "policy root lacks the permission auth")
+		run(token, "policy delete root", 0, "")
+		run(token, line, 0, "imported 1 keys")
+	}
+}
+
+func TestUserWithoutRolesShowsNoPolicy(t *testing.T) {
+	t.Parallel()
+	run := withToken(t)
+	token := printedToken.FindString(run("", "import --from-etcd-snapshot "+etcdFile(t, "/a", 40, etcdUser("root", "root"), etcdUser("idle")), 0, "sett_"))
+	run(token, "token list -o raw", 0, "idle\t\t")
+	run(printedToken.FindString(run(token, "token rotate idle", 0, "sett_")), "whoami", 0, "(none)")
 }

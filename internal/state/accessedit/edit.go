@@ -27,6 +27,16 @@ func (s State) PoliciesOf(t kv.Token) (policies []kv.Policy) {
 	return policies
 }
 
+// Administered reports whether a token without an expiry can change tokens.
+func (s State) Administered() bool {
+	for _, t := range s.Tokens {
+		if t.ExpiresAt.IsZero() && slices.ContainsFunc(s.PoliciesOf(t), func(p kv.Policy) bool { return p.Has(kv.PermissionAuth) }) {
+			return true
+		}
+	}
+	return false
+}
+
 // Plan returns the changes that carry out e, in their order. It only checks an edit that enables or disables authentication.
 func (s State) Plan(e *kv.AccessEdit) ([]kv.AccessChange, *kv.Error) {
 	switch e.Kind {

@@ -121,11 +121,15 @@ func (r *Replica) propose(ctx context.Context, c command, w *kv.Trace) (result f
 
 // checkLevel rejects a command that some member's version may not support.
 func (r *Replica) checkLevel(c command) error {
-	level := r.fsm.Info().Level
-	if level >= fsm.Level && hasOps(c.txn) { // outside an upgrade, CommandLevel need not decode every transaction
+	if r.fsm.Info().Level >= fsm.Level && hasOps(c.txn) { // outside an upgrade, CommandLevel need not decode every transaction
 		return nil
 	}
-	need := fsm.CommandLevel(c.body)
+	return r.requireLevel(fsm.CommandLevel(c.body))
+}
+
+// requireLevel returns an error that names the older members if the cluster's feature level is below need.
+func (r *Replica) requireLevel(need uint64) error {
+	level := r.fsm.Info().Level
 	if need <= level {
 		return nil
 	}

@@ -5,6 +5,7 @@
 //     API, commands, flags, settings, exit codes, routes, fields and metrics.
 //   - A cluster of each release is upgraded node by node under load, and its backups can be restored. From de6367c,
 //     leases and nested transactions are rejected until the last node is upgraded. From f5198f8, they work throughout.
+//     From both, users, ranges of keys and member calls are rejected until then, and survive restarts afterwards.
 //   - The data directory and the backups of feature level 2 in testdata open.
 //   - sett node upgrade converts a data directory of commit 7fe84ff.
 //

@@ -157,6 +157,7 @@ func upgradeFrom(t *testing.T, from release) {
 		t.Helper()
 		c.lead(leader)
 		c.refusesLevel3(upgraded, n3, from)
+		c.refusesUsersAndMembers(upgraded, n3, from)
 		if from.level < 2 {
 			c.refusesLevel2(upgraded, n3, from)
 			return
@@ -166,7 +167,7 @@ func upgradeFrom(t *testing.T, from release) {
 		must(t, blackbox.AwaitAcked(c.ctx, ledger, ledger.Counts().Acked+20))
 	}
 	c.sett("put", "brief", "v", "--ttl", "5s")
-	c.restartBehind(n1, this, args)
+	c.restartBehind(n1, this, withEtcd(n1, args))
 	c.check(n1, s)
 	checkMixed(n1, n3)
 	checkMixed(n1, n1)
@@ -182,7 +183,7 @@ func upgradeFrom(t *testing.T, from release) {
 	c.check(n2, s)
 	for _, m := range []*member{n2, n3} { // these open their own data
 		c.stop(m)
-		c.start(this, []*member{m}, args...)
+		c.start(this, []*member{m}, withEtcd(m, args)...)
 		must(t, blackbox.AwaitAcked(c.ctx, ledger, ledger.Counts().Acked+20))
 		c.check(m, s)
 		if m == n2 {
@@ -193,9 +194,18 @@ func upgradeFrom(t *testing.T, from release) {
 		c.useLevel2(m)
 		c.useLevel3(m)
 	}
+	hasUsersAndMembers := c.useUsersAndMembers(n1)
+	for _, list := range []string{"policy list", "token list"} {
+		s.lists[list] = c.sett(strings.Fields(list)...)
+	}
 	c.lead(n2)
-	c.restartBehind(n1, this, args) // the snapshot has a list of terms
+	c.restartBehind(n1, this, withEtcd(n1, args)) // the snapshot has a list of terms
 	c.check(n1, s)
+	c.stop(n3)
+	c.start(this, []*member{n3}, withEtcd(n3, args)...)
+	for _, m := range c.Nodes {
+		hasUsersAndMembers(m)
+	}
 	stopLoad()
 	must(t, blackbox.Await(c.ctx, "a key to expire", func(context.Context) error {
 		if r := c.request(http.MethodGet, n1.URL+"/v1/kv/brief", ""); r.Status != http.StatusNotFound {

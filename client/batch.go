@@ -356,7 +356,7 @@ func (c *Client) receive(ctx context.Context, b *batch, a *response, calls []*sh
 		if own.body == nil {
 			own.body = []byte{}
 		}
-		res.Header[headerNode] = a.header[headerNode]
+		res.Header[headerNode], res.Header[headerLevel] = a.header[headerNode], a.header[headerLevel]
 		call.ended, left = true, left-1
 		own.endpoint, own.status, own.header, own.resent = a.endpoint, res.Status, res.Header, resent
 		call.done <- own

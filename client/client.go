@@ -9,9 +9,11 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/base/numbered"
 )
 
 // DefaultEndpoint is the endpoint of a local node with default settings.
@@ -57,6 +59,9 @@ type Client struct {
 	own       bool
 	token     string
 	batcher   *batcher // nil if the client does not batch
+	// numbering is true if the last response to a write has shown that the cluster accepts the keys of counter.
+	numbering atomic.Bool
+	counter   numbered.Counter
 
 	singleBucket bool
 

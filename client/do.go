@@ -54,6 +54,35 @@ func (c *Client) do(ctx context.Context, r request) (*response, error) {
 		c.batcher.calls.Add(1)
 		defer c.batcher.calls.Add(-1)
 	}
+	if r.countable && c.numbering.Load() {
+		return c.doNumbered(ctx, r)
+	}
+	return c.doUnbounded(ctx, r)
+}
+
+// doNumbered is doUnbounded with a numbered idempotency key.
+//
+// Invariant (floor): the floor of later keys never passes a write with an unknown outcome, because its caller may retry it.
+func (c *Client) doNumbered(ctx context.Context, r request) (*response, error) {
+	k := c.counter.Next()
+	r.setOnce(k.String())
+	r.numbered = true
+	a, err := c.doUnbounded(ctx, r)
+	if err == nil {
+		c.counter.Finish(k)
+		return a, nil
+	}
+	e := kv.AsError(err)
+	if e.Outcome != kv.OutcomeNotApplied || e.Code == kv.CodeForbidden { // after the latter, the sequence may have another owner
+		c.counter.Abandon(k)
+		return a, err
+	}
+	c.counter.Finish(k)
+	if a == nil || e.Code != kv.CodeInvalidArgument || numbersWrites(a.header) {
+		return a, err
+	}
+	// A node of an older version has rejected the parameter numbered. No attempt was applied, so another key is safe.
+	r.setTxnOnce("")
 	return c.doUnbounded(ctx, r)
 }
 
@@ -298,6 +327,9 @@ func (c *Client) attempt(ctx context.Context, i int, r *request) (a *response, v
 		v.err = transportError(endpoint, r, v.sent, err)
 		return nil, v
 	}
+	if r.write && a.header.Get("Sett-Revision") != "" { // only a node that has accepted the token sends it
+		c.numbering.Store(numbersWrites(a.header))
+	}
 	if v.err, v.foreign = r.checkResponse(a); v.err == nil {
 		c.learn(i, a.header, r.forwarded)
 	}
@@ -384,13 +416,16 @@ func (r *request) encodeQuery(deadline time.Time) string {
 	if r.untimed {
 		return r.query.Encode()
 	}
-	timeout := serverTimeout(deadline).String()
+	timeout, prefix := serverTimeout(deadline).String(), ""
+	if r.numbered {
+		prefix = "numbered=1&" // a node that would take the key for an ordinary one rejects this
+	}
 	if len(r.query) == 0 {
-		return "timeout=" + timeout // whole milliseconds need no escape
+		return prefix + "timeout=" + timeout // whole milliseconds need no escape
 	}
 	query := maps.Clone(r.query)
 	query.Set("timeout", timeout)
-	return query.Encode()
+	return prefix + query.Encode()
 }
 
 // responseTime returns the part of the time left that is reserved for a response to arrive.

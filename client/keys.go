@@ -30,7 +30,7 @@ type WriteOptions struct {
 	Previous bool
 	// IdempotencyKey identifies the write, in at most kv.MaxOnceKeyBytes bytes. If the same write
 	// is sent again with the same key within kv.OnceWindow, it changes nothing and returns the
-	// first result. Default: a random key for each call.
+	// first result. Default: a new key for each call.
 	IdempotencyKey string
 }
 
@@ -166,7 +166,7 @@ func (c *Client) writeWithResponse(ctx context.Context, r request, o WriteOption
 		r.header.Set("If-None-Match", "*")
 	}
 	setFlag(r.query, "previous", o.Previous)
-	r.setOnce(o.IdempotencyKey)
+	r.setTxnOnce(o.IdempotencyKey)
 	a, err := c.do(ctx, r)
 	res := WriteResult{Revision: revisionOf(a), Replayed: replayed(a)}
 	if err != nil {

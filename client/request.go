@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/settkv/sett/internal/base/numbered"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -32,6 +33,8 @@ type request struct {
 	idempotent bool
 	// once is the idempotency key, or "".
 	once string
+	// countable is true if the client has chosen once, and may replace it by a numbered key. numbered is true if once is such a key.
+	countable, numbered bool
 	// forwarded is true if the leader serves the request, so that the client tries it first.
 	forwarded bool
 	// untimed is true if the request gets no timeout parameter from newRequest.
@@ -71,6 +74,7 @@ func change(method, path string, body any) request {
 
 const (
 	headerIdempotencyKey = "Idempotency-Key"
+	headerLevel          = "Sett-Feature-Level"
 	headerReplayed       = "Sett-Replayed"
 )
 
@@ -94,6 +98,19 @@ func (r *request) setOnce(key string) {
 	}
 	r.header.Set(headerIdempotencyKey, key)
 	r.once, r.idempotent, r.write, r.forwarded = key, true, true, true
+}
+
+// setTxnOnce is setOnce for a write that the cluster executes as one transaction, and that can therefore have a numbered key.
+func (r *request) setTxnOnce(key string) {
+	r.setOnce(key)
+	r.countable = key == ""
+	_, r.numbered = numbered.Parse(key)
+}
+
+// numbersWrites reports whether the node of a response knows that its cluster has the feature level of numbered keys.
+func numbersWrites(h http.Header) bool {
+	level, _ := strconv.Atoi(h.Get(headerLevel)) // 0 without the header
+	return level >= 3
 }
 
 // check rejects a key that no cluster accepts, because a node's HTTP library would reject the request line before the node

@@ -9,7 +9,7 @@ import (
 )
 
 // Txn executes t atomically and linearizably. If one operation fails, the transaction fails and
-// changes nothing. t.Once.Key is the idempotency key; if it is empty, Txn generates a random one.
+// changes nothing. t.Once.Key is the idempotency key; if it is empty, Txn generates one.
 // Txn ignores t.Once.Request, because the cluster computes it. The result has no FailedRevision.
 // If t is read-only, Txn is like View with the default options.
 func (c *Client) Txn(ctx context.Context, t kv.Txn) (kv.TxnResult, error) {
@@ -32,7 +32,7 @@ func (c *Client) txn(ctx context.Context, t kv.Txn, o kv.ReadOptions) (kv.TxnRes
 	}
 	r := txnRequest(body, o)
 	if !t.ReadOnly() {
-		r.setOnce(t.Once.Key)
+		r.setTxnOnce(t.Once.Key)
 	}
 	a, err := c.do(ctx, r)
 	if err != nil {
@@ -47,12 +47,12 @@ func (c *Client) txn(ctx context.Context, t kv.Txn, o kv.ReadOptions) (kv.TxnRes
 }
 
 // TxnJSON executes a transaction in the JSON form of the HTTP API and returns the API's response.
-// idempotencyKey is for transactions that can change a key; if it is empty, TxnJSON generates a
-// random one. o is for read-only transactions.
+// idempotencyKey is for transactions that can change a key; if it is empty, TxnJSON generates
+// one. o is for read-only transactions.
 func (c *Client) TxnJSON(ctx context.Context, body []byte, idempotencyKey string, o kv.ReadOptions) ([]byte, error) {
 	r := txnRequest(body, o)
 	if !onlyReads(body) {
-		r.setOnce(idempotencyKey)
+		r.setTxnOnce(idempotencyKey)
 	}
 	a, err := c.do(ctx, r)
 	if err != nil {

@@ -155,7 +155,7 @@ func TestAdministratorsPermitSurvivesChangesOfPolicy(t *testing.T) {
 func TestFullTableOfOutcomesTakesRevocations(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
-	m.limits.results = 1
+	m.results.Limits.Records = 1
 	once := func(key string, cmd []byte) []byte { return EncodeOnce(kv.Idempotency{Key: key}, 0, cmd) }
 	r := m.apply(once("a", EncodeUnpin("p")), once("b", EncodeUnpin("p")), once("c", EncodeAccess(kv.AccessChange{DropToken: "t"})))
 	if !errors.Is(r[1].Err, kv.ErrOverloaded) || r[2].Err != nil {

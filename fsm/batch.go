@@ -7,7 +7,6 @@ import (
 
 	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
@@ -29,16 +28,15 @@ type batch struct {
 	// returned is the size of those items, counted even if they were not loaded.
 	returned uint64
 
-	since    uint64  // cluster time; the store contains all stored results that were decided before
 	dirty    []*slot // keys whose current record may have changed
-	pending  int     // estimated bytes of those records and of the stored results
+	pending  int     // estimated bytes of those records
 	metadata map[string][]byte
-	results  map[command.Hash]*storedResult // nil: removed
 	records  mvcc.RecordWriter
 	blocks   mvcc.BlockWriter
-	changed  bool // commit the state even if nothing else has changed
-	switched bool // a restore has replaced the data set, so the view is out of date
-	once     bool // the current command has an idempotency key
+	changed  bool   // commit the state even if nothing else has changed
+	switched bool   // a restore has replaced the data set, so the view is out of date
+	once     bool   // the current command has an idempotency key
+	owner    string // of its result
 }
 
 // dirtyBytes estimates what a changed key adds to a commit besides key and value.
@@ -70,8 +68,8 @@ func (b *batch) open() error {
 	if err != nil {
 		return err
 	}
-	b.view, b.since, b.switched = newView(im), b.f.state.Clock, false
-	b.metadata, b.results = map[string][]byte{}, map[command.Hash]*storedResult{}
+	b.view, b.switched, b.metadata = newView(im), false, map[string][]byte{}
+	b.f.results.Begin(im.Reader)
 	if b.w, err = b.f.store.Engine().Begin(); err != nil {
 		return fmt.Errorf("begin a commit: %w", err)
 	}
@@ -95,7 +93,7 @@ func (b *batch) set(name string, v []byte) {
 
 // full reports whether the batch should be committed before the next command.
 func (b *batch) full() bool {
-	return b.switched || len(b.view.slots)+len(b.view.leases.Slots) > maxSlots || b.view.deleted > maxDeleted || b.w.Bytes()+b.pending+b.f.directories.Pending >= b.f.batchBytes
+	return b.switched || len(b.view.slots)+len(b.view.leases.Slots) > maxSlots || b.view.deleted > maxDeleted || b.w.Bytes()+b.pending+b.f.results.Pending+b.f.directories.Pending >= b.f.batchBytes
 }
 
 // settle adds the changes of a transaction to the batch, as the next revision. It reports whether there were any.
@@ -177,7 +175,7 @@ func (b *batch) settleKey(o *slot, rev kv.Revision) error {
 // flush commits the collected changes and opens a new view. Without changes it does so only if the view is too big.
 func (b *batch) flush() error {
 	switch {
-	case b.w.Bytes() > 0 || len(b.dirty) > 0 || b.changed:
+	case b.w.Bytes() > 0 || len(b.dirty) > 0 || b.changed || b.f.results.Pending > 0:
 		if err := b.commit(); err != nil {
 			return err
 		}
@@ -232,13 +230,7 @@ func (b *batch) commit() error {
 	for slots := range slices.Chunk(b.dirty, stepKeys) {
 		b.writeRecords(slots)
 	}
-	for h, o := range b.results {
-		if o == nil {
-			w.Delete(resultKey(h))
-		} else {
-			w.Set(resultKey(h), o.encode())
-		}
-	}
+	f.results.Write(w)
 	for name, v := range b.metadata {
 		if v == nil {
 			w.Delete(mvcc.MetadataKey(name))

@@ -244,6 +244,7 @@ func TestDeliveryIsBounded(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer b.close()
+	committed := 0
 	for i := range 1000 {
 		ops := []kv.Op{{Kind: kv.OpGet, Key: "big"}}
 		if i >= 500 {
@@ -256,10 +257,7 @@ func TestDeliveryIsBounded(t *testing.T) {
 		if _, err := b.respond(cmd, false); err != nil {
 			t.Fatal(err)
 		}
-		gathered := 0
-		for _, o := range b.results {
-			gathered += len(o.body)
-		}
+		gathered := int(m.state.ResultBytes) - committed
 		if gathered > m.batchBytes+mvcc.PieceBytes {
 			t.Fatalf("after %d commands the stored results take %d bytes", i+1, gathered)
 		}
@@ -267,6 +265,7 @@ func TestDeliveryIsBounded(t *testing.T) {
 			if err := b.flush(); err != nil {
 				t.Fatal(err)
 			}
+			committed = int(m.state.ResultBytes)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/internal/state/results"
 	"github.com/settkv/sett/internal/testing/crash"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
@@ -46,7 +47,7 @@ func TestCrashAtAnyCommand(t *testing.T) {
 			for range 1 + rng.IntN(6) {
 				clock += rng.Uint64N(900)
 				if rng.IntN(20) == 0 {
-					clock += onceKeep / 2
+					clock += results.Keep / 2
 				}
 				switch rng.IntN(10) {
 				case 0:

@@ -119,7 +119,7 @@ func (b *batch) applyTxn(d *codec.Decoder) (Result, error) {
 		err = t.checkLeases()
 	}
 	if err == nil && b.once {
-		err = b.checkResultFits(t.ops, t.returned+uint64(t.items)*resultItemBytes)
+		err = f.results.CheckFits(b.owner, uint64(t.ops)*resultOpBytes+t.returned+uint64(t.items)*resultItemBytes)
 	}
 	if err != nil {
 		t.undo()

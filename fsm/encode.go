@@ -15,6 +15,7 @@ import (
 const MaxCommandBytes = command.MaxBytes
 
 // EncodeTxn encodes the command of a client's transaction, or rejects one that could never be applied.
+// With a numbered idempotency key, the command needs the third feature level.
 func EncodeTxn(t kv.Txn, receivedAt uint64) ([]byte, error) { return command.EncodeTxn(t, receivedAt) }
 
 // EncodeOnce adds an idempotency key to a command.

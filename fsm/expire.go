@@ -5,6 +5,7 @@ import (
 
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/internal/state/results"
 	"github.com/settkv/sett/kv"
 )
 
@@ -46,16 +47,16 @@ func (b *batch) expire(d *codec.Decoder) (Result, error) {
 	if _, err := b.settle(t); err != nil {
 		return Result{}, err
 	}
-	return Result{Txn: kv.TxnResult{Succeeded: true, Ops: []kv.OpResult{{Kind: kv.OpDelete, Deleted: uint64(n)}}}}, b.forget(limit)
+	return Result{Txn: kv.TxnResult{Succeeded: true, Ops: []kv.OpResult{{Kind: kv.OpDelete, Deleted: uint64(n)}}}}, b.f.results.Forget(limit)
 }
 
 // NextExpiry returns the cluster time after which the next expiry command has something to remove: an expired key or
-// pin, an abandoned restore, or an expired stored result that later writes have not removed (see forgetAtOnce). ok is
+// pin, an abandoned restore, or an expired stored result that later writes have not removed. ok is
 // false if there is nothing.
 func (f *FSM) NextExpiry() (ms uint64, ok bool, err error) {
 	ms, err = readOne(f, func(im *mvcc.Image) (uint64, error) {
 		key, result, err := im.FirstTimes()
-		return min(key, result+onceKeep+forgetLate), err
+		return min(key, result+results.Keep+forgetLate), err
 	})
 	if err != nil {
 		return 0, false, err

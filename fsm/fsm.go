@@ -16,6 +16,7 @@ import (
 	"github.com/settkv/sett/internal/state/integrity"
 	"github.com/settkv/sett/internal/state/leasetimer"
 	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/internal/state/results"
 	"github.com/settkv/sett/internal/state/watch"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/snapshot"
@@ -82,12 +83,11 @@ type FSM struct {
 	mu       sync.Mutex
 	state    mvcc.State
 	metadata *metadata
-	limits   onceLimits
 	// batchBytes is the size at which a batch is committed.
 	batchBytes int
 	// mayFree reports whether the disk has enough free space for a commit of so many bytes that frees space.
 	mayFree     func(bytes int) bool
-	aging       aging
+	results     *results.Table
 	directories mvcc.Directories
 	digest      *integrity.Digest
 	passed      []kv.Digest // of the last milestones; replaced, never changed
@@ -140,7 +140,7 @@ func Open(cfg Config) (*FSM, error) {
 	if cfg.OnLevel == nil {
 		cfg.OnLevel = func(uint64) error { return nil }
 	}
-	f := &FSM{cfg: cfg, store: cfg.Store, limits: defaultOnceLimits()}
+	f := &FSM{cfg: cfg, store: cfg.Store}
 	f.hub = watch.NewHub(history{f})
 	f.timer = &leasetimer.Timer{Now: f.Stamp, Read: f.reading, MaxOwned: mvcc.MaxLeases / 2}
 	f.batchBytes = f.store.Engine().BatchBytes() * 9 / 10
@@ -159,7 +159,7 @@ func (f *FSM) load() error {
 		return err
 	}
 	defer im.Close()
-	f.state, f.aging, f.scrub, f.staging = im.State, aging{}, nil, &command.Staging{}
+	f.state, f.results, f.scrub, f.staging = im.State, results.NewTable(&f.state), nil, &command.Staging{}
 	f.passed, f.directories = nil, mvcc.Directories{Set: f.state.Set}
 	if err := CheckLevel(f.state.Level); err != nil {
 		return err

@@ -10,13 +10,17 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/base/numbered"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/integrity"
 	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/internal/state/results"
 	"github.com/settkv/sett/kv"
 )
 
@@ -93,6 +97,7 @@ func TestAdditionsOfTheThirdLevelAreGolden(t *testing.T) {
 		EncodeMember(kv.MemberRecord{ServerID: "s-1", PeerURLs: "http://h:3"}),
 		EncodeMember(kv.MemberRecord{ServerID: "s-1", Learner: true}),
 		EncodeMember(kv.MemberRecord{ServerID: "s-1", EtcdURL: "http://h:4"}),
+		mustEncode(t, numberedIncr("a", 300, 200)),
 	} {
 		if level := CommandLevel(cmd); level != command.ThirdLevel {
 			t.Errorf("%s needs level %d", command.Describe(cmd), level)
@@ -119,7 +124,7 @@ func TestFormatsAreGolden(t *testing.T) {
 	unfinished.Enter(7, 5)
 	unfinished.Stage(7, &command.Entry{ChunkID: 11, Chunk: []byte("part")})
 	key := command.HashOnce("w")
-	o := &storedResult{request: command.Hash{1, 2, 3}, decided: 1234, size: 4, body: []byte("body")}
+	o := &results.Record{Request: command.Hash{1, 2, 3}, Decided: 1234, Size: 4, Body: []byte("body")}
 	withKey := goldenTxn()
 	withKey.Once = kv.Idempotency{Key: "key", Request: sha256.Sum256([]byte("request"))}
 	once, err := EncodeTxn(withKey, 1_700_000_000_000)
@@ -176,13 +181,13 @@ func TestFormatsAreGolden(t *testing.T) {
 		{"change block", goldenBlock(t, &st)},
 		{"digest, sha256", cpSum[:]},
 		{"unfinished commands", unfinished.Encode()},
-		{"outcome", o.encode()},
+		{"outcome", o.Encode()},
 		{"result", EncodeResult(&result)},
 		{"error", EncodeResult(&rejection)},
 		{"pin", EncodeResult(&pinned)},
 		{"restored", EncodeResult(&restoredResult)},
 		{"current key", mvcc.DataSet(300).CurrentKey("k/\x00")}, {"counter key", mvcc.DataSet(300).CounterKey("k/")}, {"history key", mvcc.DataSet(3).HistoryKey("k\x00/", 258)}, {"piece key", mvcc.DataSet(3).PieceKey(mvcc.PieceName{Rev: 258, N: 3, I: 1})}, {"block key", mvcc.DataSet(3).BlockKey(258, 1)},
-		{"small key", mvcc.MetadataKey(metaSettings)}, {"expiry key", mvcc.DataSet(3).ExpiryKey(258, "k")}, {"outcome key", resultKey(key)}, {"outcome piece key", resultPieceKey(key, 258)},
+		{"small key", mvcc.MetadataKey(metaSettings)}, {"expiry key", mvcc.DataSet(3).ExpiryKey(258, "k")}, {"outcome key", results.Key(key)}, {"outcome piece key", results.PieceKey(key, 258)},
 	} {
 		fmt.Fprintf(&out, "%s: %s\n", row.name, hex.EncodeToString(row.b))
 	}
@@ -196,7 +201,7 @@ func TestFormatsAreGolden(t *testing.T) {
 			t.Errorf("result %+v, want %+v: %v", got, r, err)
 		}
 	}
-	if got, err := decodeStoredResult(o.encode()); err != nil || !reflect.DeepEqual(got, o) {
+	if got, err := results.Decode(o.Encode()); err != nil || !reflect.DeepEqual(got, o) {
 		t.Errorf("stored result %+v: %v", got, err)
 	}
 	en, err := command.DecodeEntry(command.EncodeBatch(9, 77, [][]byte{cmd}))
@@ -277,6 +282,7 @@ func FuzzDecodeEntry(f *testing.F) {
 	}
 	f.Add(command.EncodeBatch(1, 2, [][]byte{cmd, EncodeExpire(MaxExpire)}))
 	f.Add(command.EncodeBatch(1, 2, [][]byte{mustEncode(f, goldenNestedTxn())}))
+	f.Add(command.EncodeBatch(1, 2, [][]byte{mustEncode(f, numberedIncr("a", 300, 200))}))
 	f.Add(EncodeResult(new(goldenNestedResult())))
 	f.Add(command.EncodeChunk(command.Entry{ChunkID: 2, Chunk: []byte("x")}))
 	f.Add(append(command.EncodeBatch(0, 0, nil)[:11], 0xff, 0xff, 0xff, 0xff, 0x0f))
@@ -286,6 +292,9 @@ func FuzzDecodeEntry(f *testing.F) {
 			return
 		}
 		for _, c := range en.Commands {
+			if p, err := command.Parse(c); err == nil && p.Numbered && (!p.Keyed || p.Number < p.Floor || p.Number-p.Floor >= numbered.MaxOpen) {
+				t.Fatalf("%+v is accepted", p)
+			}
 			if len(c) > 0 && (c[0] == command.KindTxn || c[0] == command.KindPastTxn) {
 				if tx, err := command.DecodeTxn(&codec.Decoder{Buf: c[1:]}); err == nil {
 					again, err := EncodeTxn(tx, 0)
@@ -299,7 +308,7 @@ func FuzzDecodeEntry(f *testing.F) {
 			}
 		}
 		_, _ = mvcc.DecodeBlock(mvcc.DataSet(0).BlockKey(9, 0), b, true)
-		_, _ = decodeStoredResult(b)
+		_, _ = results.Decode(b)
 		_, _ = mvcc.DecodeState(b)
 		_, _ = command.DecodeStaging(b)
 		if r, err := DecodeResult(b); err == nil {
@@ -337,4 +346,27 @@ func TestUsersAreGolden(t *testing.T) {
 		out = fmt.Appendf(out, "%q\n", cmd)
 	}
 	checkGolden(t, "users.golden", out)
+}
+
+func TestSequencesAndSharesAreGolden(t *testing.T) {
+	m, permits := machineWithTokens(t, "a")
+	big := numberedIncr("a", 9, 7)
+	big.Then = slices.Repeat(big.Then, 100)
+	for _, tx := range []kv.Txn{numberedIncr("a", 6, 6), big, numberedIncr("a", 7, 7)} {
+		m.ApplyBatch([]Log{m.entry(2_000_000_000_000, EncodePermitted(permits["a"], mustEncode(t, tx)))})
+	}
+	im, err := m.read()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer im.Close()
+	it := im.Reader.Scan(engine.ScanOptions{})
+	defer it.Close()
+	var out []byte
+	for it.Next() {
+		if text, err := results.Describe(it.Key(), it.Value()); text != "" {
+			out = fmt.Appendf(out, "%x %x\n%s %v\n", it.Key(), it.Value(), text, err)
+		}
+	}
+	checkGolden(t, "sequences.golden", out)
 }

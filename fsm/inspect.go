@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"encoding/binary"
 	"fmt"
 	"io"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/integrity"
 	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/internal/state/results"
 	"github.com/settkv/sett/snapshot"
 )
 
@@ -63,16 +63,10 @@ func printRange(w io.Writer, r *engine.Reader, o engine.ScanOptions) error {
 }
 
 func describe(k, v []byte) (string, error) {
-	name, n := string(k[1:]), len(k)
-	switch {
-	case k[0] == mvcc.SpaceResults && n == 1+command.HashBytes:
-		o, err := decodeStoredResult(v)
-		return fmt.Sprintf("stored result of %x: request %x, decided %d, %d bytes", name, o.request, o.decided, o.size), err
-	case k[0] == mvcc.SpaceResults && n == 1+command.HashBytes+4:
-		return fmt.Sprintf("piece %d of the stored result of %x: %d bytes", binary.BigEndian.Uint32(k[1+command.HashBytes:]), k[1:1+command.HashBytes], len(v)), nil
-	case k[0] == mvcc.SpaceResultTimes:
-		ms, hash, err := mvcc.SplitTime(k[1:])
-		return fmt.Sprintf("stored result at %d of %x", ms, hash), err
+	if text, err := results.Describe(k, v); text != "" {
+		return text, err
+	}
+	switch name := string(k[1:]); {
 	case k[0] == mvcc.SpaceMetadata && name == metaDigest:
 		c, err := integrity.DecodeCheckpoint(v)
 		d := c.Digest.Report(c.Rev)

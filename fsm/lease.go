@@ -9,8 +9,8 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// numbered returns a result whose only operation has the Number n.
-func numbered(n int64) kv.TxnResult { return kv.TxnResult{Ops: []kv.OpResult{{Number: n}}} }
+// numberResult returns a result whose only operation has the Number n.
+func numberResult(n int64) kv.TxnResult { return kv.TxnResult{Ops: []kv.OpResult{{Number: n}}} }
 
 func (b *batch) grant(g command.Grant) (kv.TxnResult, error) {
 	table := &b.view.leases
@@ -38,7 +38,7 @@ func (b *batch) grant(g command.Grant) (kv.TxnResult, error) {
 		return kv.TxnResult{}, kv.NotApplied(kv.CodeQuotaExceeded, "the cluster has %d leases already; revoke some, or let keys share a lease", mvcc.MaxLeases)
 	}
 	b.startLease(s, &mvcc.Lease{TTL: g.TTL, Owner: g.Owner})
-	return numbered(int64(g.ID)), nil
+	return numberResult(int64(g.ID)), nil
 }
 
 // startLease makes l the lease of s, with its full time.
@@ -57,7 +57,7 @@ func (b *batch) renew(id kv.LeaseID) (kv.TxnResult, error) {
 		return kv.TxnResult{}, errFinalLease(id)
 	}
 	b.startLease(s, s.Cur)
-	return numbered(int64(id)), nil
+	return numberResult(int64(id)), nil
 }
 
 // errFinalLease returns the error for the renewal of a restored lease that can't be renewed. It has the same reason as

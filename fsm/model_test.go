@@ -16,6 +16,7 @@ import (
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/internal/state/results"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
@@ -151,6 +152,10 @@ func randomTxn(rng *rand.Rand, o *model, before []kv.Txn) kv.Txn {
 	tx := randomBranches(rng, o, rng.IntN(3))
 	if rng.IntN(2) == 0 {
 		tx.Once = kv.Idempotency{Key: "key " + strconv.Itoa(rng.IntN(30)), Request: [32]byte{byte(rng.Uint32()), byte(rng.Uint32())}}
+	} else if rng.IntN(2) == 0 { // the numbers follow the revision loosely, so that some repeat and some are below the floor
+		number := uint32(o.rev)/2 + rng.Uint32N(6)
+		key := sequenceKey(strconv.Itoa(rng.IntN(2)), number, number-min(number, rng.Uint32N(8)))
+		tx.Once = kv.Idempotency{Key: key, Request: [32]byte{byte(rng.Uint32()), byte(rng.Uint32())}}
 	}
 	return tx
 }
@@ -254,7 +259,7 @@ func (r *modelRun) entry() {
 	o := r.o
 	o.advance(uint64(r.rng.IntN(3000)))
 	if r.rng.IntN(25) == 0 {
-		o.advance(onceKeep / 2) // some stored results expire
+		o.advance(results.Keep / 2) // some stored results expire
 	}
 	if r.rng.IntN(40) == 0 {
 		r.term++
@@ -547,7 +552,7 @@ func (r *modelRun) compare(l Log, results []Result) {
 	for j, got := range results {
 		w := r.want[l.Index-2][j]
 		got.Took = 0
-		if got.Err != nil && w.Err != nil && got.Err.Code == w.Err.Code && got.Err.Reason == w.Err.Reason && got.Err.Outcome == kv.OutcomeNotApplied {
+		if got.Err != nil && w.Err != nil && got.Err.Code == w.Err.Code && got.Err.Reason == w.Err.Reason && (got.Err.Outcome == kv.OutcomeNotApplied) != (w.Err.Code == kv.CodeOutcomeUnknown) {
 			got.Err, w.Err = nil, nil
 			got.Txn = kv.TxnResult{Revision: got.Txn.Revision, Replayed: got.Txn.Replayed}
 		}

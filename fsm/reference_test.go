@@ -9,9 +9,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/settkv/sett/internal/base/numbered"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/internal/state/results"
 	"github.com/settkv/sett/kv"
 )
 
@@ -22,17 +24,18 @@ var modelDirectories = []string{"", "a/", "b/", "d/", "d/y/", "d/y//"}
 
 // model is a simple implementation of the state machine, with which its state and results are compared.
 type model struct {
-	rev     kv.Revision
-	clock   uint64
-	keys    map[string]kv.Item
-	past    map[kv.Revision]map[string]kv.Item
-	once    map[string]modelOutcome
-	pins    []kv.Pin
-	oldest  kv.Revision
-	floor   kv.Revision                   // of the last compactOnce
-	floored bool                          // there was one
-	leases  map[kv.LeaseID]codec.Position // of the last grant or renewal
-	quotas  map[string]kv.Quota
+	rev       kv.Revision
+	clock     uint64
+	keys      map[string]kv.Item
+	past      map[kv.Revision]map[string]kv.Item
+	once      map[string]modelOutcome
+	sequences map[string]*modelSequence
+	pins      []kv.Pin
+	oldest    kv.Revision
+	floor     kv.Revision                   // of the last compactOnce
+	floored   bool                          // there was one
+	leases    map[kv.LeaseID]codec.Position // of the last grant or renewal
+	quotas    map[string]kv.Quota
 	// policies has the names of the policies, and tokens the policy of each token.
 	policies map[string]bool
 	tokens   map[string]string
@@ -58,7 +61,7 @@ func newModel() *model {
 	return &model{
 		rev: mvcc.FirstRevision, oldest: mvcc.FirstRevision, clock: 1_000_000, keys: map[string]kv.Item{},
 		past: map[kv.Revision]map[string]kv.Item{mvcc.FirstRevision: {}}, once: map[string]modelOutcome{}, quotas: map[string]kv.Quota{}, policies: map[string]bool{}, tokens: map[string]string{},
-		leases: map[kv.LeaseID]codec.Position{},
+		leases: map[kv.LeaseID]codec.Position{}, sequences: map[string]*modelSequence{},
 	}
 }
 
@@ -67,7 +70,10 @@ func (o *model) do(once kv.Idempotency, decide func() Result) Result {
 	if once.Key == "" {
 		return decide()
 	}
-	if was, ok := o.once[once.Key]; ok && was.decided+onceKeep > o.clock {
+	if k, ok := numbered.Parse(once.Key); ok {
+		return o.doNumbered(k, once.Request, decide)
+	}
+	if was, ok := o.once[once.Key]; ok && was.decided+results.Keep > o.clock {
 		if was.request != once.Request {
 			return Result{Txn: kv.TxnResult{Revision: o.rev}, Err: &kv.Error{Code: kv.CodeConflict}}
 		}
@@ -77,6 +83,36 @@ func (o *model) do(once kv.Idempotency, decide func() Result) Result {
 	res := decide()
 	o.once[once.Key] = modelOutcome{once.Request, o.clock, res}
 	return res
+}
+
+type modelSequence struct {
+	floor    uint32
+	ends     uint64
+	outcomes map[uint32]modelOutcome
+}
+
+func (o *model) doNumbered(k numbered.Key, request [32]byte, decide func() Result) Result {
+	q := o.sequences[k.Sequence]
+	if q == nil || q.ends <= o.clock {
+		q = &modelSequence{outcomes: map[uint32]modelOutcome{}}
+		o.sequences[k.Sequence] = q
+	}
+	was, known := q.outcomes[k.Number]
+	switch {
+	case k.Number < q.floor:
+		return o.reject(kv.ErrOutcomeUnknown)
+	case !known:
+		res := decide()
+		q.floor, q.ends = max(q.floor, k.Floor), o.clock-o.clock%10_000+10_000+results.Keep
+		q.outcomes[k.Number] = modelOutcome{request, o.clock, res}
+		return res
+	case was.request != request:
+		return o.reject(kv.ErrConflict)
+	case was.decided+results.Keep <= o.clock && len(EncodeResult(&was.res)) > 255:
+		return o.reject(kv.ErrOutcomeUnknown)
+	}
+	was.res.Txn.Replayed = true
+	return was.res
 }
 
 func (o *model) done() Result { return Result{Txn: kv.TxnResult{Succeeded: true, Revision: o.rev}} }

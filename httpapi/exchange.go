@@ -27,6 +27,7 @@ const (
 	headerCluster        = "Sett-Cluster"
 	headerServedBy       = "Sett-Served-By"
 	headerLeader         = "Sett-Leader"
+	headerLevel          = "Sett-Feature-Level"
 	headerRequestID      = "Sett-Request-Id"
 	headerCreateRevision = "Sett-Create-Revision"
 	headerVersion        = "Sett-Version"
@@ -239,6 +240,9 @@ func (x *exchange) describe() {
 	}
 	if leader, _ := x.s.cfg.Store.Leader(); leader.ID != "" {
 		x.setHeader(headerLeader, leader.ID)
+	}
+	if s, ok := x.s.cfg.Store.(interface{ FeatureLevel() uint64 }); ok && !isRead(x.r) {
+		x.setHeader(headerLevel, strconv.FormatUint(s.FeatureLevel(), 10))
 	}
 }
 

@@ -28,7 +28,7 @@ func (x *exchange) parseOnce() error {
 
 // once returns the idempotency key and the hash of the request, or the zero kv.Idempotency if the request has no key.
 // The hash covers the parts that decide the request's effect. It leaves out the parameters that may differ between two
-// attempts: timeout, timing and redirect.
+// attempts: timeout, timing, redirect and numbered.
 func (x *exchange) once(body []byte) kv.Idempotency {
 	if x.onceKey == "" {
 		return kv.Idempotency{}

@@ -5,7 +5,7 @@ info:
   summary: A replicated key-value store over plain HTTP
   description: |
     Any node serves any request, and asks the leader if necessary. Every resource with GET also supports HEAD. Every response under /v1 carries Sett-Revision, Sett-Node, Sett-Served-By,
-    Sett-Leader and Sett-Cluster (if known) and Sett-Request-Id; an unauthenticated client gets only Sett-Node and Sett-Request-Id. Every error is application/problem+json; a method that a resource does
+    Sett-Leader and Sett-Cluster (if known) and Sett-Request-Id, and those to writes Sett-Feature-Level; an unauthenticated client gets only Sett-Node and Sett-Request-Id. Every error is application/problem+json; a method that a resource does
     not have is 405 with Allow. The schema of application/x-ndjson is that of each of its lines. Unknown query parameters and unknown JSON fields are errors (400).
   license:
     name: Apache-2.0
@@ -32,6 +32,7 @@ paths:
       - {name: key, in: path, required: true, schema: {type: string, minLength: 1}}
       - {$ref: "#/components/parameters/timeout"}
       - {$ref: "#/components/parameters/redirect"}
+      - {$ref: "#/components/parameters/numbered"}
       - {$ref: "#/components/parameters/timing"}
       - {$ref: "#/components/parameters/request-id"}
     get:
@@ -181,6 +182,7 @@ paths:
     parameters:
       - {$ref: "#/components/parameters/timeout"}
       - {$ref: "#/components/parameters/redirect"}
+      - {$ref: "#/components/parameters/numbered"}
       - {$ref: "#/components/parameters/timing"}
       - {$ref: "#/components/parameters/request-id"}
     get:
@@ -369,6 +371,7 @@ paths:
     parameters:
       - {$ref: "#/components/parameters/timeout"}
       - {$ref: "#/components/parameters/redirect"}
+      - {$ref: "#/components/parameters/numbered"}
       - {$ref: "#/components/parameters/timing"}
       - {$ref: "#/components/parameters/request-id"}
     post:
@@ -411,6 +414,7 @@ paths:
     parameters:
       - {$ref: "#/components/parameters/timeout"}
       - {$ref: "#/components/parameters/redirect"}
+      - {$ref: "#/components/parameters/numbered"}
       - {$ref: "#/components/parameters/timing"}
       - {$ref: "#/components/parameters/request-id"}
     post:
@@ -439,6 +443,7 @@ paths:
     parameters:
       - {$ref: "#/components/parameters/timeout"}
       - {$ref: "#/components/parameters/redirect"}
+      - {$ref: "#/components/parameters/numbered"}
       - {$ref: "#/components/parameters/timing"}
       - {$ref: "#/components/parameters/request-id"}
     get:
@@ -479,6 +484,7 @@ paths:
     parameters: &common
       - {$ref: "#/components/parameters/timeout"}
       - {$ref: "#/components/parameters/redirect"}
+      - {$ref: "#/components/parameters/numbered"}
       - {$ref: "#/components/parameters/timing"}
       - {$ref: "#/components/parameters/request-id"}
     post:
@@ -577,6 +583,7 @@ paths:
       - {name: id, in: path, required: true, schema: {type: string}}
       - {$ref: "#/components/parameters/timeout"}
       - {$ref: "#/components/parameters/redirect"}
+      - {$ref: "#/components/parameters/numbered"}
       - {$ref: "#/components/parameters/timing"}
       - {$ref: "#/components/parameters/request-id"}
     delete:
@@ -697,6 +704,7 @@ paths:
       - {name: id, in: path, required: true, schema: {type: string}}
       - {$ref: "#/components/parameters/timeout"}
       - {$ref: "#/components/parameters/redirect"}
+      - {$ref: "#/components/parameters/numbered"}
       - {$ref: "#/components/parameters/timing"}
       - {$ref: "#/components/parameters/request-id"}
     get:
@@ -785,6 +793,7 @@ paths:
     parameters: &queue
       - {name: name, in: path, required: true, description: it may contain slashes, schema: {type: string, minLength: 1}}
       - {$ref: "#/components/parameters/redirect"}
+      - {$ref: "#/components/parameters/numbered"}
       - {$ref: "#/components/parameters/timing"}
       - {$ref: "#/components/parameters/request-id"}
     get:
@@ -1094,6 +1103,7 @@ paths:
       - {name: name, in: path, required: true, schema: {type: string, pattern: '^[^\x00-\x1f\x7f]{1,512}$'}}
       - {$ref: "#/components/parameters/timeout"}
       - {$ref: "#/components/parameters/redirect"}
+      - {$ref: "#/components/parameters/numbered"}
       - {$ref: "#/components/parameters/timing"}
       - {$ref: "#/components/parameters/request-id"}
     get:
@@ -1196,6 +1206,7 @@ paths:
       - {name: name, in: path, required: true, schema: {type: string, pattern: '^[^\x00-\x1f\x7f]{1,512}$'}}
       - {$ref: "#/components/parameters/timeout"}
       - {$ref: "#/components/parameters/redirect"}
+      - {$ref: "#/components/parameters/numbered"}
       - {$ref: "#/components/parameters/timing"}
       - {$ref: "#/components/parameters/request-id"}
     get:
@@ -1370,6 +1381,7 @@ paths:
       - {name: id, in: path, required: true, schema: {type: string}}
       - {$ref: "#/components/parameters/timeout"}
       - {$ref: "#/components/parameters/redirect"}
+      - {$ref: "#/components/parameters/numbered"}
       - {$ref: "#/components/parameters/timing"}
       - {$ref: "#/components/parameters/request-id"}
     delete:
@@ -1687,6 +1699,7 @@ components:
     start: {name: start, in: query, description: the first key of the range, schema: {type: string}}
     end: {name: end, in: query, description: the first key after the range, schema: {type: string}}
     timeout: {name: timeout, in: query, description: "bounds the request, waiting for an election included; default 10s, at most 10m", schema: {type: string}, example: 5s}
+    numbered: {name: numbered, in: query, description: "Has no effect. Send it with a numbered Idempotency-Key, so that a node of an older version rejects the request.", schema: {$ref: "#/components/schemas/Switch"}}
     redirect: {name: redirect, in: query, description: "responds with 307 if the leader executes the request and this node is not the leader", schema: {$ref: "#/components/schemas/Switch"}}
     timing: {name: timing, in: query, description: adds Server-Timing, schema: {$ref: "#/components/schemas/Switch"}}
     previous: {name: previous, in: query, description: asks for the previous item, schema: {$ref: "#/components/schemas/Switch"}}
@@ -1706,7 +1719,7 @@ components:
     idempotency-key:
       name: Idempotency-Key
       in: header
-      description: identifies the request; a retry within ten minutes changes nothing and gets the first response, with the header Sett-Replayed
+      description: identifies the request; a retry within ten minutes changes nothing and gets the first response, with the header Sett-Replayed. A key of the form sett-seq:ID:NUMBER:FLOOR is a numbered key, which needs feature level 3
       schema: {type: string, minLength: 1, maxLength: 128}
 
     claim-key:

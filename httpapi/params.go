@@ -79,7 +79,7 @@ func (p params) flag(name string) bool {
 
 // flagParams are the boolean parameters of all routes.
 var flagParams = []string{
-	"timing", "redirect", "previous", "reverse", "keys_only", "count_only", "all", "atomic",
+	"timing", "redirect", "numbered", "previous", "reverse", "keys_only", "count_only", "all", "atomic",
 	"keys", "force", "health", "keep_revisions", "verbose",
 }
 

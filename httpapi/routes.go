@@ -175,8 +175,9 @@ func (s *Server) routes() http.Handler {
 	return r
 }
 
-// commonParams returns the query parameters that every request under /v1 accepts.
-func commonParams() []string { return []string{"timeout", "timing", "redirect"} }
+// commonParams returns the query parameters that every request under /v1 accepts. numbered has no effect here. It
+// makes nodes of older versions reject a request whose numbered idempotency key they would take for an ordinary one.
+func commonParams() []string { return []string{"timeout", "timing", "redirect", "numbered"} }
 
 // serveRoute returns the handler of one route.
 func (s *Server) serveRoute(rt route) http.Handler {

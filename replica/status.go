@@ -91,6 +91,9 @@ func (r *Replica) Nonvoter() bool {
 // Revision returns the newest revision that this node has applied.
 func (r *Replica) Revision() kv.Revision { return r.fsm.Info().Revision }
 
+// FeatureLevel returns the cluster's feature level as far as this node has applied it.
+func (r *Replica) FeatureLevel() uint64 { return r.fsm.Info().Level }
+
 // Now returns the cluster's time. A node that has not heard it since its start asks the leader. After an error, the write
 // that needs the time was not applied.
 func (r *Replica) Now(ctx context.Context) (time.Time, error) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/internal/base/numbered"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
 )
@@ -21,7 +22,9 @@ func (s *Session) Txn(ctx context.Context, t kv.Txn, w *kv.Trace) (kv.TxnResult,
 		return kv.TxnResult{}, err
 	}
 	key := t.Once.Key
-	if t.Once, err = s.once(ctx, t.Once); err != nil {
+	if _, ok := numbered.Parse(key); ok {
+		key = "" // the state machine ties a sequence to its token, so the key needs neither the token's name nor an alias
+	} else if t.Once, err = s.once(ctx, t.Once); err != nil {
 		return kv.TxnResult{}, err
 	}
 	encode := func() ([]byte, error) {

@@ -5,8 +5,10 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
+	"math"
 	"slices"
 
+	"github.com/settkv/sett/internal/base/numbered"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/kv"
 )
@@ -37,7 +39,8 @@ const (
 	KindRevoke      = 21 // end a lease
 	KindEndLeases   = 22 // end leases whose time has run out
 
-	KindAlias = 23 // a KindOnce with a second idempotency key
+	KindAlias    = 23 // a KindOnce with a second idempotency key
+	KindNumbered = 24 // a KindOnce whose key names a sequence, with a number in it
 )
 
 // MaxBytes bounds one command, staged or not. Invariant (bounded apply): it is a constant of the format, equal
@@ -60,7 +63,7 @@ type kindInfo struct {
 	keyless bool
 }
 
-// kinds has a row for each kind except KindOnce, KindPermit and KindAlias, which only wrap another command.
+// kinds has a row for each kind except KindOnce, KindPermit, KindAlias and KindNumbered, which only wrap another command.
 var kinds = [...]kindInfo{
 	KindTxn:      {Name: "txn", level: 1, check: checkTxn, describe: describeTxn, contentLevel: txnLevel, inParts: true},
 	KindLead:     {Name: "lead", level: 1, describe: codec.DescribeNumbers},
@@ -94,15 +97,16 @@ func checking[T any](decode func(*codec.Decoder) T) func([]byte) (kv.Txn, error)
 	}
 }
 
-// Parsed is a parsed command: an optional permit, an optional idempotency key with an optional alias, the kind and the body.
+// Parsed is a parsed command: an optional permit, an optional idempotency key with an alias or a number, the kind and the body.
 type Parsed struct {
 	*kindInfo
-	Kind                      byte
-	Permitted, Keyed, Aliased bool
-	Permit                    string
-	Once                      OnceHead
-	Alias                     Hash
-	Body                      []byte
+	Kind                                byte
+	Permitted, Keyed, Aliased, Numbered bool
+	Permit                              string
+	Once                                OnceHead
+	Alias                               Hash
+	Number, Floor                       uint32
+	Body                                []byte
 }
 
 // Parse parses a command up to its body.
@@ -115,6 +119,10 @@ func Parse(cmd []byte) (c Parsed, err error) {
 	}
 	if kind == KindAlias {
 		c.Aliased, c.Alias, kind = true, DecodeHash(&d), d.Byte()
+	} else if kind == KindNumbered {
+		number, floor := d.Uvarint(), d.Uvarint()
+		c.Numbered, c.Number, c.Floor, kind = true, uint32(number), uint32(floor), d.Byte()
+		d.FailIf(max(number, floor) > math.MaxUint32 || !numbered.Key{Number: c.Number, Floor: c.Floor}.Valid() || kind != KindOnce)
 	}
 	if kind == KindOnce {
 		c.Once = OnceHead{Hash: DecodeHash(&d), Request: DecodeHash(&d), ReceivedAt: d.Uvarint()}

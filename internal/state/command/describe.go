@@ -20,6 +20,9 @@ func Describe(cmd []byte) (text string) {
 	if c.Aliased {
 		text += fmt.Sprintf("alias %x ", c.Alias)
 	}
+	if c.Numbered {
+		text += fmt.Sprintf("number %d floor %d ", c.Number, c.Floor)
+	}
 	if c.Keyed {
 		text += fmt.Sprintf("once %x ", c.Once.Hash)
 	}

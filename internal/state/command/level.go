@@ -14,7 +14,7 @@ const (
 	// SecondLevel adds leases, nested transactions, queries, and conditions over ranges (ADR 0039).
 	SecondLevel = 2
 	// ThirdLevel adds the setting of the keys in a revision, aliases of idempotency keys, and the list of terms
-	// (ADR 0044). It also adds users, several policies for a token, and ranges in policies.
+	// (ADR 0044). It also adds users, several policies for a token, ranges in policies, and numbered writes (ADR 0046).
 	ThirdLevel = 3
 	// MaxLevel is the highest level that this version knows.
 	MaxLevel = ThirdLevel
@@ -37,7 +37,7 @@ func Level(cmd []byte) uint64 {
 	switch {
 	case err != nil:
 		return FirstLevel
-	case c.Aliased:
+	case c.Aliased || c.Numbered:
 		return ThirdLevel
 	case c.contentLevel != nil:
 		return max(c.level, c.contentLevel(c.Body))

@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/settkv/sett/internal/base/numbered"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/kv"
 )
@@ -27,6 +28,11 @@ func EncodeTxn(t kv.Txn, receivedAt uint64) ([]byte, error) {
 		}
 	}
 	e := codec.Encoder{Buf: make([]byte, 0, size)}
+	if k, ok := numbered.Parse(t.Once.Key); ok {
+		e.Byte(KindNumbered)
+		e.Uvarint(uint64(k.Number), uint64(k.Floor))
+		t.Once.Key = "\x00sequence " + k.Sequence
+	}
 	if t.Once.Key != "" {
 		encodeOnceHead(&e, t.Once, receivedAt)
 	}

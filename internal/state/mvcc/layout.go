@@ -19,27 +19,29 @@ import (
 //	'h' set escaped-key ^revision an ended record, under the revision that wrote it
 //	'l' set [id]                  a lease; without an id, the number of leases
 //	'm' set id key                the keys that are attached to each lease
-//	'o' hash [piece]              the stored result of a write with an idempotency key
+//	'o' hash [piece]              the stored result of a write with an idempotency key, or the results of a sequence
 //	'p' set revision number piece a piece of a value that is too big for its record
 //	's' name                      metadata: settings, members, pins, the digest
 //	't' time hash                 stored results in the order in which they were decided
+//	'u' token                     the number and the size of a token's stored results
 //	'x' set time key              keys that expire, in the order of their expiry
 //
 // Revisions, times and ids take 8 bytes, numbers and pieces 4, all big-endian; ^ inverts all bits, so that the newest
 // record of a key comes first. Reads of the newest revision touch 'c' and 'p' only, so they never meet history. set is
 // the number of a data set, a varint.
 const (
-	SpaceCurrent     = 'c'
-	SpaceCounters    = 'd'
-	SpaceChanges     = 'e'
-	SpaceHistory     = 'h'
-	SpaceLeases      = 'l'
-	spaceAttached    = 'm'
-	SpaceResults     = 'o'
-	SpacePieces      = 'p'
-	SpaceMetadata    = 's'
-	SpaceResultTimes = 't'
-	spaceExpiry      = 'x'
+	SpaceCurrent      = 'c'
+	SpaceCounters     = 'd'
+	SpaceChanges      = 'e'
+	SpaceHistory      = 'h'
+	SpaceLeases       = 'l'
+	spaceAttached     = 'm'
+	SpaceResults      = 'o'
+	SpacePieces       = 'p'
+	SpaceMetadata     = 's'
+	SpaceResultTimes  = 't'
+	SpaceResultShares = 'u'
+	spaceExpiry       = 'x'
 
 	// InlineBytes is the size of the longest value that is stored in its record. An overwritten record is copied to the
 	// history, so a longer value is stored once, in pieces that never change.

@@ -47,11 +47,11 @@ var ours = map[string][]string{
 
 	// Offers the whole store on every node.
 	"internal/state/maintenance": {"kv", "fsm", "cluster", "internal/base/sleep"},
-	"replica":                    {"kv", "fsm", "consensus", "cluster", "peer", "internal/state/maintenance", "internal/base/sleep", "internal/base/budget", "internal/base/arrival", "internal/base/login"},
+	"replica":                    {"kv", "fsm", "consensus", "cluster", "peer", "internal/state/maintenance", "internal/base/sleep", "internal/base/budget", "internal/base/arrival", "internal/base/login", "internal/base/numbered"},
 
 	// The API, its client and the configuration. None of them imports another.
 	"httpapi": {"kv", "wire", "backup", "internal/front/httprules", "internal/base/budget", "internal/front/gate", "internal/front/listener", "internal/front/locks", "internal/front/dump", "internal/base/arrival", "internal/front/console"},
-	"client":  {"kv", "wire", "internal/base/sleep"},
+	"client":  {"kv", "wire", "internal/base/numbered", "internal/base/sleep"},
 	"config":  {"kv", "internal/base/files", "internal/base/yamlfile"},
 	// The files of the web console.
 	"internal/front/console": {},
@@ -86,14 +86,15 @@ var ours = map[string][]string{
 	"fsm": {
 		"kv", "engine", "snapshot", "internal/base/budget", "internal/state/clock", "internal/state/watch", "internal/state/codec",
 		"internal/state/command", "internal/state/mvcc", "internal/state/integrity", "internal/state/leasetimer", "internal/state/cost",
-		"internal/state/accessedit",
+		"internal/state/accessedit", "internal/state/results",
 	},
 	"snapshot": {"kv", "engine", "internal/base/files", "internal/storage/framing"},
 
 	// The parts of the state machine. The format of the log and the keyspaces don't know each other.
 	"internal/state/codec":      {"kv"},
 	"internal/state/accessedit": {"kv", "internal/state/codec"},
-	"internal/state/command":    {"kv", "internal/state/codec"},
+	"internal/state/command":    {"kv", "internal/state/codec", "internal/base/numbered"},
+	"internal/state/results":    {"kv", "engine", "internal/state/codec", "internal/state/command", "internal/state/mvcc"},
 	"internal/state/mvcc":       {"kv", "engine", "internal/base/budget", "internal/state/codec"},
 	"internal/state/integrity":  {"kv", "engine", "internal/state/codec", "internal/state/mvcc", "internal/storage/lthash"},
 	"internal/state/leasetimer": {"kv", "internal/state/codec", "internal/state/command", "internal/state/mvcc"},
@@ -130,6 +131,7 @@ var ours = map[string][]string{
 	"internal/base/files":         {},
 	"internal/base/yamlfile":      {},
 	"internal/base/arrival":       {},
+	"internal/base/numbered":      {},
 	"internal/base/seldom":        {},
 	"internal/base/sleep":         {},
 	"kv":                          {},
@@ -193,7 +195,7 @@ var oursInTests = map[string][]string{
 	"engine":                       {"internal/testing/crash"},
 	"raftstore":                    {"internal/testing/crash"},
 	"snapshot":                     {"internal/testing/crash"},
-	"fsm":                          {"internal/testing/crash"},
+	"fsm":                          {"internal/testing/crash", "internal/base/numbered"},
 	"backup":                       {"internal/storage/dbdir"},
 }
 
@@ -308,5 +310,5 @@ var impure = []string{"math/rand/v2", "crypto/rand", "os", "net", "net/http"}
 // pure lists the packages of the state machine.
 var pure = []string{
 	"fsm", "internal/state/codec", "internal/state/command", "internal/state/mvcc", "internal/state/integrity",
-	"internal/state/leasetimer", "internal/state/cost",
+	"internal/state/leasetimer", "internal/state/cost", "internal/state/results",
 }

@@ -75,8 +75,8 @@ func (w *incrementer) do(ctx context.Context, in *incr) {
 // One of pinEach requests of TestExactlyOnce makes a pin.
 const pinEach = 21
 
-// Clients increment a counter and make some pins under idempotency keys, while leaders are killed and disconnected. They
-// retry each request that got no response, and some that got one. Each request must be applied exactly once, and a retry
+// Clients increment a counter and make some pins under ordinary and numbered keys, while leaders are killed and disconnected.
+// They retry each request that got no response, and some that got one. Each request must be applied exactly once, and a retry
 // must get the first response.
 func TestExactlyOnce(t *testing.T) {
 	t.Parallel()
@@ -97,6 +97,7 @@ func TestExactlyOnce(t *testing.T) {
 	for i := range workers {
 		w := &incrementer{c: c, rng: rand.New(rand.NewPCG(seed, uint64(300+i))), replays: &replays, done: &done}
 		workers[i] = w
+		sequence := i
 		wg.Go(func() {
 			for {
 				select {
@@ -109,6 +110,9 @@ func TestExactlyOnce(t *testing.T) {
 					return
 				}
 				incrs[i].key, incrs[i].pin = fmt.Sprintf("incr %d", i), i%pinEach == pinEach-1
+				if i%2 == 0 { // each worker has a sequence of its own
+					incrs[i].key = fmt.Sprintf("sett-seq:%026d:%d:%[2]d", sequence, i)
+				}
 				w.do(ctx, &incrs[i])
 			}
 		})

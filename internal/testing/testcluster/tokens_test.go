@@ -130,6 +130,8 @@ func TestRetryAfterItsTokenHasChanged(t *testing.T) {
 	admin := kv.Policy{Name: "admin", Cluster: []kv.Permission{kv.PermissionAuth}}
 	changeAccess(t, c.Nodes[0], kv.AccessChange{SetPolicy: &admin})
 
+	numbered := fmt.Sprintf("sett-seq:%026d:0:0", 1)
+	incr(numbered, "first", "1")
 	incr("created", "first", "1")
 	set("writer", "first")
 	incr("created", "first", "1")
@@ -148,6 +150,7 @@ func TestRetryAfterItsTokenHasChanged(t *testing.T) {
 	set("other", "other")
 	changeAccess(t, c.Nodes[0], kv.AccessChange{Enable: true})
 	incr("enabled", "third", "1")
+	incr(numbered, "third", "1")
 	incr("enabled", "other", "2") // each token has keys of its own
 }
 

@@ -151,6 +151,7 @@ func upgradeFrom(t *testing.T, from release) {
 	ledger := blackbox.NewLedger(nil)
 	stopLoad := blackbox.Load{Endpoints: c.URLs(), Ledger: ledger, Rate: 40}.Start(c.ctx)
 	defer stopLoad()
+	stopCounter := c.startCounter()
 
 	// checkMixed makes leader lead, and sends requests of newer feature levels to an upgraded node while n3 is still old.
 	checkMixed := func(upgraded, leader *member) {
@@ -197,6 +198,7 @@ func upgradeFrom(t *testing.T, from release) {
 	c.restartBehind(n1, this, args) // the snapshot has a list of terms
 	c.check(n1, s)
 	stopLoad()
+	stopCounter()
 	must(t, blackbox.Await(c.ctx, "a key to expire", func(context.Context) error {
 		if r := c.request(http.MethodGet, n1.URL+"/v1/kv/brief", ""); r.Status != http.StatusNotFound {
 			return fmt.Errorf("%+v", r)

@@ -160,7 +160,7 @@ var ours = map[string][]string{
 
 	// Tests that use Sett as a user does, and their tools.
 	"internal/testing/blackbox":    {"internal/base/sleep"},
-	"internal/testing/compat":      {"internal/testing/blackbox"},
+	"internal/testing/compat":      {"client", "kv", "internal/base/sleep", "internal/testing/blackbox"},
 	"internal/testing/faulttest":   {"client", "internal/base/sleep", "internal/testing/blackbox", "internal/testing/histories"},
 	"internal/testing/faultdisk":   {"internal/base/sleep"},
 	"internal/testing/soak":        {"internal/testing/procs", "client", "kv", "wire", "internal/testing/blackbox", "internal/testing/faultdisk", "internal/testing/histories", "internal/base/sleep", "internal/cli/etcdimport"},

@@ -246,7 +246,7 @@ func TestTombstoneRangesAreBounded(t *testing.T) {
 	long := strings.Repeat("k", MaxKeyBytes-10)
 	for i := range 2 * maxRangeBytes / len(long) {
 		from := fmt.Sprintf("z%04d", i)
-		rs.learn(rs.claim([]byte(from), ScanOptions{End: lastKey}), tombstoneRange{lo: from, hi: from + long, entries: 1000 + i}, 0)
+		rs.learn(rs.claim([]byte(from), ScanOptions{End: lastKey}), tombstoneRange{lo: from, hi: from + long, entries: 4*maxRanges + i}, 0)
 	}
 	bytes := 0
 	for _, r := range rs.list {

@@ -95,3 +95,12 @@ func TestIndexOfChangesAgreesWithTheDisk(t *testing.T) {
 		}
 	}
 }
+
+func TestBigRevisionCostsLaterScansOfThePastNothing(t *testing.T) {
+	m := newMachine(t)
+	rev := m.putNumbered("a/%d", 10)
+	m.putNumbered("b/%05d"+strings.Repeat("k", 500), 3000)
+	if n := testing.AllocsPerRun(1, func() { m.count(kv.PrefixRange("a/"), rev) }); n > 1000 { // each decoded change allocates
+		t.Errorf("a count and a scan of ten keys allocate %v times", n)
+	}
+}

@@ -97,7 +97,7 @@ func (l *Listing) countDirectory(ctx context.Context, directory string) (*mark, 
 		return nil, nil
 	}
 	for part, err := range im.Changes(im.Rev + 1) {
-		if err = cmp.Or(err, ctx.Err()); err != nil || uint64(part.Len()) > changes {
+		if err = cmp.Or(err, ctx.Err()); err != nil || part.Big || uint64(part.Len()) > changes {
 			return nil, err
 		}
 		changes -= uint64(part.Len())

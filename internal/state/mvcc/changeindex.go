@@ -39,17 +39,20 @@ type segment struct {
 	first, last kv.Revision
 	changes     []KeyChange
 	bytes       int
+	big         bool // it only marks its one revision as too big
 
 	sort  sync.Once
 	byKey []int32 // positions in changes
 }
 
-func (s *segment) full() bool { return s.bytes >= segmentBytes }
+func (s *segment) full() bool { return s.big || s.bytes >= segmentBytes }
 
 // Part is a run of consecutive changes.
 type Part struct {
 	// Last is the revision of the end of the part. If it is a big one, the next part may continue it.
 	Last kv.Revision
+	// Big marks an empty part before a revision that is too big for the index. Each reader decodes that one anew.
+	Big bool
 
 	of       *segment
 	from, to int
@@ -122,8 +125,8 @@ func (im *Image) Changes(from kv.Revision) iter.Seq2[Part, error] {
 			case err != nil:
 				yield(Part{}, err)
 				return
-			case s == nil:
-				if !im.bigRevision(from, yield) {
+			case s.big:
+				if !yield(Part{Last: from - 1, Big: true, of: s}, nil) || !im.bigRevision(from, yield) {
 					return
 				}
 			case !yield(s.part(from, im.State.Rev), nil):
@@ -169,7 +172,7 @@ func (s *segment) add(b *Block, from kv.Revision) {
 	}
 }
 
-// segment returns a segment with revision rev, or nil if that revision is too big for one.
+// segment returns a segment with revision rev.
 func (x *ChangeIndex) segment(im *Image, rev kv.Revision) (*segment, error) {
 	if s := x.find(im, rev); s != nil {
 		return s, nil
@@ -186,8 +189,11 @@ func (x *ChangeIndex) segment(im *Image, rev kv.Revision) (*segment, error) {
 	} else {
 		before = nil
 	}
-	if err := s.read(im, rev); err != nil || s.last < rev {
+	if err := s.read(im, rev); err != nil {
 		return nil, err
+	}
+	if s.last < rev {
+		s, before = &segment{first: rev, last: rev, big: true}, nil
 	}
 	x.keep(im, s, before)
 	return s, nil
@@ -257,7 +263,7 @@ func (im *Image) changedSince(r kv.Range) (keys []string, ok bool) {
 	}
 	read := 0
 	for part, err := range im.Changes(im.Rev + 1) {
-		if read += part.Len(); err != nil || read > recentChanges {
+		if read += part.Len(); err != nil || part.Big || read > recentChanges {
 			return nil, false
 		}
 		for c := range part.In(r) {

@@ -15,11 +15,11 @@ import (
 
 const (
 	// Window is the longest time that a command with an idempotency key may take from the request to its
-	// application, in cluster milliseconds. It equals the longest time of a request. Keep is how long a result is
-	// stored. A retry may arrive at the end of the promised time and take another Window. It must still
-	// find the stored result, or it would be applied a second time.
+	// application, in cluster milliseconds. It equals the longest time of a request.
 	Window = uint64(kv.OnceWindow / time.Millisecond)
-	Keep   = 2*Window + 10_000
+	// Keep is how long a result is stored. A retry may arrive at the end of the promised time and take another Window.
+	// It must still find the stored result, or it would be applied a second time.
+	Keep = 2*Window + 10_000
 	// overheadBytes is the size that a record counts for in addition to its body.
 	overheadBytes = 96
 

@@ -258,8 +258,8 @@ func (f *bootstrapper) detail() string {
 	if m.expect == 0 {
 		return ""
 	}
-	if p, found := m.heir(v); found {
-		return p.Name + " has the data of etcd and this node has none, so it forms no cluster and waits to join; ask that member why it is not ready"
+	if m.yields(v) {
+		return m.heir + " has the data of etcd and this node has none, so it forms no cluster and waits to join; start that member, or ask it why it is not ready"
 	}
 	cand := m.candidates(v)
 	names := make([]string, len(cand))
@@ -279,7 +279,7 @@ func (f *bootstrapper) detail() string {
 		case p.Name == m.self.Name:
 			s += fmt.Sprintf("; another node is called %s too (server %s, %s): give one of them another id", p.Name, p.ServerID, p.GossipAddr)
 		case m.takeover && !p.Takeover:
-			s += fmt.Sprintf("; %s has no data of etcd: put its member/ back; %s", p.Name, IfMajorityIsLost)
+			s += fmt.Sprintf("; %s has no data of etcd: replace its empty member/ by etcd's; %s", p.Name, IfMajorityIsLost)
 		case p.Promised:
 			s += fmt.Sprintf("; %s holds a promise to a proposer", p.Name)
 		}

@@ -3,7 +3,8 @@ package cluster
 import "fmt"
 
 // IfMajorityIsLost is the remedy for a takeover that lacks the data of a majority of etcd's members.
-const IfMajorityIsLost = "if a majority has lost its data, start the member with the newest data with --force-new-cluster, or restore a snapshot"
+const IfMajorityIsLost = "if a majority has lost its data, start the member with the newest data with --force-new-cluster " +
+	"and add the others with etcdctl member add, or restore a snapshot on all"
 
 // EtcdData says how far the data reaches that etcd has left in a node's data directory. Indexes and terms are those of etcd's log.
 type EtcdData struct {
@@ -37,6 +38,6 @@ func (w *world) outcast(member uint64) string {
 	if _, found := w.byNumber(member); found || member == 0 || w.peers[w.self].Takeover {
 		return ""
 	}
-	return fmt.Sprintf("has etcd's files of the member %x, which was removed or belongs to another cluster: to add it, empty its data directory; "+
-		"to restore a snapshot, stop all members and restore it on each", member)
+	return fmt.Sprintf("has etcd's files of the member %x, which was removed or belongs to another cluster. Keep the files until you have checked that "+
+		"the running cluster has your data: members without files may have formed an empty one. To join it, move everything out of the data directory", member)
 }

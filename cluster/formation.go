@@ -99,10 +99,13 @@ func (v view) formed() (sighting, bool) {
 	return find(v.peers, func(p sighting) bool { return p.ClusterID != "" })
 }
 
-// heir returns a peer that continues a cluster of etcd, if this node has no data of etcd. An empty cluster beside that peer would
-// serve etcd's clients without their keys and logins.
-func (f *formation) heir(v view) (sighting, bool) {
-	return find(v.peers, func(p sighting) bool { return p.Takeover && !f.takeover })
+// yields reports whether this node has no data of etcd, and has seen a peer that has. An empty cluster would serve etcd's
+// clients without their keys and logins, also while that peer restarts.
+func (f *formation) yields(v view) bool {
+	if p, found := find(v.peers, func(p sighting) bool { return p.Takeover && !f.takeover }); found {
+		f.heir = p.Name
+	}
+	return f.heir != ""
 }
 
 // Intervals of formation. Safety does not depend on them.
@@ -139,6 +142,7 @@ type formation struct {
 
 	lastView  []founder // the candidates
 	viewSince time.Time
+	heir      string // see yields
 }
 
 // tick makes the next step and returns the messages to send. Its errors come from the ledger.
@@ -212,7 +216,7 @@ func (f *formation) dissenter(v view) (sighting, bool) {
 // propose makes a new configuration and promises this node to it, if this node is the
 // lowest of enough candidates.
 func (f *formation) propose(now time.Time, v view) error {
-	if _, found := f.heir(v); found || !f.eligible || now.Before(f.nextTry) {
+	if f.yields(v) || !f.eligible || now.Before(f.nextTry) {
 		return nil
 	}
 	founders := []founder{f.self}
@@ -386,8 +390,8 @@ func (f *formation) onPromise(m message, v view) (response, error) {
 	if x, formed := v.formed(); formed {
 		return refuse("it sees cluster " + x.ClusterID)
 	}
-	if x, found := f.heir(v); found {
-		return refuse("it sees " + x.Name + ", which has the data of etcd")
+	if f.yields(v) {
+		return refuse("it has seen " + f.heir + ", which has the data of etcd")
 	}
 	p := &promise{Proposer: m.From, ClusterID: m.ClusterID, Founders: slices.Clone(m.Founders)}
 	return response{Kind: ansGranted}, f.hold(p)

@@ -111,7 +111,7 @@ func (r *reconciler) stranger(w *world, p sighting, id identity) string {
 		return ""
 	case a.Token != tokenOf(w.clusterID) && a.Token != hashToken(r.c.cfg.Token):
 		return "has another --initial-cluster-token than the cluster, and its --initial-cluster does not list " +
-			"the cluster's members: correct the addresses in the list, or the token"
+			"the cluster's members: correct the addresses in the list or the token, or add the member with etcdctl member add"
 	case p.Expect == 0 || w.hasRecordOf(id.ID):
 		return ""
 	}

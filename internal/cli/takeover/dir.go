@@ -101,7 +101,7 @@ func (t *Takeover) settle() (done bool, err error) {
 func checkWithoutFiles(dir string) error {
 	old, err := readOrigin(dir)
 	if err == nil && old.exists && !old.Done {
-		return fmt.Errorf("etcd's files have left %s before Sett had taken their data over: put member/ back, or empty the directory", dir)
+		return fmt.Errorf("etcd's files have left %s before Sett had taken their data over: replace member/ by etcd's, or empty the directory", dir)
 	}
 	return err
 }

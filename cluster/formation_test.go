@@ -636,7 +636,7 @@ func TestNoEmptyClusterBesideTheDataOfEtcd(t *testing.T) {
 	for _, takeover := range []bool{false, true} {
 		v := view{peers: make([]sighting, 2)}
 		v.peers[0].ServerID, v.peers[0].Name, v.peers[0].RaftAddr, v.peers[0].Expect = "b", "b", "b:1", 2
-		v.peers[1].ServerID, v.peers[1].Takeover = "c", takeover
+		v.peers[1].ServerID, v.peers[1].Name, v.peers[1].Takeover = "c", "c", takeover
 		machine := func(i int) *formation {
 			return &formation{self: founders[i], expect: 2, eligible: true, ledger: &simDisk{d: &durable{}}, newID: func() string { return "id" }}
 		}

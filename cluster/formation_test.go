@@ -642,9 +642,12 @@ func TestNoEmptyClusterBesideTheDataOfEtcd(t *testing.T) {
 		}
 		a, now := machine(0), time.Now()
 		_, err1 := a.tick(now, v)
-		out, err2 := a.tick(now.Add(time.Minute), view{peers: v.peers[:1]}) // c has stopped
-		got, err3 := machine(1).handle(message{Kind: msgPromise, From: "a", Target: "b", Proposer: "a", ClusterID: "id", Founders: founders}, v)
-		if err := errors.Join(err1, err2, err3); err != nil || (len(out) == 0) != takeover || (got.Kind == ansRefused) != takeover {
+		later := view{peers: v.peers[:1]} // c has stopped
+		_, err2 := a.tick(now.Add(time.Minute), later)
+		_, err3 := a.tick(now.Add(time.Minute+settleFor), later)
+		out := a.ledger.load().Promise
+		got, err4 := machine(1).handle(message{Kind: msgPromise, From: "a", Target: "b", Proposer: "a", ClusterID: "id", Founders: founders}, v)
+		if err := errors.Join(err1, err2, err3, err4); err != nil || (out == nil) != takeover || (got.Kind == ansRefused) != takeover {
 			t.Errorf("with a takeover %t: the proposal is %v, the response %v: %v", takeover, out, got, err)
 		}
 	}

@@ -106,21 +106,6 @@ func (s *standIns) listAll(state string) {
 	s.flags = []string{"--initial-cluster", strings.Join(list, ","), "--initial-cluster-state", state, "--strict-reconfig-check=false"}
 }
 
-// expectUnready waits until the readiness of member i gives a reason.
-func (s *standIns) expectUnready(i int, reason string) {
-	s.t.Helper()
-	check.Must(s.t, blackbox.Await(s.context(), reason, func(ctx context.Context) error {
-		got, err := blackbox.Send(ctx, "GET", s.clients[i]+"/readyz?verbose", "")
-		if err == nil && got.OK() {
-			s.t.Fatalf("member %d is ready: %s", i, got)
-		}
-		if err == nil && !got.Has(reason) {
-			err = errors.New(got.String())
-		}
-		return err
-	}))
-}
-
 func (s *standIns) context() context.Context {
 	ctx, cancel := context.WithTimeout(s.t.Context(), 2*time.Minute)
 	s.t.Cleanup(cancel)
@@ -157,10 +142,22 @@ func (s *standIns) expect(i int, n uint64) {
 // expectRefusal waits until member i gives a reason for not being ready, and checks that it serves no read.
 func (s *standIns) expectRefusal(i int, reason string) {
 	s.t.Helper()
+	s.expectFailure(i, "/v1/kv?prefix=/", reason)
+}
+
+// expectUnready waits until the readiness of member i gives a reason.
+func (s *standIns) expectUnready(i int, reason string) {
+	s.t.Helper()
+	s.expectFailure(i, "/readyz?verbose", reason)
+}
+
+// expectFailure waits until a GET of path on member i fails with a reason. It must not succeed meanwhile.
+func (s *standIns) expectFailure(i int, path, reason string) {
+	s.t.Helper()
 	check.Must(s.t, blackbox.Await(s.context(), reason, func(ctx context.Context) error {
-		got, err := blackbox.Send(ctx, "GET", s.clients[i]+"/v1/kv?prefix=/", "")
+		got, err := blackbox.Send(ctx, "GET", s.clients[i]+path, "")
 		if err == nil && got.OK() {
-			s.t.Fatalf("member %d serves: %.200s", i, got)
+			s.t.Fatalf("member %d serves %s: %.200s", i, path, got)
 		}
 		if err == nil && !got.Has(reason) {
 			err = errors.New(got.String())

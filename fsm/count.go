@@ -49,7 +49,7 @@ func (l *Listing) Next() bool {
 const (
 	// aheadSteps is how many keys Count passes before its range for each key in it.
 	aheadSteps = 8
-	// fewKeys are counted sooner than the changes since a past revision.
+	// fewKeys is the step of a count. A range of no more keys gets no mark.
 	fewKeys = 32
 )
 

@@ -19,6 +19,8 @@ type ack struct {
 	match, matchTerm uint64
 	// roundTrip is how long the newest message without entries took, 0 if that is not known.
 	roundTrip time.Duration
+	// distance is the shortest roundTrip of the term, which has the least of queues and disks in it.
+	distance time.Duration
 }
 
 // ackTable holds one ack for each server that has ever responded.
@@ -40,7 +42,11 @@ func (t *ackTable) record(id string, a ack) {
 	if old.term > a.term {
 		return
 	}
+	a.distance = a.roundTrip
 	if old.term == a.term {
+		if old.distance > 0 && (a.distance == 0 || old.distance < a.distance) {
+			a.distance = old.distance
+		}
 		if old.sent.After(a.sent) {
 			a.sent = old.sent
 		}

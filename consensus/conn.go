@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// rpcInstallSnapshot is the first byte of an InstallSnapshot request.
+	// The first byte of a request tells its type.
+	rpcAppendEntries   = 0
 	rpcInstallSnapshot = 2
 	// snapshotStall bounds one read or write of a snapshot's bytes. raft's own timeout for the sender grows
 	// with the size (eleven hours for 1 GiB), and the receiver, whose main loop waits for the bytes, has none.
@@ -32,8 +33,9 @@ const (
 	minRate = 64 << 10
 )
 
-// conn is a connection after its handshake. raft sends one request and then waits for its response (no
-// pipelining). So the first byte after a change of direction is the first byte of a message and tells its type.
+// conn is a connection after its handshake. raft sends one request and then waits for its response. So the first byte
+// after a change of direction is the first byte of a message and tells its type. On the receiving end of a pipe it may be any
+// byte; the rest of that message then at worst gets the wider limits of a snapshot.
 type conn struct {
 	net.Conn
 	link      *link
@@ -210,13 +212,21 @@ func (e *dialError) Unwrap() error { return e.error }
 
 // Dial connects to a server. The argument server is a result of locate.
 func (s *streamLayer) Dial(server raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
-	link := s.link(string(server))
-	to := peer.Target{Server: string(server), Addr: *link.addr.Load()}
+	c, err := s.dial(server, timeout)
+	if err != nil {
+		return nil, err
+	}
+	return &conn{Conn: c, link: s.link(string(server)), ioTimeout: s.ioTimeout, outbound: true}, nil
+}
+
+// dial is Dial for a caller that sets deadlines itself.
+func (s *streamLayer) dial(server raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	to := peer.Target{Server: string(server), Addr: *s.link(string(server)).addr.Load()}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	c, err := s.Streams.Dial(ctx, to)
 	if err != nil {
 		return nil, &dialError{err}
 	}
-	return &conn{Conn: c, link: link, ioTimeout: s.ioTimeout, outbound: true}, nil
+	return c, nil
 }

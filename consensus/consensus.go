@@ -261,7 +261,7 @@ func Open(cfg Config) (*Consensus, error) {
 	c.goRun(c.runFailover)
 	c.goRun(c.runSurvey)
 	c.goRun(c.runLogKeeper)
-	for range proposeWindow {
+	for range maxFlight {
 		c.goRun(c.runProposer)
 	}
 	return c, nil

@@ -26,7 +26,7 @@ type courier struct {
 	told    atomic.Uint64 // the highest commit index in a message to the server
 	awaited atomic.Uint64 // the highest index for which a reader on the server has waited
 
-	early atomic.Pointer[earlyAppend] // the newest one for the server, until raft requests that message
+	pipe pipe // for the server's entries
 }
 
 // courier returns the courier of server id. It runs until Shutdown.

@@ -25,16 +25,8 @@ func (l raftLogs) StoreLogs(logs []*raft.Log) error {
 	return l.meteredLogs.StoreLogs(logs)
 }
 
-// earlyAppend is an AppendEntries message that was sent before raft requested it.
-type earlyAppend struct {
-	args *raft.AppendEntriesRequest
-	done chan struct{} // closed when resp and err are set
-	resp raft.AppendEntriesResponse
-	err  error
-}
-
-// sendEarly sends logs, which raft is about to write, to each voter that has acknowledged all entries before
-// them. raft sends them to the other followers after the write. sendEarly does nothing on a server that does
+// sendEarly sends logs, which raft is about to write, to each voter that has acknowledged the entries before them or has
+// them on their way. raft sends them to the other followers after the write. sendEarly does nothing on a server that does
 // not lead.
 func (t *transport) sendEarly(logs []*raft.Log) {
 	first := logs[0]
@@ -42,35 +34,33 @@ func (t *transport) sendEarly(logs []*raft.Log) {
 		return
 	}
 	for _, s := range t.c.servers() {
-		a, ok := t.c.acks.get(string(s.ID), first.Term) // ok is false for this server itself
-		if !ok || a.match != first.Index-1 || s.Suffrage != raft.Voter {
-			continue
-		}
-		e := &earlyAppend{done: make(chan struct{}), args: &raft.AppendEntriesRequest{
-			RPCHeader: t.header(), Term: first.Term, PrevLogEntry: a.match, PrevLogTerm: a.matchTerm,
-			Entries: logs, LeaderCommitIndex: t.c.raft.CommitIndex(),
-		}}
-		trimEntries(e.args)
-		started := t.c.goRun(func() {
-			defer close(e.done)
-			e.err = t.append(s.ID, s.Address, e.args, &e.resp)
-		})
-		if started {
-			t.courier(s.ID).early.Store(e)
+		// ok is false for this server itself.
+		if a, ok := t.c.acks.get(string(s.ID), first.Term); ok && s.Suffrage == raft.Voter {
+			t.sendEarlyTo(s, a, logs)
 		}
 	}
 	runtime.Gosched() // lets the messages leave before this goroutine writes to the disk
 }
 
-// takeEarly removes and returns the early message whose entries are the first ones of args, or nil if there is none.
-// Both messages come from this leader's log in one term, so entries with the same index are equal.
-func (k *courier) takeEarly(args *raft.AppendEntriesRequest) *earlyAppend {
-	e := k.early.Load()
-	if e == nil || e.args.Term != args.Term || e.args.PrevLogEntry != args.PrevLogEntry || len(e.args.Entries) > len(args.Entries) {
-		return nil
+// sendEarlyTo sends logs to s, together with the few entries before them that s has not been sent.
+func (t *transport) sendEarlyTo(s raft.Server, a ack, logs []*raft.Log) {
+	p := &t.courier(s.ID).pipe
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	end, ok := p.endLocked(a)
+	missing := logs[0].Index - 1 - end.index
+	if !ok || missing > maxFlight {
+		return
 	}
-	if !k.early.CompareAndSwap(e, nil) { // a newer message has replaced it
-		return nil
+	entries := make([]*raft.Log, missing, int(missing)+len(logs))
+	for i := range entries {
+		entries[i] = new(raft.Log)
+		if t.c.logs.GetLog(end.index+1+uint64(i), entries[i]) != nil {
+			return
+		}
 	}
-	return e
+	t.sendLocked(p, s.ID, s.Address, &raft.AppendEntriesRequest{
+		RPCHeader: t.header(), Term: a.term, PrevLogEntry: end.index, PrevLogTerm: end.term,
+		Entries: append(entries, logs...), LeaderCommitIndex: t.c.raft.CommitIndex(),
+	})
 }

@@ -327,8 +327,20 @@ func TestEarlyResponsesCount(t *testing.T) {
 // leader crashes often, and sometimes two servers at once.
 func TestRandomCrashesWhileWriting(t *testing.T) {
 	t.Parallel()
+	t.Run("near", func(t *testing.T) { crashWhileWriting(t, false) })
+	t.Run("far", func(t *testing.T) { crashWhileWriting(t, true) })
+}
+
+func crashWhileWriting(t *testing.T, far bool) {
+	t.Parallel()
 	simulate(t, func(t *testing.T) {
 		dc := newDiskCluster(t)
+		heal := func() {
+			if dc.net.Heal(); far {
+				dc.spread(farTrip / 3)
+			}
+		}
+		heal()
 		rounds := long.Size(3, 20)
 		ctx, stop := context.WithCancel(context.Background())
 		defer stop()
@@ -385,7 +397,7 @@ func TestRandomCrashesWhileWriting(t *testing.T) {
 				dc.crash(n, rand.Uint64N(3))
 			}
 			publish()
-			dc.net.Heal()
+			heal()
 		}
 		stop()
 		clients.Wait()

@@ -27,12 +27,16 @@ const (
 	maxBatchBytes    = MaxEntryBytes - batchOverheadBytes
 	maxBatchCommands = 2048
 
-	// proposeWindow is how many entries of shared commands are in flight at once. The next entry is written
-	// while the previous one is acknowledged, applied and returned.
+	// proposeWindow is how many entries of shared commands are in flight at once if a quorum is near. The next entry is
+	// written while the previous one is acknowledged, applied and returned.
 	proposeWindow = 2
+	// farQuorum is the distance from which commands don't wait for the entries in flight. Up to maxFlight entries then follow
+	// each other, at least minSpacing apart unless they are full.
+	farQuorum  = 4 * time.Millisecond
+	minSpacing = 2 * time.Millisecond
 	// lightLoad and fullBatch decide whether a second entry is proposed while one is in flight. With fewer
 	// than lightLoad commands in flight, a new command is proposed at once. Otherwise new commands wait until
-	// those in flight are done, or until fullBatch commands wait. Each entry costs every server a round of
+	// those in flight are done, or until fullBatch commands or a full entry wait. Each entry costs every server a round of
 	// work, so a busy cluster is faster with few large entries.
 	lightLoad = 4
 	fullBatch = 128
@@ -65,6 +69,7 @@ const (
 
 type proposal struct {
 	cmd    []byte
+	bytes  int // that cmd takes in an entry
 	queued time.Time
 	state  atomic.Int32
 	done   chan outcome // buffered, so that finish never blocks
@@ -80,12 +85,16 @@ type outcome struct {
 type queue struct {
 	mu               sync.Mutex
 	waiting          []*proposal
-	commandsInFlight int // commands in entries that are in flight
+	waitingBytes     int
+	entriesInFlight  int
+	commandsInFlight int // in those entries
 	wanted           int // when so many commands wait, gathered gets a token
 	gathered         chan struct{}
 	skip             int           // how many more calls of gather don't wait
 	skips            int           // skip after the last useless wait; 0 after a useful one
-	wake             chan struct{} // at most one token per proposer
+	spacing          time.Duration // between two entries; 0 while a quorum is near
+	spaced           bool          // the spacing after the last entry has not passed yet
+	wake             chan struct{} // holds a token while an entry is due
 	inflight         atomic.Int64  // bytes of the commands that have no result yet
 	limit            int64
 	bigTokens        chan struct{}
@@ -93,7 +102,7 @@ type queue struct {
 
 func (q *queue) init(limit int64) {
 	q.limit = limit
-	q.wake = make(chan struct{}, proposeWindow)
+	q.wake = make(chan struct{}, 1)
 	q.gathered = make(chan struct{}, 1)
 	q.bigTokens = make(chan struct{}, bigCommands)
 }
@@ -111,13 +120,33 @@ func (q *queue) admit(n int64) bool {
 }
 
 func (q *queue) push(p *proposal) {
+	p.bytes = len(p.cmd) + perCommandBytes
 	q.mu.Lock()
-	q.waiting = append(q.waiting, p)
+	defer q.mu.Unlock()
+	q.waiting, q.waitingBytes = append(q.waiting, p), q.waitingBytes+p.bytes
 	if len(q.waiting) == q.wanted {
 		signal(q.gathered)
 	}
-	q.mu.Unlock()
-	signal(q.wake)
+	q.wakeLocked()
+}
+
+// dueLocked reports whether the waiting commands should be proposed now.
+func (q *queue) dueLocked() bool {
+	full := q.waitingBytes >= maxBatchBytes
+	switch {
+	case len(q.waiting) == 0:
+		return false
+	case q.spacing > 0:
+		return q.entriesInFlight < maxFlight && (full || !q.spaced)
+	}
+	return q.entriesInFlight < proposeWindow && (full || q.commandsInFlight < lightLoad || len(q.waiting) >= fullBatch)
+}
+
+// wakeLocked wakes a proposer if an entry is due.
+func (q *queue) wakeLocked() {
+	if q.dueLocked() {
+		signal(q.wake)
+	}
 }
 
 // abandon gives up a command that waits for an entry, and frees its memory. It returns false if the command is in an entry
@@ -185,36 +214,50 @@ func (q *queue) take() (batch []*proposal, more bool) {
 }
 
 // takeBatch is like take, for an entry that is in flight until batchDone. It returns nothing if the commands should
-// wait for those in flight. Call takeBatch again after batchDone; nothing else wakes the queue.
-func (q *queue) takeBatch() (batch []*proposal, more bool) {
+// wait for those in flight. Call takeBatch again after batchDone. distance is that of the nearest quorum.
+func (q *queue) takeBatch(distance time.Duration) (batch []*proposal) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.commandsInFlight >= lightLoad && len(q.waiting) < fullBatch {
-		return nil, false
+	if q.spacing = 0; distance >= farQuorum {
+		q.spacing = max(minSpacing, distance/(maxFlight*3/4))
 	}
-	batch, more = q.takeLocked()
-	q.commandsInFlight += len(batch)
-	return batch, more
+	if !q.dueLocked() {
+		return nil
+	}
+	if batch, _ = q.takeLocked(); len(batch) == 0 {
+		return nil
+	}
+	q.entriesInFlight, q.commandsInFlight = q.entriesInFlight+1, q.commandsInFlight+len(batch)
+	if q.spacing > 0 && !q.spaced {
+		q.spaced = true
+		time.AfterFunc(q.spacing, func() {
+			q.mu.Lock()
+			defer q.mu.Unlock()
+			q.spaced = false
+			q.wakeLocked()
+		})
+	}
+	q.wakeLocked()
+	return batch
 }
 
-// batchDone records that n commands are no longer in flight.
+// batchDone records that an entry of n commands is no longer in flight.
 func (q *queue) batchDone(n int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.commandsInFlight -= n
+	q.entriesInFlight, q.commandsInFlight = q.entriesInFlight-1, q.commandsInFlight-n
 }
 
 func (q *queue) takeLocked() (batch []*proposal, more bool) {
 	size, n := 0, 0
 	for _, p := range q.waiting {
-		cost := len(p.cmd) + perCommandBytes
-		if len(batch) > 0 && (size+cost > maxBatchBytes || len(batch) == maxBatchCommands) {
+		if len(batch) > 0 && (size+p.bytes > maxBatchBytes || len(batch) == maxBatchCommands) {
 			break
 		}
-		n++
+		n, q.waitingBytes = n+1, q.waitingBytes-p.bytes
 		if p.state.CompareAndSwap(stateQueued, stateProposed) {
 			batch = append(batch, p)
-			size += cost
+			size += p.bytes
 		}
 	}
 	rest := copy(q.waiting, q.waiting[n:])
@@ -289,7 +332,7 @@ func (c *Consensus) proposeShared(ctx context.Context, cmd []byte, start time.Ti
 }
 
 // runProposer takes waiting commands from the queue, proposes them as one entry and delivers the results.
-// proposeWindow proposers run at the same time.
+// maxFlight proposers run at the same time.
 func (c *Consensus) runProposer() {
 	for {
 		select {
@@ -299,19 +342,17 @@ func (c *Consensus) runProposer() {
 			return
 		}
 		for {
-			batch, more := c.queue.takeBatch()
+			_, distance, _ := c.quickestQuorum(c.raft.CurrentTerm(), func(a ack) time.Duration { return a.distance })
+			batch := c.queue.takeBatch(distance)
 			if len(batch) == 0 {
 				break
-			}
-			if more {
-				signal(c.queue.wake)
 			}
 			began := time.Now()
 			c.proposeBatch(batch)
 			if last := c.lastBatch.Swap(new(time.Now())); last == nil || began.Sub(*last) >= quietGap {
 				c.announceCommit()
 			}
-			if len(batch) >= lightLoad {
+			if len(batch) >= lightLoad && distance < farQuorum {
 				c.queue.gather(len(batch), time.Since(began))
 			}
 			c.queue.batchDone(len(batch))

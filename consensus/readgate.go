@@ -120,6 +120,16 @@ const minPatience = 2 * time.Millisecond
 // fastestVoters returns the voters with the shortest round trips that are a quorum together with this server, and how long they
 // may take. It returns none and no time if too few round trips are known.
 func (c *Consensus) fastestVoters(term uint64) (ids []raft.ServerID, patience time.Duration) {
+	ids, longest, ok := c.quickestQuorum(term, func(a ack) time.Duration { return a.roundTrip })
+	if !ok {
+		return nil, 0
+	}
+	return ids, minPatience + 2*longest
+}
+
+// quickestQuorum returns the voters with the shortest times that are a quorum together with this server, and the longest of
+// their times. A time of 0 is not known. ok is false if too few are known.
+func (c *Consensus) quickestQuorum(term uint64, timeOf func(ack) time.Duration) (ids []raft.ServerID, longest time.Duration, ok bool) {
 	type voter struct {
 		id        raft.ServerID
 		roundTrip time.Duration
@@ -133,19 +143,19 @@ func (c *Consensus) fastestVoters(term uint64) (ids []raft.ServerID, patience ti
 		voters++
 		if string(s.ID) == c.cfg.ServerID {
 			own = 1
-		} else if a, ok := c.acks.get(string(s.ID), term); ok && a.roundTrip > 0 {
-			known = append(known, voter{s.ID, a.roundTrip})
+		} else if a, ok := c.acks.get(string(s.ID), term); ok && timeOf(a) > 0 {
+			known = append(known, voter{s.ID, timeOf(a)})
 		}
 	}
 	need := voters/2 + 1 - own
 	if need > len(known) {
-		return nil, 0
+		return nil, 0, false
 	}
 	slices.SortFunc(known, func(a, b voter) int { return cmp.Compare(a.roundTrip, b.roundTrip) })
 	for _, v := range known[:need] {
-		ids, patience = append(ids, v.id), 2*v.roundTrip
+		ids, longest = append(ids, v.id), v.roundTrip
 	}
-	return ids, minPatience + patience
+	return ids, longest, true
 }
 
 // Witness is a server's statement that its current term was Term at some moment after its pending reads arrived.

@@ -43,8 +43,8 @@ func newTransport(c *Consensus, log hclog.Logger) *transport {
 			Logger:  log,
 			Stream:  c.stream,
 			MaxPool: maxPool,
-			// Invariant (one message at a time): one AppendEntries is in flight to each follower. With two, a
-			// temporary error of a follower can end its replication for good (hashicorp/raft #612). 1 disables pipelining.
+			// Invariant (one message at a time): raft waits for one AppendEntries to each follower. With two, a temporary
+			// error of a follower can end its replication for good (hashicorp/raft #612). 1 disables raft's pipelining; see pipe.
 			MaxRPCsInFlight: 1,
 			Timeout:         c.cfg.RPCTimeout,
 		}),
@@ -111,7 +111,11 @@ func (t *transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, arg
 	if isHeartbeat(args) {
 		return t.heartbeat(id, addr, args, resp)
 	}
-	err := t.replicate(id, addr, args, resp)
+	send := t.replicate
+	if len(args.Entries) == 0 {
+		send = t.append
+	}
+	err := send(id, addr, args, resp)
 	if err == nil {
 		return nil
 	}
@@ -123,16 +127,6 @@ func (t *transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, arg
 	// If this returned the error, raft would wait for its CommitTimeout before it retries. Send the message without
 	// entries instead: after its response, raft sends the entries at once.
 	t.log.Error("failed to appendEntries to", "peer", id, "error", err)
-	return t.append(id, addr, args, resp)
-}
-
-func (t *transport) replicate(id raft.ServerID, addr raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	if e := t.courier(id).takeEarly(args); e != nil {
-		<-e.done
-		args.Entries, *resp = args.Entries[:len(e.args.Entries)], e.resp // raft sends the rest next
-		return e.err
-	}
-	trimEntries(args)
 	return t.append(id, addr, args, resp)
 }
 
@@ -184,24 +178,33 @@ func (c *Consensus) server(id raft.ServerID) (raft.Server, bool) {
 	return raft.Server{}, false
 }
 
-// append sends a message, and records what the response confirms.
+// append sends a message without entries on a connection of raft's pool.
+func (t *transport) append(id raft.ServerID, addr raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	return call(func() error {
+		return t.exchange(id, args, resp, func() error { return t.NetworkTransport.AppendEntries(id, t.target(id, addr), args, resp) })
+	})
+}
+
+// lastOf returns the last entry of a message, or the one that a message without entries names.
+func lastOf(args *raft.AppendEntriesRequest) entryID {
+	if n := len(args.Entries); n > 0 {
+		return entryID{index: args.Entries[n-1].Index, term: args.Entries[n-1].Term}
+	}
+	return entryID{index: args.PrevLogEntry, term: args.PrevLogTerm}
+}
+
+// exchange calls send, which sends args and sets resp, and records what the response confirms.
 //
 // Invariant (commit what matches): the commit index in a message never exceeds the message's last entry. The follower's
 // log may differ from ours after that entry, and raft v1.8.0 would apply those entries too. raft builds such messages:
 // it chooses their last entry first, and reads the commit index later.
-func (t *transport) append(id raft.ServerID, addr raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	last, lastTerm := args.PrevLogEntry, args.PrevLogTerm
-	if n := len(args.Entries); n > 0 {
-		last, lastTerm = args.Entries[n-1].Index, args.Entries[n-1].Term
-	}
-	args.LeaderCommitIndex = min(args.LeaderCommitIndex, last)
-	var sent time.Time
+func (t *transport) exchange(id raft.ServerID, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse, send func() error) error {
+	last := lastOf(args)
+	args.LeaderCommitIndex = min(args.LeaderCommitIndex, last.index)
 	courier := t.courier(id)
 	raise(&courier.told, args.LeaderCommitIndex)
-	err := call(func() error {
-		sent = time.Now()
-		return t.NetworkTransport.AppendEntries(id, t.target(id, addr), args, resp)
-	})
+	sent := time.Now()
+	err := send()
 	if err == nil && resp.Term > args.Term {
 		t.c.acks.record(string(id), ack{term: resp.Term}) // it confirms nothing more in this leader's term
 		signal(t.c.kick)                                  // raft steps down if a heartbeat that it has sent for VerifyLeader is rejected
@@ -211,7 +214,7 @@ func (t *transport) append(id raft.ServerID, addr raft.ServerAddress, args *raft
 	}
 	a := ack{term: args.Term, sent: sent}
 	if !fromInbox(resp) {
-		a.toRaft, a.match, a.matchTerm = sent, last, lastTerm
+		a.toRaft, a.match, a.matchTerm = sent, last.index, last.term
 	}
 	if len(args.Entries) == 0 {
 		if a.roundTrip = time.Since(sent); t.c.cfg.OnRoundTrip != nil {
@@ -225,17 +228,17 @@ func (t *transport) append(id raft.ServerID, addr raft.ServerAddress, args *raft
 	return nil
 }
 
-// trimEntries removes the entries beyond maxBodyBytes. raft sends them in the next message, as it does with
-// those beyond MaxAppendEntries.
-func trimEntries(args *raft.AppendEntriesRequest) {
-	size := 0
+// trimEntries removes the entries beyond maxBodyBytes, and returns the size of the others. raft sends the rest in the next
+// message, as it does with those beyond MaxAppendEntries.
+func trimEntries(args *raft.AppendEntriesRequest) (size int) {
 	for i, e := range args.Entries {
-		size += len(e.Data)
-		if i > 0 && size > maxBodyBytes {
+		if i > 0 && size+len(e.Data) > maxBodyBytes {
 			args.Entries = args.Entries[:i]
-			return
+			break
 		}
+		size += len(e.Data)
 	}
+	return size
 }
 
 func isHeartbeat(a *raft.AppendEntriesRequest) bool {
@@ -244,7 +247,7 @@ func isHeartbeat(a *raft.AppendEntriesRequest) bool {
 
 // withCommitIndex returns a copy of a heartbeat that also carries the commit index.
 //
-// The copy names the last entry that the follower is known to share with this leader, and append limits the commit
+// The copy names the last entry that the follower is known to share with this leader, and exchange limits the commit
 // index to it. The role is checked after the index was read, because the index could otherwise come from another leader.
 func (t *transport) withCommitIndex(id raft.ServerID, args *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	a, ok := t.c.acks.get(string(id), args.Term)

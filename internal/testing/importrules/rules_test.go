@@ -241,12 +241,12 @@ var doors = map[string]map[string]reach{
 		"httpapi": anywhere, "internal/front/etcdapi": anywhere, "consensus": anywhere, "node": anywhere,
 	},
 	// raft logs to hclog; consensus converts this to log/slog.
-	"github.com/hashicorp/go-hclog": {"consensus": anywhere, "raftstore": inTests},
-	"github.com/cenkalti/backoff":   {"backup/target": anywhere, "client": anywhere},
-	"github.com/google/uuid":        {"cluster": anywhere, "node": anywhere},
-	"github.com/gofrs/flock":        {"node": anywhere, "internal/cli/devcluster": oneFile, "internal/cli/contexts": oneFile},
-	// Keeps the keys that a transaction changes in order, for reads of ranges.
+	"github.com/hashicorp/go-hclog":             {"consensus": anywhere, "raftstore": inTests},
+	"github.com/cenkalti/backoff":               {"backup/target": anywhere, "client": anywhere},
+	"github.com/google/uuid":                    {"cluster": anywhere, "node": anywhere},
+	"github.com/gofrs/flock":                    {"node": anywhere, "internal/cli/devcluster": oneFile, "internal/cli/contexts": oneFile},
 	"github.com/hashicorp/go-msgpack/codec":     {"raftstore": oneFile},
+	"github.com/hashicorp/go-msgpack/v2":        {"consensus": oneFile},
 	"github.com/grpc-ecosystem/grpc-gateway/v2": {"internal/front/etcdapi": oneFile},
 	"github.com/coder/websocket":                {"internal/front/etcdapi": oneFile},
 	"github.com/google/btree":                   {"fsm": anywhere},

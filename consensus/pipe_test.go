@@ -1,0 +1,156 @@
+package consensus
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// farTrip is the round trip between two servers that are far apart. All times here are those of the simulated clock.
+const farTrip = 30 * time.Millisecond
+
+// spread puts the servers farTrip apart. Call it before they have a leader, which remembers the shortest round trip.
+func (tc *testCluster) spread(jitter time.Duration) {
+	for _, from := range tc.ids() {
+		for _, to := range tc.ids() {
+			tc.net.SetDelay(from, to, farTrip/2, jitter)
+		}
+	}
+}
+
+// farLeader spreads the servers, and returns the leader once it knows their distances and they have its log.
+func (tc *testCluster) farLeader() *testNode {
+	tc.spread(0)
+	l := tc.leader()
+	tc.put("first")
+	for _, f := range tc.followers(l) {
+		tc.until("the leader knows "+f.id, func() bool {
+			a, _ := l.c.acks.get(f.id, l.c.Term())
+			return a.distance >= farTrip && a.match == l.c.LastIndex()
+		})
+	}
+	return l
+}
+
+func TestFarWritesDoNotWaitForEachOther(t *testing.T) {
+	t.Parallel()
+	for name, load := range map[string]struct {
+		n, bytes int
+		pause    time.Duration
+	}{
+		"300 a second":    {300, 256, time.Second / 300},
+		"5 000 a second":  {2000, 256, time.Second / 5000},
+		"32 MiB a second": {300, 32 << 10, time.Millisecond},
+		"a burst":         {28, 32 << 10, 0}, // the test network holds 1 MiB of a connection
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			simulate(t, func(t *testing.T) {
+				tc := newCluster(t, 3, nil)
+				l := tc.farLeader()
+				var clients sync.WaitGroup
+				for i := range load.n {
+					clients.Go(func() {
+						began := time.Now()
+						_, _, err := l.c.Propose(context.Background(), fmt.Appendf(nil, "%*d", load.bytes, i))
+						if trips := float64(time.Since(began)) / float64(farTrip); err != nil || trips > 1.1 {
+							t.Errorf("write %d took %.2f round trips: %v", i, trips, err)
+						}
+					})
+					time.Sleep(load.pause)
+				}
+				clients.Wait()
+				tc.sameEverywhere()
+			})
+		})
+	}
+}
+
+// TestSilentFollowerGetsBoundedMessages: the other follower keeps the cluster writing.
+func TestSilentFollowerGetsBoundedMessages(t *testing.T) {
+	t.Parallel()
+	for _, size := range []int{10, maxBatchBytes - 100} {
+		simulate(t, func(t *testing.T) {
+			dc := newDiskCluster(t)
+			l := dc.farLeader()
+			silent := dc.followers(l)[0]
+			h := dc.disk(silent).holdAt(stepReceived)
+			var clients sync.WaitGroup
+			for i := range 3 * maxFlight {
+				clients.Go(func() { dc.put(fmt.Sprint(i, strings.Repeat("x", size))) })
+				time.Sleep(minSpacing)
+			}
+			clients.Wait()
+			p := &l.c.trans.courier(raft.ServerID(silent.id)).pipe
+			p.mu.Lock()
+			n, bytes := len(p.sent), 0
+			for _, m := range p.sent {
+				bytes += m.bytes
+			}
+			p.mu.Unlock()
+			if n < 2 || n > maxFlight || bytes > maxFlightBytes {
+				t.Errorf("commands of %d bytes: %d messages with %d bytes are in flight", size, n, bytes)
+			}
+			close(h.release)
+			dc.sameEverywhere()
+		})
+	}
+}
+
+// TestResponseConfirmsOnlyItsOwnEntries: three messages are in flight, and no follower writes the third. After the first
+// response raft asks for the other two together.
+func TestResponseConfirmsOnlyItsOwnEntries(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		dc := newDiskCluster(t)
+		l := dc.farLeader()
+		second := l.c.LastIndex() + 2
+		var clients sync.WaitGroup
+		for _, cmd := range []string{"a", "b", "c"} {
+			clients.Go(func() { dc.put(cmd) })
+			time.Sleep(2 * minSpacing)
+		}
+		time.Sleep(farTrip/2 - 3*minSpacing) // b has arrived, and c has not
+		var holds []*hold
+		for _, f := range dc.followers(l) {
+			holds = append(holds, dc.disk(f).holdAt(stepReceived))
+		}
+		for _, h := range holds {
+			if held := <-h.reached; held != second+1 {
+				t.Errorf("a follower is held at entry %d, want %d", held, second+1)
+			}
+		}
+		time.Sleep(3 * farTrip)
+		if commit := l.c.CommitIndex(); commit != second {
+			t.Errorf("the followers have the log up to %d; the commit index is %d", second, commit)
+		}
+		for _, h := range holds {
+			close(h.release)
+		}
+		clients.Wait()
+		dc.sameEverywhere()
+	})
+}
+
+// TestResponseOfAnEarlierTermIsNotUsed: a server that leads again may have other entries at the same indexes.
+func TestResponseOfAnEarlierTermIsNotUsed(t *testing.T) {
+	t.Parallel()
+	old := &message{term: 3, after: 10, last: entryID{term: 3, index: 12}, done: make(chan struct{}), resp: raft.AppendEntriesResponse{Term: 3, Success: true}}
+	close(old.done)
+	for term, want := range map[uint64]*message{3: old, 5: nil} {
+		p := pipe{sent: []*message{old}}
+		if got := p.findLocked(&raft.AppendEntriesRequest{Term: term, PrevLogEntry: 10}); got != want {
+			t.Errorf("term %d: got %+v, want %+v", term, got, want)
+		}
+		p.sent = []*message{old}
+		end, _ := p.endLocked(ack{term: term, match: 10, matchTerm: 2, distance: farTrip})
+		if continues := end == old.last; continues != (want != nil) {
+			t.Errorf("term %d: the next message follows entry %+v", term, end)
+		}
+	}
+}

@@ -101,6 +101,9 @@ func (it *Iterator) position() []byte {
 func (it *Iterator) next() (found bool, err error) {
 	defer dbdir.CatchPanic(&err)
 	r := it.r
+	if err := r.pending.wait(); err != nil {
+		return false, err
+	}
 	if err := r.enter(); err != nil {
 		return false, err
 	}

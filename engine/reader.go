@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"bytes"
+	"cmp"
 	"fmt"
 	"sync"
 	"time"
@@ -39,7 +41,7 @@ func (e *Engine) floor() uint64 {
 // floorLocked is floor with readers.mu held. New readers take the newest commit under mu, so they are never below it.
 func (e *Engine) floorLocked() uint64 {
 	if oldest := e.readers.ring.next; oldest != &e.readers.ring {
-		return oldest.at.seq
+		return oldest.floor
 	}
 	return e.newest.Load().seq
 }
@@ -65,6 +67,10 @@ type Reader struct {
 	e      *Engine
 	at     *commit
 	opened time.Time
+	// floor is the sequence number of the newest complete commit when the reader was opened. It is below that of at if the
+	// reader is from Writer.Continue; pending is then the commit at.
+	floor   uint64
+	pending *pendingCommit
 
 	// Guarded by e.readers.mu.
 	prev, next *Reader
@@ -84,8 +90,11 @@ type Reader struct {
 const manyGets = 16
 
 // Read opens a reader of the newest commit. It never waits for a commit.
-func (e *Engine) Read() (*Reader, error) {
-	r := &Reader{e: e, opened: time.Now(), maxAge: e.cfg.MaxReaderAge}
+func (e *Engine) Read() (*Reader, error) { return e.read(nil, nil) }
+
+// read opens a reader of the pending commit at, or of the newest commit if at is nil.
+func (e *Engine) read(at *commit, pending *pendingCommit) (*Reader, error) {
+	r := &Reader{e: e, pending: pending, opened: time.Now(), maxAge: e.cfg.MaxReaderAge}
 	rs := &e.readers
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
@@ -93,7 +102,8 @@ func (e *Engine) Read() (*Reader, error) {
 	if err := e.data.Usable(); err != nil {
 		return nil, err
 	}
-	r.at = e.newest.Load()
+	newest := e.newest.Load()
+	r.at, r.floor = cmp.Or(at, newest), newest.seq
 	r.prev, r.next = rs.ring.prev, &rs.ring
 	r.prev.next, rs.ring.prev = r, r
 	return r, nil
@@ -163,6 +173,9 @@ func (r *Reader) Get(key []byte) (value []byte, found bool, err error) {
 	}
 	defer r.mu.Unlock()
 	r.e.counters.reads.Add(1)
+	if k := r.pending.find(key); k != nil {
+		return bytes.Clone(k.value), !k.deleted, nil
+	}
 	if r.gets++; r.gets == manyGets {
 		r.recent = new(tree.Recent)
 	}
@@ -188,7 +201,7 @@ func (e *Engine) revokeOld() {
 	newest := e.newest.Load().seq
 	rs.mu.Lock()
 	var old []*Reader
-	for r := rs.ring.next; r != &rs.ring && r.at.seq < newest; r = r.next {
+	for r := rs.ring.next; r != &rs.ring && r.floor < newest; r = r.next {
 		if time.Since(r.opened) > r.maxAge {
 			old = append(old, r)
 		}

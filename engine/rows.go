@@ -107,7 +107,11 @@ func (r *Reader) GetCached(key []byte) (value []byte, found bool, err error) {
 	if err := r.enter(); err != nil {
 		return nil, false, err
 	}
+	pending := r.pending.find(key) != nil // the cache may still have the value before it
 	r.mu.Unlock()
+	if pending {
+		return r.Get(key)
+	}
 	if value, known := r.e.rows.get(key, r.at.seq); known {
 		r.e.counters.reads.Add(1)
 		return value, value != nil, nil

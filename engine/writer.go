@@ -102,6 +102,7 @@ type Writer struct {
 	undo        bool   // set for a rollback, whose parts list no keys
 	err         error  // the first error of Set or Delete
 	ended       bool
+	pending     *pendingCommit // of the last Continue, until Wait
 }
 
 // buffers are reused by the next writer.
@@ -110,6 +111,11 @@ type buffers struct {
 	keys  []writtenKey  // of the open transaction
 	list  []byte        // for listKeys
 	bytes []byte        // stored values; the transaction refers to them, so a full buffer is replaced and not grown
+}
+
+// alike returns new buffers that hold as much as b has in it.
+func (b *buffers) alike() buffers {
+	return buffers{txn: make([]tree.Change, 0, len(b.txn)*9/8), keys: make([]writtenKey, 0, len(b.keys)*9/8), bytes: make([]byte, 0, len(b.bytes)*9/8)}
 }
 
 type writtenKey struct {
@@ -283,8 +289,13 @@ func (w *Writer) Commit(state []byte) error {
 	return nil
 }
 
+// fits reports whether the open transaction has space for the entries that complete the commit.
+func (w *Writer) fits(state []byte) bool {
+	return w.size+int(w.lists)*entryBytes(len(partPrefix)+4, 0)+entryBytes(len(stateKey), len(state)) <= w.e.batchBytes
+}
+
 func (w *Writer) complete(state []byte) error {
-	if w.size+int(w.lists)*entryBytes(len(partPrefix)+4, 0)+entryBytes(len(stateKey), len(state)) > w.e.batchBytes && len(w.buf.keys) > 0 {
+	if !w.fits(state) && len(w.buf.keys) > 0 {
 		if err := w.writePart(); err != nil {
 			return err
 		}
@@ -317,6 +328,7 @@ func (w *Writer) Discard() {
 	if w.ended {
 		return
 	}
+	_ = w.Wait() // Engine.Err reports a failure
 	if w.lists > 0 && w.e.Err() == nil {
 		if err := w.e.rollBack(); err != nil {
 			_ = w.e.supervisor.Fail(err)
@@ -343,6 +355,9 @@ func (w *Writer) end() {
 //
 // Invariant (first error is final): Badger acknowledges writes after an error and loses them at the next start.
 func (w *Writer) write(seq uint64) error {
+	if err := w.Wait(); err != nil {
+		return err
+	}
 	e := w.e
 	e.tombstones.cut(w.buf.keys, w.seq)
 	e.rows.update(w.buf.keys, w.seq)

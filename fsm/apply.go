@@ -64,7 +64,12 @@ func (f *FSM) applyLocked(logs []Log, out [][]Result) error {
 	}
 	defer b.close()
 	f.responseBytes = 0
+	rest := 0
+	for _, l := range logs {
+		rest += len(l.Data)
+	}
 	for i, l := range logs {
+		b.left, rest = rest, rest-len(l.Data)
 		if f.skipReplayed(l.Index) {
 			continue
 		}
@@ -119,7 +124,10 @@ func (b *batch) applyEntry(l Log) ([]Result, error) {
 	if done {
 		return results, nil
 	}
+	b.ahead = f.lookAhead(cmds)
+	defer func() { b.ahead.stop(); b.ahead = nil }()
 	for i, c := range cmds {
+		b.left -= len(c)
 		b.at = codec.Position{Index: l.Index, Term: l.Term, Sub: uint64(i) + 1}
 		if f.state.Done(l.Index, b.at.Sub) {
 			continue
@@ -128,10 +136,8 @@ func (b *batch) applyEntry(l Log) ([]Result, error) {
 			return nil, fmt.Errorf("apply command %d of entry %d (term %d): %w", b.at.Sub, l.Index, l.Term, err)
 		}
 		f.state.Position = b.at
-		if b.full() || b.atMilestone() {
-			if err := b.flush(); err != nil {
-				return nil, fmt.Errorf("after command %d of entry %d (term %d): %w", b.at.Sub, l.Index, l.Term, err)
-			}
+		if err := b.commitIfDue(); err != nil {
+			return nil, fmt.Errorf("after command %d of entry %d (term %d): %w", b.at.Sub, l.Index, l.Term, err)
 		}
 	}
 	return results, nil

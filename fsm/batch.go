@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"fmt"
-	"slices"
 	"sync"
 
 	"github.com/settkv/sett/engine"
@@ -17,6 +16,9 @@ import (
 // command. A command that is bigger than a transaction is also committed atomically, because the engine writes it in
 // parts and shows none of them before the last.
 //
+// A long delivery is committed in steps: the engine writes one step, and another goroutine adds its keys to the digest, while the
+// commands of the next one are applied. A flush waits for all of that.
+//
 // Nodes split the log into batches differently. Only the ends of change blocks may depend on it.
 type batch struct {
 	f      *FSM
@@ -27,6 +29,9 @@ type batch struct {
 	wanted bool           // a client waits for the items that the current command reads
 	// returned is the size of those items, counted even if they were not loaded.
 	returned uint64
+	ahead    *lookahead     // of the current entry, or nil
+	left     int            // bytes of the delivery after the current command
+	hashing  sync.WaitGroup // for the goroutine that changes FSM.digest, FSM.scrub and FSM.passed
 
 	dirty    []*slot // keys whose current record may have changed
 	pending  int     // estimated bytes of those records
@@ -51,6 +56,10 @@ const (
 	maxDeleted = 64
 	// stepKeys is the number of changed keys that a big commit hashes and writes in parallel, and then frees.
 	stepKeys = 4000
+	// fewHashes is the number of changed keys below which they are not worth a goroutine.
+	fewHashes = 16
+	// stepBytes is the size from which a batch is committed in the background, if a quarter as much is left of the delivery.
+	stepBytes = 128 << 10
 )
 
 func (f *FSM) newBatch() (*batch, error) {
@@ -68,15 +77,24 @@ func (b *batch) open() error {
 	if err != nil {
 		return err
 	}
-	b.view, b.switched, b.metadata = newView(im), false, map[string][]byte{}
-	b.f.results.Begin(im.Reader)
+	if b.begin(im); b.ahead != nil {
+		b.ahead.stale = true
+	}
 	if b.w, err = b.f.store.Engine().Begin(); err != nil {
 		return fmt.Errorf("begin a commit: %w", err)
 	}
 	return nil
 }
 
+// begin starts a view on top of im.
+func (b *batch) begin(im *mvcc.Image) {
+	b.view, b.switched, b.metadata = newView(im), false, map[string][]byte{}
+	b.dirty, b.pending, b.changed = nil, 0, false
+	b.f.results.Begin(im.Reader)
+}
+
 func (b *batch) close() {
+	b.hashing.Wait()
 	if b.w != nil {
 		b.w.Discard()
 	}
@@ -91,9 +109,28 @@ func (b *batch) set(name string, v []byte) {
 	b.changed = true
 }
 
-// full reports whether the batch should be committed before the next command.
+// size estimates the bytes of the commit.
+func (b *batch) size() int {
+	return b.w.Bytes() + b.pending + b.f.results.Pending + b.f.directories.Pending
+}
+
+// full reports whether the batch must be flushed before the next command.
 func (b *batch) full() bool {
-	return b.switched || len(b.view.slots)+len(b.view.leases.Slots) > maxSlots || b.view.deleted > maxDeleted || b.w.Bytes()+b.pending+b.f.results.Pending+b.f.directories.Pending >= b.f.batchBytes
+	v := b.view
+	return b.switched || len(v.slots)+len(v.stepped)+len(v.leases.Slots) > maxSlots || v.deleted > maxDeleted || b.size() >= b.f.batchBytes
+}
+
+// commitIfDue is called between two commands.
+func (b *batch) commitIfDue() error {
+	// The timer of leases reads the newest complete commit, so it must not learn of a pending one.
+	mayStep := len(b.view.leases.Slots) == 0 && b.left > b.f.stepBytes/4
+	switch {
+	case b.full() || b.atMilestone() && !mayStep:
+		return b.flush()
+	case b.atMilestone() || mayStep && b.size() >= b.f.stepBytes:
+		return b.step()
+	}
+	return nil
 }
 
 // settle adds the changes of a transaction to the batch, as the next revision. It reports whether there were any.
@@ -154,7 +191,7 @@ func (b *batch) settleKey(o *slot, rev kv.Revision) error {
 		c.ReplacedBytes += old.Cost(o.key)
 		s.Live -= c.ReplacedBytes
 		b.records.End(b.w, s.Set, o.key, old, rev)
-		if old == o.stored {
+		if old == o.stored && len(b.view.slots) > stepKeys { // only to save memory
 			old.DropValue()
 		}
 	}
@@ -182,53 +219,89 @@ func (b *batch) flush() error {
 	case b.full():
 		b.w.Discard() // there is nothing to commit
 	default:
-		return nil
+		b.hashing.Wait()
+		return b.w.Wait()
 	}
+	b.hashing.Wait()
 	b.view.image.Close()
 	b.view = nil
 	return b.open()
 }
 
-// hash adds changed keys to the digests.
-func (b *batch) hash(slots []*slot) {
+// step begins to commit the collected changes in the background, and opens a view that has them.
+func (b *batch) step() error {
+	stepped := b.view.stepped
+	if stepped == nil {
+		stepped = map[string]struct{}{}
+	}
+	for _, o := range b.dirty {
+		stepped[o.key] = struct{}{}
+	}
+	if err := b.collect(); err != nil {
+		return err
+	}
+	r, err := b.w.Continue(b.f.state.Encode())
+	if err != nil {
+		return fmt.Errorf("commit: %w", err)
+	}
+	b.view.image.Close()
+	b.begin(&mvcc.Image{Reader: r, State: b.f.state, Rev: b.f.state.Rev})
+	b.view.stepped = stepped
+	return nil
+}
+
+// hash adds changed keys to the digests, in the background if they are many. If milestone is not 0, they are the last ones up
+// to that revision.
+func (b *batch) hash(slots []*slot, milestone kv.Revision) {
 	f := b.f
+	hash := func() {
+		for _, o := range slots {
+			f.digest.Replace(o.key, o.stored, o.cur)
+			if f.scrub != nil {
+				f.scrub.Changed(o.key, o.stored, o.cur)
+			}
+		}
+		if milestone != 0 {
+			f.passed = appendLast(f.passed, f.digest.Report(milestone), milestones)
+		}
+	}
+	if b.hashing.Wait(); len(slots) < fewHashes {
+		hash()
+	} else {
+		b.hashing.Go(hash)
+	}
+}
+
+// writeRecords writes the current records and the indexes of changed keys, and passes the keys to hash. It may then
+// free keys and records, so the view must not be used any more.
+func (b *batch) writeRecords(slots []*slot, milestone kv.Revision) {
+	b.hash(slots, milestone)
 	for _, o := range slots {
-		f.digest.Replace(o.key, o.stored, o.cur)
-		if f.scrub != nil {
-			f.scrub.Changed(o.key, o.stored, o.cur)
+		b.records.Replace(b.w, b.f.state.Set, o.key, o.stored, o.cur)
+	}
+	if len(slots) == stepKeys {
+		b.hashing.Wait()
+		for _, o := range slots {
+			*o = slot{}
 		}
 	}
 }
 
-// writeRecords writes the current records and the indexes of changed keys, and adds the keys to the digests. It
-// then frees keys and records, so the view must not be used any more.
-func (b *batch) writeRecords(slots []*slot) {
-	var hashing sync.WaitGroup
-	if len(slots) == stepKeys {
-		hashing.Go(func() { b.hash(slots) })
-	} else {
-		b.hash(slots)
-	}
-	for _, o := range slots {
-		b.records.Replace(b.w, b.f.state.Set, o.key, o.stored, o.cur)
-	}
-	hashing.Wait()
-	for _, o := range slots {
-		*o = slot{}
-	}
-}
-
-// commit writes the collected changes and the state in one transaction.
-func (b *batch) commit() error {
-	f, w, set := b.f, b.w, b.f.state.Set
+// collect adds the changes to the engine's transaction.
+func (b *batch) collect() error {
+	f, w := b.f, b.w
 	b.view.slots, b.view.sorted = nil, nil // they would keep the keys that writeRecords frees
 	leased, err := b.view.leases.Write(w)
 	if err != nil {
 		return err
 	}
 	f.state.Live += leased + f.directories.Write(w)
-	for slots := range slices.Chunk(b.dirty, stepKeys) {
-		b.writeRecords(slots)
+	for from := 0; from < len(b.dirty); from += stepKeys {
+		to, milestone := min(from+stepKeys, len(b.dirty)), kv.Revision(0)
+		if to == len(b.dirty) && b.atMilestone() {
+			milestone = f.state.Rev
+		}
+		b.writeRecords(b.dirty[from:to], milestone)
 	}
 	f.results.Write(w)
 	for name, v := range b.metadata {
@@ -238,18 +311,26 @@ func (b *batch) commit() error {
 			w.Set(mvcc.MetadataKey(name), v)
 		}
 	}
-	b.blocks.End(w, set, false)
+	b.blocks.End(w, f.state.Set, false)
 	f.uncovered += len(b.dirty)
-	if f.uncovered >= checkpointChanges {
-		f.checkpoint(w)
+	return nil
+}
+
+// commit writes the collected changes and the state in one transaction.
+func (b *batch) commit() error {
+	f := b.f
+	if err := b.collect(); err != nil {
+		return err
 	}
-	if err := w.Commit(f.state.Encode()); err != nil {
+	if f.uncovered >= checkpointChanges {
+		b.hashing.Wait()
+		f.checkpoint(b.w)
+	}
+	if err := b.w.Commit(f.state.Encode()); err != nil {
 		return fmt.Errorf("commit: %w", err)
 	}
-	f.timer.Committed(&b.view.leases, set)
-	if b.atMilestone() {
-		f.passed = appendLast(f.passed, f.digest.Report(f.state.Rev), milestones)
-	}
+	b.hashing.Wait()
+	f.timer.Committed(&b.view.leases, f.state.Set)
 	b.w, b.dirty, b.pending, b.changed = nil, nil, 0, false
 	return nil
 }

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"runtime"
-	"strings"
 	"testing"
 	"unsafe"
 	"weak"
@@ -13,7 +12,7 @@ import (
 // The keys are most of the memory of a big range delete. They must be freed while its commit is written.
 func TestCommitFreesTheKeysThatItHasWritten(t *testing.T) {
 	m := newMachine(t)
-	m.mustTxn(put(strings.Repeat("k", 4000), "v"))
+	m.applyPuts(stepKeys, churn(stepKeys), nil)
 	cmd, err := EncodeTxn(kv.Txn{Then: []kv.Op{{Kind: kv.OpDeleteRange}}}, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -25,7 +24,7 @@ func TestCommitFreesTheKeysThatItHasWritten(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer b.close()
-	if _, err := b.applyCommand(cmd, false); err != nil || len(b.dirty) != 1 {
+	if _, err := b.applyCommand(cmd, false); err != nil || len(b.dirty) != stepKeys {
 		t.Fatalf("%d keys have changed: %v", len(b.dirty), err)
 	}
 	slots := b.dirty // a commit holds them until its last step

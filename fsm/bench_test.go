@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"crypto/rand"
 	"fmt"
 	"os"
 	"strings"
@@ -79,6 +80,23 @@ func BenchmarkApply(b *testing.B) {
 			})
 		}
 	}
+}
+
+// BenchmarkBusyApply overwrites 400 000 keys in full entries, as on a big server. Its time is the serial time of a put, if a CPU is free
+// for each goroutine.
+func BenchmarkBusyApply(b *testing.B) {
+	m, key, value := newMachine(b), churn(400_000), make([]byte, 256)
+	for range 500 {
+		_, _ = rand.Read(value)
+		m.applyPuts(800, key, value)
+	}
+	b.ResetTimer()
+	cpu, _ := usage(b)
+	for i := 0; i < b.N; i += 800 {
+		m.applyPuts(800, key, value)
+	}
+	cpuAfter, _ := usage(b)
+	b.ReportMetric(float64(cpuAfter-cpu)/float64(b.N)/1000, "cpu-µs/op")
 }
 
 // BenchmarkDirectories overwrites keys that share their directories, and keys that have directories of their own.

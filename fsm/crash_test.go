@@ -79,8 +79,8 @@ func TestCrashAtAnyCommand(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		b.batch = 1 << rng.IntN(12)
-		b.batchBytes = b.batch
+		b.batch, b.step, b.group = 1<<rng.IntN(12), 1<<rng.IntN(12), 1+rng.IntN(4)
+		b.resize()
 		cut := rng.IntN(len(en.Commands) + 1)
 		// An unknown command stops the machine after cut commands, like a crash.
 		torn := logs[at]

@@ -94,6 +94,9 @@ func (b *batch) run(c *command.Parsed, wanted bool) (Result, error) {
 	if c.Permitted {
 		b.view.caller.permit = Permit(c.Permit)
 	}
+	if c.Kind != command.KindTxn { // it may use the digest
+		b.hashing.Wait()
+	}
 	r, err := appliers[c.Kind](b, &b.body)
 	b.body = codec.Decoder{}
 	if err != nil {
@@ -105,13 +108,19 @@ func (b *batch) run(c *command.Parsed, wanted bool) (Result, error) {
 
 func (b *batch) applyTxn(d *codec.Decoder) (Result, error) {
 	f, s := b.f, &b.f.state
-	tx, err := command.DecodeTxn(d)
-	if err != nil {
-		return Result{}, err
+	p := b.ahead.await(int(b.at.Sub)-1, b.view.image)
+	if p == nil || !p.decoded {
+		tx, err := command.DecodeTxn(d)
+		if err != nil {
+			return Result{}, err
+		}
+		p = &prepared{txn: tx}
 	}
-	t := beginTxn(s, b.view, &tx, &f.metadata.settings)
+	b.view.prepared = p
+	defer func() { b.view.prepared = nil }()
+	t := beginTxn(s, b.view, &p.txn, &f.metadata.settings)
 	t.wanted, t.floor = b.wanted, f.metadata.floor
-	res, err := t.run(&tx)
+	res, err := t.run(&p.txn)
 	if err == nil {
 		err = b.checkQuotas(t)
 	}

@@ -265,7 +265,7 @@ func (t *txn) putValue(op *kv.Op, s *slot) error {
 		lease = s.next.Lease
 	}
 	if !op.KeepValue {
-		return t.set(s, mvcc.Record{ContentType: op.ContentType, Expires: t.expiry(op), Lease: lease, Value: op.Value})
+		return t.set(s, mvcc.Record{ContentType: op.ContentType, Expires: t.expiry(op), Lease: lease, Value: op.Value}, t.v.prepared.hashesOf(op))
 	}
 	r := *s.next
 	r.Expires, r.Lease = t.expiry(op), lease
@@ -289,7 +289,7 @@ func (t *txn) incr(op *kv.Op, s *slot) (n int64, err error) {
 	}
 	n += op.By
 	r.Value = strconv.AppendInt(nil, n, 10)
-	return n, t.set(s, r)
+	return n, t.set(s, r, nil)
 }
 
 // newlineHint explains the most common reason why a value that looks like a number is not one.
@@ -314,7 +314,7 @@ func (t *txn) appendValue(op *kv.Op, s *slot) error {
 		}
 		r.Value = append(slices.Clone(s.next.Value), op.Value...)
 	}
-	return t.set(s, r)
+	return t.set(s, r, nil)
 }
 
 // extend appends more to the key's value, which lies in pieces, and makes r the key's record. r shares the complete
@@ -332,22 +332,25 @@ func (t *txn) extend(s *slot, r mvcc.Record, more []byte) error {
 	if err := t.write(len(more)); err != nil {
 		return err
 	}
-	t.store(&r, more)
+	t.store(&r, more, nil)
 	return t.change(s, &r)
 }
 
-// store adds data to r in new pieces, after its complete ones.
-func (t *txn) store(r *mvcc.Record, data []byte) {
+// store adds data to r in new pieces, after its complete ones. h has the hashes of the resulting value, or is nil.
+func (t *txn) store(r *mvcc.Record, data []byte, h *mvcc.Hashes) {
+	if h == nil {
+		h = new(r.Chain.With(data))
+	}
 	t.values++
-	t.v.image.Fresh.Store(r, data, t.rev, t.values)
+	t.v.image.Fresh.StoreHashed(r, data, *h, t.rev, t.values)
 }
 
 func (t *txn) tooBig(size uint64) error {
 	return kv.NotApplied(kv.CodeTooLarge, "the value would take %d bytes, more than max-value-bytes (%d)", size, t.limits.Value)
 }
 
-// set makes r the key's record. r.Value holds the whole value; set moves a long one to pieces.
-func (t *txn) set(s *slot, r mvcc.Record) error {
+// set makes r the key's record. r.Value holds the whole value; set moves a long one to pieces. h has its hashes, or is nil.
+func (t *txn) set(s *slot, r mvcc.Record, h *mvcc.Hashes) error {
 	r.Size = uint64(len(r.Value))
 	if r.Size > t.limits.Value {
 		return t.tooBig(r.Size)
@@ -358,7 +361,7 @@ func (t *txn) set(s *slot, r mvcc.Record) error {
 	if r.InPieces() {
 		data := r.Value
 		r.Value, r.Size = nil, 0
-		t.store(&r, data)
+		t.store(&r, data, h)
 	} else if r.Value == nil {
 		r.Value = []byte{}
 	}

@@ -84,8 +84,8 @@ type FSM struct {
 	mu       sync.Mutex
 	state    mvcc.State
 	metadata *metadata
-	// batchBytes is the size at which a batch is committed.
-	batchBytes int
+	// batchBytes is the size at which a batch is committed. Tests lower it, and the constants of the other two names.
+	batchBytes, stepBytes, groupCommands int
 	// mayFree reports whether the disk has enough free space for a commit of so many bytes that frees space.
 	mayFree     func(bytes int) bool
 	results     *results.Table
@@ -141,7 +141,7 @@ func Open(cfg Config) (*FSM, error) {
 	if cfg.OnLevel == nil {
 		cfg.OnLevel = func(uint64) error { return nil }
 	}
-	f := &FSM{cfg: cfg, store: cfg.Store}
+	f := &FSM{cfg: cfg, store: cfg.Store, stepBytes: stepBytes, groupCommands: groupCommands}
 	f.hub = watch.NewHub(history{f})
 	f.timer = &leasetimer.Timer{Now: f.Stamp, Read: f.reading, MaxOwned: mvcc.MaxLeases / 2}
 	f.batchBytes = f.store.Engine().BatchBytes() * 9 / 10

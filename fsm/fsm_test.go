@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,8 +35,8 @@ type machine struct {
 	*FSM
 	index uint64
 	log   []Log // all entries, for delivery after a restart
-	// batch is the size at which batches end, if not 0.
-	batch int
+	// batch, step and group replace batchBytes, stepBytes and groupCommands, if not 0.
+	batch, step, group int
 	// origin identifies the process that runs the machine.
 	origin uint64
 	// closeGrace is how long the store waits for readers, if not 0. It applies from the next restart.
@@ -81,9 +82,11 @@ func (m *machine) open() {
 	if err != nil {
 		m.t.Fatal(err)
 	}
-	if m.batch > 0 {
-		m.batchBytes = m.batch
-	}
+	m.resize()
+}
+
+func (m *machine) resize() {
+	m.batchBytes, m.stepBytes, m.groupCommands = cmp.Or(m.batch, m.batchBytes), cmp.Or(m.step, m.stepBytes), cmp.Or(m.group, m.groupCommands)
 }
 
 // testOrigin identifies the process that proposed all entries of the tests, and so receives all results.
@@ -286,7 +289,7 @@ func (m *machine) receive(from *machine) error {
 func (m *machine) install(t *testing.T) {
 	t.Helper()
 	m.snapshot()
-	next := &machine{t: t, dir: filepath.Join(t.TempDir(), "state"), index: m.index, log: m.log, batch: m.batch, origin: m.origin}
+	next := &machine{t: t, dir: filepath.Join(t.TempDir(), "state"), index: m.index, log: m.log, batch: m.batch, step: m.step, group: m.group, origin: m.origin}
 	next.open()
 	t.Cleanup(func() { _ = next.store.Close() })
 	if err := next.receive(m); err != nil {

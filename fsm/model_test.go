@@ -245,10 +245,11 @@ func runModel(t *testing.T, seed uint64) {
 	}
 }
 
-// tiny returns a random batch size.
+// tiny chooses random sizes for batches, their steps, and the groups of commands that are prepared ahead.
 func (m *machine) tiny(rng *rand.Rand) {
 	m.batch = 1 << (8 + rng.IntN(14))
-	m.batchBytes = m.batch
+	m.step, m.group = 1<<rng.IntN(16), 1+rng.IntN(4)
+	m.resize()
 }
 
 // entry adds an entry of several commands to the log, and the model's results to want.

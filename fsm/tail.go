@@ -53,7 +53,7 @@ func (b *batch) settleTail(t *txn) error {
 		if len(step) == stepKeys || left == 1 {
 			b.f.state.Live += b.f.directories.WriteBefore(b.w, key)
 			b.f.uncovered += len(step)
-			b.writeRecords(step)
+			b.writeRecords(step, 0)
 			step = step[:0]
 		}
 	}

@@ -21,6 +21,9 @@ type view struct {
 	deleted int
 	leases  mvcc.LeaseTable
 	caller  caller // of the current command
+	// prepared is the current command, or nil. stepped has the keys that were committed since the last flush.
+	prepared *prepared
+	stepped  map[string]struct{}
 }
 
 // slot is a key that commands have read or changed.
@@ -44,6 +47,12 @@ func newView(im *mvcc.Image) *view {
 func (v *view) slot(key string) (*slot, error) {
 	if s := v.slots[key]; s != nil {
 		return s, nil
+	}
+	// Invariant (fresh records): a record that was read ahead counts only if no command has changed its key since.
+	if f := v.prepared.record(key); f != nil {
+		if _, changed := v.stepped[key]; !changed {
+			return v.enter(key, f.rec), nil
+		}
 	}
 	rec, err := v.image.Record(key)
 	if err != nil {

@@ -91,11 +91,23 @@ func (c Chain) take(b []byte) (Chain, []byte) {
 	return c, b
 }
 
-// HashValue returns the hash of a value that is stored in pieces.
-func HashValue(v []byte) [sha256.Size]byte {
-	c, rest := Chain{}.take(v)
-	return c.add(rest)
+// Hashes are those of a value that is stored in pieces; see Record.
+type Hashes struct {
+	Chain Chain
+	Hash  [sha256.Size]byte
 }
+
+// HashesOf returns the hashes of v.
+func HashesOf(v []byte) Hashes { return Chain{}.With(v) }
+
+// With returns the hashes of a value that has the complete pieces of c, and then more.
+func (c Chain) With(more []byte) Hashes {
+	c, rest := c.take(more)
+	return Hashes{c, c.add(rest)}
+}
+
+// HashValue returns the hash of a value that is stored in pieces.
+func HashValue(v []byte) [sha256.Size]byte { return HashesOf(v).Hash }
 
 // Fresh contains the pieces that were written since the image was opened.
 type Fresh map[PieceName][]byte
@@ -103,16 +115,19 @@ type Fresh map[PieceName][]byte
 // Store appends data to r in new pieces. r must have complete pieces only. n numbers the values in pieces that revision
 // rev writes.
 func (f Fresh) Store(r *Record, data []byte, rev kv.Revision, n uint32) {
+	f.StoreHashed(r, data, r.Chain.With(data), rev, n)
+}
+
+// StoreHashed is Store for a caller that knows the hashes of the resulting value.
+func (f Fresh) StoreHashed(r *Record, data []byte, h Hashes, rev kv.Revision, n uint32) {
 	first := uint32(r.Size / PieceBytes)
 	added := Run{Rev: rev, N: n, First: first, Count: PiecesOf(uint64(len(data)))}
 	for i := range added.Count {
 		f[added.Piece(i)] = PieceOf(data, i)
 	}
-	var rest []byte
 	r.Runs = append(slices.Clip(r.Runs), added)
 	r.Size += uint64(len(data))
-	r.Chain, rest = r.Chain.take(data)
-	r.Hash = r.Chain.add(rest)
+	r.Chain, r.Hash = h.Chain, h.Hash
 }
 
 // LastPiece returns the name of the last piece of a value in pieces.

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"slices"
 
-	sst "github.com/dgraph-io/badger/v2/table"
 	"github.com/dgraph-io/badger/v2/y"
 
 	"github.com/settkv/sett/internal/storage/badgerhook"
@@ -17,33 +16,80 @@ import (
 //
 // The first error ends a Cursor. The caller must check Err before it draws any conclusion from Valid or Value.
 type Cursor struct {
-	ts     uint64
-	scan   table.Scan
-	merged y.Iterator
-	key    []byte // of the entry, or nil; the merged iterator passes each question down through all its sources
+	ts      uint64
+	scan    table.Scan
+	sources []source // newest first
+	// queue has the sources that are at an entry, in the reverse order of the scan. No two are at the same version of a key.
+	queue []*source
+	key   []byte // of the entry, or nil
+}
+
+// source is a memtable, a table of level 0, or another level.
+type source struct {
+	y.Iterator
+	age int    // its index in Cursor.sources
+	key []byte // of its entry, with the timestamp
 }
 
 // NewCursor returns a Cursor that reads at timestamp ts. Seek must be called first.
 func (t *Tree) NewCursor(ts uint64, reverse bool) *Cursor {
 	in := t.open.Load()
 	c := &Cursor{ts: ts, scan: table.Scan{Reader: in.reader, Reverse: reverse, Failed: func(err error) { _ = t.failed(err) }}}
-	var sources []y.Iterator // newest first: of two equal versions, the first one counts
+	add := func(it y.Iterator) { c.sources = append(c.sources, source{Iterator: it, age: len(c.sources)}) }
 	for _, m := range in.db.Memtables(nil) {
-		sources = append(sources, m.NewUniIterator(reverse))
+		add(m.NewUniIterator(reverse))
 		m.DecrRef()
 	}
 	for i, l := range in.levels {
 		tables := l.Pin(nil, allTables)
 		if i > 0 && len(tables) > 0 {
-			sources = append(sources, c.scan.Iterator(tables))
+			add(c.scan.Iterator(tables))
 			continue
 		}
 		for n := range slices.Backward(tables) {
-			sources = append(sources, c.scan.Iterator(tables[n:n+1]))
+			add(c.scan.Iterator(tables[n : n+1]))
 		}
 	}
-	c.merged = sst.NewMergeIterator(sources, reverse)
+	c.queue = make([]*source, 0, len(c.sources))
 	return c
+}
+
+// order compares two keys with timestamps in the order of the scan.
+func (c *Cursor) order(a, b []byte) int {
+	if c.scan.Reverse {
+		a, b = b, a
+	}
+	return y.CompareKeys(a, b)
+}
+
+// enqueue adds s to the queue, unless it has ended. Of two sources with the same version of a key, the older one moves on.
+func (c *Cursor) enqueue(s *source) {
+	for s.Valid() && c.scan.Err == nil {
+		s.key = s.Key()
+		at, order := len(c.queue), 1
+		for ; at > 0; at-- {
+			if order = c.order(s.key, c.queue[at-1].key); order <= 0 {
+				break
+			}
+		}
+		if order != 0 {
+			c.queue = slices.Insert(c.queue, at, s)
+			return
+		}
+		if other := &c.queue[at-1]; s.age < (*other).age {
+			s, *other = *other, s
+		}
+		s.Next()
+	}
+}
+
+// current returns the source of the cursor's entry.
+func (c *Cursor) current() *source { return c.queue[len(c.queue)-1] }
+
+func (c *Cursor) dequeue() *source {
+	s := c.current()
+	c.queue = c.queue[:len(c.queue)-1]
+	return s
 }
 
 // Seek moves to the first key at or after key; in reverse, to the last key at or before it.
@@ -52,19 +98,38 @@ func (c *Cursor) Seek(key []byte) {
 	if c.scan.Reverse {
 		ts = 0
 	}
-	c.merged.Seek(y.KeyWithTs(key, ts))
+	at := y.KeyWithTs(key, ts)
+	behind := func() bool { return len(c.queue) > 0 && c.order(c.current().key, at) < 0 }
+	if !behind() {
+		c.queue = c.queue[:0]
+		for i := range c.sources {
+			c.sources[i].Seek(at)
+			c.enqueue(&c.sources[i])
+		}
+	}
+	for behind() { // the other sources are in place already
+		s := c.dequeue()
+		s.Seek(at)
+		c.enqueue(s)
+	}
 	c.skipHidden()
 }
 
-// Next moves to the next version or key.
+// Next moves to the next version or key. The cursor must be at an entry.
 func (c *Cursor) Next() {
-	c.merged.Next()
+	c.advance()
 	c.skipHidden()
+}
+
+func (c *Cursor) advance() {
+	s := c.dequeue()
+	s.Next()
+	c.enqueue(s)
 }
 
 func (c *Cursor) skipHidden() {
-	for ; c.scan.Err == nil && c.merged.Valid(); c.merged.Next() {
-		k := c.merged.Key()
+	for ; c.scan.Err == nil && len(c.queue) > 0; c.advance() {
+		k := c.current().key
 		if c.key = y.ParseKey(k); y.ParseTs(k) <= c.ts && !bytes.HasPrefix(c.key, []byte(badgerhook.OwnPrefix)) {
 			return
 		}
@@ -80,7 +145,7 @@ func (c *Cursor) Key() []byte { return c.key }
 
 // Value returns the value of the entry, or false for a deletion. It is valid until the cursor moves or rests.
 func (c *Cursor) Value() (value []byte, exists bool) {
-	v := c.merged.Value()
+	v := c.current().Value()
 	return v.Value, c.scan.Err == nil && v.Meta&badgerhook.DeletedBit == 0
 }
 
@@ -92,4 +157,8 @@ func (c *Cursor) Err() error { return c.scan.Err }
 func (c *Cursor) Rest() { c.scan.Rest() }
 
 // Close releases the cursor's blocks, tables and memtables. It must be called once.
-func (c *Cursor) Close() { _ = c.merged.Close() } // no source returns an error
+func (c *Cursor) Close() {
+	for _, s := range c.sources {
+		_ = s.Close() // no source returns an error
+	}
+}

@@ -47,7 +47,7 @@ func (t *Tree) pointsTo(file uint32) (bool, error) {
 			continue
 		}
 		last = append(last[:0], c.Key()...)
-		if v := c.merged.Value(); v.Meta&badgerhook.PointerBit != 0 {
+		if v := c.current().Value(); v.Meta&badgerhook.PointerBit != 0 {
 			if p, err := badgerhook.DecodePointer(v.Value); err != nil || p.Fid <= file {
 				return true, err
 			}

@@ -7,6 +7,8 @@ import (
 	"io"
 	"slices"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -35,6 +37,7 @@ var sized = proto.MarshalOptions{UseCachedSize: true}
 
 // fields appends the fields of m.
 func (e *pieceEncoder) fields(m protoreflect.Message) {
+	r, _ := m.Interface().(*pb.RangeResponse)
 	for i, fields := 0, m.Descriptor().Fields(); i < fields.Len(); i++ {
 		f := fields.Get(i)
 		switch v := m.Get(f); {
@@ -48,6 +51,8 @@ func (e *pieceEncoder) fields(m protoreflect.Message) {
 			alone := m.New()
 			alone.Set(f, v)
 			e.whole(alone, proto.Size(alone.Interface()))
+		case f.IsList() && r != nil:
+			e.keyValues(f, r.Kvs)
 		case f.IsList():
 			list := v.List()
 			empty := list.NewElement()
@@ -59,6 +64,35 @@ func (e *pieceEncoder) fields(m protoreflect.Message) {
 			e.nested(f, v.Message())
 		}
 	}
+}
+
+// keyValues appends and clears the list f. Reflection would take a sixth of the time of a list of keys.
+func (e *pieceEncoder) keyValues(f protoreflect.FieldDescriptor, list []*mvccpb.KeyValue) {
+	for i, v := range list {
+		if list[i] = nil; len(v.Value) > chunkBytes/2 {
+			e.nested(f, v.ProtoReflect())
+			continue
+		}
+		size := sized.Size(v)
+		e.head(f, size)
+		e.reserve(size)
+		e.buf = appendNumber(appendNumber(appendNumber(appendBytes(e.buf, 1, v.Key), 2, v.CreateRevision), 3, v.ModRevision), 4, v.Version)
+		e.buf = appendNumber(appendBytes(e.buf, 5, v.Value), 6, v.Lease)
+	}
+}
+
+func appendNumber(b []byte, field protowire.Number, n int64) []byte {
+	if n == 0 {
+		return b
+	}
+	return protowire.AppendVarint(protowire.AppendTag(b, field, protowire.VarintType), uint64(n))
+}
+
+func appendBytes(b []byte, field protowire.Number, v []byte) []byte {
+	if len(v) == 0 {
+		return b
+	}
+	return protowire.AppendBytes(protowire.AppendTag(b, field, protowire.BytesType), v)
 }
 
 // isBigValue reports whether v, the value of f, has bytes that are too many to be copied.

@@ -16,7 +16,7 @@ import (
 func bigResponse(big []byte) (*pb.TxnResponse, *pb.RangeResponse) {
 	list := &pb.RangeResponse{Header: &pb.ResponseHeader{}, More: true, Count: 7}
 	for i := range 1000 {
-		list.Kvs = append(list.Kvs, &mvccpb.KeyValue{Key: fmt.Append(nil, i), Value: make([]byte, 1000), Version: 2})
+		list.Kvs = append(list.Kvs, &mvccpb.KeyValue{Key: fmt.Append(nil, i), Value: make([]byte, i%3*1000), CreateRevision: int64(i), ModRevision: 1 << 40, Version: 2, Lease: int64(1 - i%3)})
 	}
 	list.Kvs = append(list.Kvs, &mvccpb.KeyValue{Key: []byte("b"), Value: big, Lease: -1})
 	return &pb.TxnResponse{Header: &pb.ResponseHeader{Revision: 3}, Succeeded: true, Responses: []*pb.ResponseOp{
@@ -42,7 +42,7 @@ func TestPiecesOfAResponseTakeThePlaceOfItsMessage(t *testing.T) {
 	if n := after.TotalAlloc - before.TotalAlloc; n > uint64(len(big))/2 {
 		t.Errorf("%d bytes were allocated for a value of %d", n, len(big))
 	}
-	if slices.ContainsFunc(list.Kvs, func(kv *mvccpb.KeyValue) bool { return kv.Value != nil }) {
+	if slices.ContainsFunc(list.Kvs, func(kv *mvccpb.KeyValue) bool { return kv.GetValue() != nil }) {
 		t.Error("the message keeps values that were copied")
 	}
 }

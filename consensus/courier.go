@@ -82,30 +82,17 @@ func (k *courier) delivered() {
 	k.later.Reset(commitDelay)
 }
 
-// Announce tells server id at once that the log is committed up to index, because a reader there waits for it. If id is "", it
-// tells all servers. It sends nothing to a server that has been told, and does not block.
+// Announce tells server id that the log is committed up to index, as soon as it has the entries, because a reader or a watcher
+// there waits for them. If id is "", it tells all servers. It sends nothing to a server that has been told, and does not block.
 func (c *Consensus) Announce(id string, index uint64) {
 	for _, s := range c.servers() {
 		if string(s.ID) == c.cfg.ServerID || id != "" && string(s.ID) != id {
 			continue
 		}
 		if k := c.trans.courier(s.ID); index > k.told.Load() {
-			raise(&k.awaited, index) // for entries that are still on their way
-			signal(k.now)
-		}
-	}
-}
-
-// announceCommit tells each server the commit index as soon as it has the entries, so that its watchers get their events.
-func (c *Consensus) announceCommit() {
-	commit := c.raft.CommitIndex()
-	for _, s := range c.servers() {
-		if string(s.ID) == c.cfg.ServerID {
-			continue
-		}
-		k := c.trans.courier(s.ID)
-		if raise(&k.awaited, commit); c.trans.commitIsDue(s.ID, k) {
-			signal(k.now)
+			if raise(&k.awaited, index); c.trans.commitIsDue(s.ID, k) { // otherwise delivered does it
+				signal(k.now)
+			}
 		}
 	}
 }

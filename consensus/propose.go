@@ -350,7 +350,7 @@ func (c *Consensus) runProposer() {
 			began := time.Now()
 			c.proposeBatch(batch)
 			if last := c.lastBatch.Swap(new(time.Now())); last == nil || began.Sub(*last) >= quietGap {
-				c.announceCommit()
+				c.Announce("", c.raft.CommitIndex())
 			}
 			if len(batch) >= lightLoad && distance < farQuorum {
 				c.queue.gather(len(batch), time.Since(began))

@@ -62,9 +62,11 @@ func (l *Listing) Count(ctx context.Context) (n uint64, err error) {
 	}
 	from := l.f.marks.before(mark{base: l.im.State.Base, rev: l.im.Rev, keys: l.whole})
 	if directory, ok := directoryAround(l.whole); ok && (from == nil || from.keys.Start < directory) {
-		if from, err = l.countDirectory(ctx, directory); err != nil {
+		whole, err := l.countDirectory(ctx, directory)
+		if err != nil {
 			return 0, l.f.failIfCorrupt(err)
 		}
+		from = cmp.Or(whole, from)
 	}
 	if from != nil && from.keys == l.whole {
 		return from.n, nil

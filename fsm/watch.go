@@ -167,7 +167,7 @@ func (f history) readEvents(from kv.Revision, r *watch.Reading) error {
 		return im.State.Compacted(from)
 	}
 	if from > im.State.Rev {
-		return kv.Errorf(kv.CodeCorruption, "the changes of revision %d are missing", from)
+		return mvcc.ErrMissing(from)
 	}
 	for part, err := range im.Changes(from) {
 		if err != nil {

@@ -145,7 +145,7 @@ func (im *Image) bigRevision(rev kv.Revision, yield func(Part, error) bool) bool
 	for {
 		b, err := bs.Next()
 		if b == nil {
-			yield(Part{}, cmp.Or(err, errMissing(rev)))
+			yield(Part{}, cmp.Or(err, ErrMissing(rev)))
 			return false
 		}
 		s := &segment{last: rev}
@@ -159,7 +159,8 @@ func (im *Image) bigRevision(rev kv.Revision, yield func(Part, error) bool) bool
 	}
 }
 
-func errMissing(rev kv.Revision) error {
+// ErrMissing returns the error for a store that lacks the changes of rev.
+func ErrMissing(rev kv.Revision) error {
 	return kv.Errorf(kv.CodeCorruption, "the changes of revision %d are missing", rev)
 }
 
@@ -206,7 +207,7 @@ func (s *segment) read(im *Image, rev kv.Revision) error {
 	for continues := false; s.last < im.State.Rev && (continues || !s.full()) && s.bytes < maxSegmentBytes; {
 		b, err := bs.Next()
 		if b == nil || b.From > s.last+1 {
-			return cmp.Or(err, errMissing(s.last+1))
+			return cmp.Or(err, ErrMissing(s.last+1))
 		}
 		s.add(b, rev)
 		if s.last, continues = b.Last, b.continues; continues {

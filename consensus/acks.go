@@ -19,9 +19,19 @@ type ack struct {
 	match, matchTerm uint64
 	// roundTrip is how long the newest message without entries took, 0 if that is not known.
 	roundTrip time.Duration
-	// distance is the shortest roundTrip of the term, which has the least of queues and disks in it.
-	distance time.Duration
+	// shortest has the shortest roundTrip from period on, and that of the period before it.
+	shortest [2]time.Duration
+	period   time.Time
 }
+
+// distancePeriod is the time after which a slower route begins to count.
+const distancePeriod = 5 * time.Second
+
+// distance returns the shortest recent round trip, which has the least of queues and disks in it. 0 means unknown.
+func (a ack) distance() time.Duration { return shorter(a.shortest[0], a.shortest[1]) }
+
+// shorter returns the shorter of two times, of which 0 is unknown.
+func shorter(a, b time.Duration) time.Duration { return cmp.Or(min(a, b), a, b) }
 
 // ackTable holds one ack for each server that has ever responded.
 type ackTable struct {
@@ -42,10 +52,12 @@ func (t *ackTable) record(id string, a ack) {
 	if old.term > a.term {
 		return
 	}
-	a.distance = a.roundTrip
+	a.shortest, a.period = [2]time.Duration{a.roundTrip}, a.sent
 	if old.term == a.term {
-		if old.distance > 0 && (a.distance == 0 || old.distance < a.distance) {
-			a.distance = old.distance
+		if a.roundTrip > 0 && a.sent.Sub(old.period) >= distancePeriod {
+			a.shortest[1] = old.shortest[0]
+		} else {
+			a.shortest, a.period = [2]time.Duration{shorter(a.roundTrip, old.shortest[0]), old.shortest[1]}, old.period
 		}
 		if old.sent.After(a.sent) {
 			a.sent = old.sent

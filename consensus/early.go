@@ -34,33 +34,9 @@ func (t *transport) sendEarly(logs []*raft.Log) {
 		return
 	}
 	for _, s := range t.c.servers() {
-		// ok is false for this server itself.
-		if a, ok := t.c.acks.get(string(s.ID), first.Term); ok && s.Suffrage == raft.Voter {
-			t.sendEarlyTo(s, a, logs)
+		if s.Suffrage == raft.Voter && string(s.ID) != t.c.cfg.ServerID {
+			t.sendAhead(s.ID, s.Address, first.Term, logs)
 		}
 	}
 	runtime.Gosched() // lets the messages leave before this goroutine writes to the disk
-}
-
-// sendEarlyTo sends logs to s, together with the few entries before them that s has not been sent.
-func (t *transport) sendEarlyTo(s raft.Server, a ack, logs []*raft.Log) {
-	p := &t.courier(s.ID).pipe
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	end, ok := p.endLocked(a)
-	missing := logs[0].Index - 1 - end.index
-	if !ok || missing > maxFlight {
-		return
-	}
-	entries := make([]*raft.Log, missing, int(missing)+len(logs))
-	for i := range entries {
-		entries[i] = new(raft.Log)
-		if t.c.logs.GetLog(end.index+1+uint64(i), entries[i]) != nil {
-			return
-		}
-	}
-	t.sendLocked(p, s.ID, s.Address, &raft.AppendEntriesRequest{
-		RPCHeader: t.header(), Term: a.term, PrevLogEntry: end.index, PrevLogTerm: end.term,
-		Entries: append(entries, logs...), LeaderCommitIndex: t.c.raft.CommitIndex(),
-	})
 }

@@ -33,6 +33,7 @@ var errCrashed = errors.New("the machine has crashed")
 type disk struct {
 	*raft.InmemStore
 	dead chan struct{} // closed by a crash
+	slow atomic.Int64  // the time.Duration of an append
 
 	mu      sync.Mutex
 	durable uint64 // the newest entry that survives a crash
@@ -96,6 +97,7 @@ func (d *disk) StoreLogs(logs []*raft.Log) error {
 	if err := d.reach(stepWritten, last); err != nil {
 		return err
 	}
+	time.Sleep(time.Duration(d.slow.Load()))
 	if err := d.sync(last); err != nil {
 		return err
 	}
@@ -157,9 +159,12 @@ type diskCluster struct {
 	disks map[string]*disk
 }
 
-func newDiskCluster(t *testing.T) *diskCluster {
+func newDiskCluster(t *testing.T, tunes ...func(id string, cfg *Config)) *diskCluster {
 	dc := &diskCluster{disks: make(map[string]*disk)}
 	dc.testCluster = newCluster(t, 3, func(id string, cfg *Config) {
+		for _, tune := range tunes {
+			tune(id, cfg)
+		}
 		d := newDisk(cfg.Logs.(*raft.InmemStore))
 		dc.mu.Lock()
 		dc.disks[id] = d

@@ -1,16 +1,11 @@
 package consensus
 
 import (
-	"bufio"
-	"context"
-	"errors"
-	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/raft"
 )
 
@@ -18,19 +13,24 @@ const (
 	// maxFlight and maxFlightBytes bound the messages with entries that are on their way to one follower.
 	maxFlight      = 32
 	maxFlightBytes = 8 << 20
-	// flightStep is the part of a follower's distance that permits one message in flight. A near follower gets one at a time,
-	// so that the entries that queue up behind a slow write share its next one.
-	flightStep = time.Millisecond
-	// sendBufferBytes is the size up to which the parts of a message share a write.
-	sendBufferBytes = 256 << 10
+	// minService is the least that counts as a follower's time for a message. A nearer follower gets one message at a time.
+	minService = time.Millisecond
+	// idleWire is the time without a message after which a pipe is closed. raft sends one in each HeartbeatTimeout while this
+	// server leads, which also finds a dead connection before a write does.
+	idleWire = 5 * time.Minute
 )
 
 // pipe carries the entries for one follower over one connection, so that they arrive in order and need not wait for each other's
 // responses. raft itself still asks for one message at a time, and gets the response to a message that is already on its way.
 type pipe struct {
+	// service is the time that the follower takes for a message with entries, as a moving average of time.Duration.
+	service atomic.Int64
+
 	mu   sync.Mutex
-	wire *wire // nil before the first message
-	// sent has the messages whose responses raft has not got yet. They belong to one term, and each continues the one before it.
+	wire *wire       // nil while the pipe is closed
+	idle *time.Timer // closes the pipe; nil before the first message
+	// sent has the messages with entries whose responses raft has not got yet. They belong to one term, and each continues the
+	// one before it.
 	sent []*message
 }
 
@@ -39,13 +39,14 @@ type message struct {
 	term  uint64
 	after uint64 // the index before its first entry
 	last  entryID
-	bytes int
+	bytes int64
 
 	written chan struct{} // closed when the next message may be written
 	done    chan struct{} // closed when the fields below are set
-	ended   time.Time
-	resp    raft.AppendEntriesResponse
-	err     error
+	// The message was written from began on. From turn on, no earlier one was unanswered.
+	began, turn, ended time.Time
+	resp               raft.AppendEntriesResponse
+	err                error
 }
 
 // failed reports whether the message has ended without an acknowledgement.
@@ -58,66 +59,134 @@ func (m *message) failed() bool {
 	}
 }
 
-// replicate gives raft the response to args, which has entries. It may remove entries from the end of args; raft sends those next.
+// replicate gives raft the response to args, which is no heartbeat. It may remove entries from the end of args; raft sends
+// those next.
 func (t *transport) replicate(id raft.ServerID, addr raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	p := &t.courier(id).pipe
 	return call(func() error {
 		p.mu.Lock()
 		m := p.findLocked(args)
+		if a, _ := t.c.acks.get(string(id), args.Term); m != nil && p.jammedLocked(a) {
+			// One message overtakes the others on another connection. The follower then has their entries, and writes none of them.
+			p.mu.Unlock()
+			trimEntries(args)
+			return t.append(id, addr, args, resp)
+		}
 		if m == nil {
-			p.sent = nil
 			m = t.sendLocked(p, id, addr, args)
 		}
 		p.mu.Unlock()
+		for m.last.index > m.after && t.sendAhead(id, addr, m.term, nil) {
+		}
 		<-m.done
 		// Invariant (acknowledge what was sent): the response confirms no entry after the last one of m.
 		args.Entries, *resp = args.Entries[:min(len(args.Entries), int(m.last.index-args.PrevLogEntry))], m.resp
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		if len(p.sent) > 0 && p.sent[0] == m && !m.failed() && m.last.index == args.Entries[len(args.Entries)-1].Index {
+		if len(p.sent) > 0 && p.sent[0] == m && !m.failed() && m.last == lastOf(args) {
 			p.sent = slices.Delete(p.sent, 0, 1)
 		}
 		return m.err
 	})
 }
 
-// findLocked returns the message that has the first entry of args, or nil if there is none or it has failed.
+// findLocked returns the message that has the first entry of args, or nil. If args has entries and none is found, the pipe
+// forgets its messages, because args begins a new series.
 //
 // Invariant (responses of one term): the message must have the term of args. Only then both come from the same log, so
 // that entries with the same index are equal.
 func (p *pipe) findLocked(args *raft.AppendEntriesRequest) *message {
+	if len(args.Entries) == 0 {
+		return nil
+	}
 	p.sent = slices.DeleteFunc(p.sent, func(m *message) bool { return m.term != args.Term || m.last.index <= args.PrevLogEntry })
 	if len(p.sent) == 0 || p.sent[0].after > args.PrevLogEntry || p.sent[0].failed() {
+		p.sent = nil
 		return nil
 	}
 	return p.sent[0]
+}
+
+// window returns how many messages should be in flight: as many as the follower handles in a round trip. More would wait there
+// for a write each; here their entries share the next message.
+func (p *pipe) window(a ack) int {
+	return min(int(a.distance()/max(time.Duration(p.service.Load()), minService))+1, maxFlight)
+}
+
+func (p *pipe) bytesLocked() (n int64) {
+	for _, m := range p.sent {
+		n += m.bytes
+	}
+	return n
+}
+
+// jammedLocked reports whether the follower's disk has slowed down while many small messages were on their way.
+func (p *pipe) jammedLocked(a ack) bool {
+	return len(p.sent) > 3*p.window(a) && p.bytesLocked() <= maxBodyBytes
 }
 
 // endLocked returns the entry after which a further message would continue, for a follower that has confirmed a. ok is false if
 // enough is in flight, or if raft has yet to find out where the follower's log ends.
 func (p *pipe) endLocked(a ack) (end entryID, ok bool) {
 	if len(p.sent) == 0 || p.sent[0].term != a.term {
-		p.sent = nil
 		return entryID{index: a.match, term: a.matchTerm}, a.match > 0
 	}
-	bytes := 0
-	for _, m := range p.sent {
-		bytes += m.bytes
-	}
-	free := len(p.sent) < min(int(a.distance/flightStep), maxFlight) && bytes <= maxFlightBytes-maxBodyBytes
+	free := len(p.sent) < p.window(a) && p.bytesLocked() <= maxFlightBytes-maxBodyBytes
 	return p.sent[len(p.sent)-1].last, free && p.sent[0].after <= a.match && !p.sent[0].failed()
 }
 
-// sendLocked sends args, which has entries, after the other messages of p. It does not block. args must not be used until
-// the message is done.
-func (t *transport) sendLocked(p *pipe, id raft.ServerID, addr raft.ServerAddress, args *raft.AppendEntriesRequest) *message {
-	m := &message{term: args.Term, after: args.PrevLogEntry, bytes: trimEntries(args), written: make(chan struct{}), done: make(chan struct{})}
-	m.last = lastOf(args)
-	if p.wire == nil || p.wire.broken.Load() != nil {
-		p.wire = new(wire)
+// sendAhead sends server id the entries after those on their way, if its pipe has space, and reports whether it did. fresh is nil,
+// or has the entries that raft's main loop is about to write. That loop reads only a few earlier ones from the log.
+func (t *transport) sendAhead(id raft.ServerID, addr raft.ServerAddress, term uint64, fresh []*raft.Log) bool {
+	a, confirmed := t.c.acks.get(string(id), term)
+	if !confirmed {
+		return false
 	}
-	w, before := p.wire, p.wire.newest
-	w.newest, p.sent = m, append(p.sent, m)
+	p := &t.courier(id).pipe
+	p.mu.Lock()
+	end, ok := p.endLocked(a)
+	p.mu.Unlock()
+	stored, err := t.c.logs.LastIndex()
+	if fresh != nil {
+		stored = fresh[0].Index - 1
+		ok = ok && end.index <= stored && stored-end.index <= maxFlight
+	}
+	if !ok || err != nil {
+		return false
+	}
+	args := &raft.AppendEntriesRequest{RPCHeader: t.header(), Term: term, PrevLogEntry: end.index, PrevLogTerm: end.term, LeaderCommitIndex: t.c.raft.CommitIndex()}
+	for bytes := 0; lastOf(args).index < stored && len(args.Entries) < maxAppendEntries && bytes < maxBodyBytes; {
+		l := new(raft.Log)
+		if t.c.logs.GetLog(lastOf(args).index+1, l) != nil {
+			return false
+		}
+		args.Entries, bytes = append(args.Entries, l), bytes+len(l.Data)
+	}
+	if lastOf(args).index == stored {
+		args.Entries = append(args.Entries, fresh...)
+	}
+	// Invariant (own entries): check the role after reading. The log of a deposed leader may have the entries of the next one.
+	if len(args.Entries) == 0 || !t.leads(term) {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if now, ok := p.endLocked(a); !ok || now != end { // another goroutine has sent entries meanwhile
+		return false
+	}
+	t.sendLocked(p, id, addr, args)
+	return true
+}
+
+// sendLocked sends args after the other messages of p. It does not block. args must not be used until the message is done.
+func (t *transport) sendLocked(p *pipe, id raft.ServerID, addr raft.ServerAddress, args *raft.AppendEntriesRequest) *message {
+	m := &message{term: args.Term, after: args.PrevLogEntry, bytes: int64(trimEntries(args)), written: make(chan struct{}), done: make(chan struct{})}
+	m.last = lastOf(args)
+	w := p.wireLocked(m.term)
+	before := w.newest
+	if w.newest = m; len(args.Entries) > 0 {
+		p.sent = append(p.sent, m)
+	}
 	started := t.c.goRun(func() {
 		defer close(m.done)
 		m.err = t.exchange(id, args, &m.resp, func() error {
@@ -126,6 +195,10 @@ func (t *transport) sendLocked(p *pipe, id raft.ServerID, addr raft.ServerAddres
 			}
 			return w.carry(before, m, args, t.c.cfg.RPCTimeout)
 		})
+		if a, ok := t.c.acks.get(string(id), m.term); ok && a.distance() > 0 && m.err == nil && len(args.Entries) > 0 {
+			took, mean := min(m.ended.Sub(m.turn), m.ended.Sub(m.began)-a.distance()), p.service.Load()
+			p.service.Store(mean + (int64(took)-mean)/4)
+		}
 	})
 	if !started {
 		m.err = w.fail(errStopping)
@@ -135,84 +208,28 @@ func (t *transport) sendLocked(p *pipe, id raft.ServerID, addr raft.ServerAddres
 	return m
 }
 
-// wire is the connection of a pipe. It speaks the protocol of raft.NetworkTransport, whose receiver handles the messages of a
-// connection in order. Each message has a goroutine, and those take turns.
-type wire struct {
-	newest *message              // guarded by pipe.mu
-	broken atomic.Pointer[error] // the first error; all later messages fail with it
-
-	closer atomic.Pointer[context.CancelFunc] // closes conn
-	conn   net.Conn
-	out    *bufio.Writer
-	enc    *codec.Encoder
-	dec    *codec.Decoder
+// wireLocked returns the wire for a message of term. A term gets a new one, because that of the term before may hang.
+func (p *pipe) wireLocked(term uint64) *wire {
+	if p.wire != nil && p.wire.term != term {
+		p.closeLocked()
+	}
+	if p.wire == nil || p.wire.broken.Load() != nil {
+		p.wire = &wire{term: term}
+	}
+	if p.idle == nil {
+		p.idle = time.AfterFunc(idleWire, func() {
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			p.closeLocked()
+		})
+	}
+	p.idle.Reset(idleWire)
+	return p.wire
 }
 
-func (w *wire) dial(c *Consensus, to raft.ServerAddress) {
-	conn, err := c.stream.dial(to, c.cfg.RPCTimeout)
-	if err != nil {
-		_ = w.fail(err)
-		return
+func (p *pipe) closeLocked() {
+	if p.wire != nil {
+		_ = p.wire.fail(errOldTerm)
 	}
-	ctx, cancel := context.WithCancel(c.ctx)
-	context.AfterFunc(ctx, func() { _ = conn.Close() })
-	w.closer.Store(&cancel)
-	w.conn, w.out = conn, bufio.NewWriterSize(conn, sendBufferBytes)
-	format := new(codec.MsgpackHandle)
-	format.TimeNotBuiltin = true
-	w.enc, w.dec = codec.NewEncoder(w.out, format), codec.NewDecoder(bufio.NewReader(conn), new(codec.MsgpackHandle))
-}
-
-// fail breaks the wire, and returns its first error.
-func (w *wire) fail(err error) error {
-	w.broken.CompareAndSwap(nil, &err)
-	if cancel := w.closer.Load(); cancel != nil {
-		(*cancel)()
-	}
-	return *w.broken.Load()
-}
-
-// try calls step unless the wire is broken. An error of step breaks it.
-func (w *wire) try(step func() error) error {
-	if err := w.broken.Load(); err != nil {
-		return *err
-	}
-	if err := step(); err != nil {
-		return w.fail(err)
-	}
-	return nil
-}
-
-// carry writes args as the message m and reads its response, each after those of the message before it, which may be nil. The
-// time for the response counts from the response before it.
-func (w *wire) carry(before, m *message, args *raft.AppendEntriesRequest, timeout time.Duration) error {
-	if before != nil {
-		<-before.written
-	}
-	began, allowed := time.Now(), timeout+time.Duration(m.bytes)*time.Second/minRate
-	err := w.try(func() error {
-		_ = w.conn.SetWriteDeadline(began.Add(allowed))
-		return errors.Join(w.out.WriteByte(rpcAppendEntries), w.enc.Encode(args), w.out.Flush())
-	})
-	close(m.written)
-	if err != nil {
-		return err
-	}
-	if before != nil {
-		if <-before.done; before.ended.After(began) {
-			began = before.ended
-		}
-	}
-	var refusal string
-	err = w.try(func() error {
-		_ = w.conn.SetReadDeadline(began.Add(allowed))
-		if err := w.dec.Decode(&refusal); err != nil {
-			return err
-		}
-		return w.dec.Decode(&m.resp)
-	})
-	if m.ended = time.Now(); err == nil && refusal != "" {
-		return errors.New(refusal)
-	}
-	return err
+	p.wire, p.sent = nil, nil
 }

@@ -3,9 +3,12 @@ package consensus
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -14,7 +17,7 @@ import (
 // farTrip is the round trip between two servers that are far apart. All times here are those of the simulated clock.
 const farTrip = 30 * time.Millisecond
 
-// spread puts the servers farTrip apart. Call it before they have a leader, which remembers the shortest round trip.
+// spread puts the servers farTrip apart. A leader needs up to two distancePeriods to notice that.
 func (tc *testCluster) spread(jitter time.Duration) {
 	for _, from := range tc.ids() {
 		for _, to := range tc.ids() {
@@ -31,7 +34,7 @@ func (tc *testCluster) farLeader() *testNode {
 	for _, f := range tc.followers(l) {
 		tc.until("the leader knows "+f.id, func() bool {
 			a, _ := l.c.acks.get(f.id, l.c.Term())
-			return a.distance >= farTrip && a.match == l.c.LastIndex()
+			return a.distance() >= farTrip && a.match == l.c.LastIndex()
 		})
 	}
 	return l
@@ -88,10 +91,7 @@ func TestSilentFollowerGetsBoundedMessages(t *testing.T) {
 			clients.Wait()
 			p := &l.c.trans.courier(raft.ServerID(silent.id)).pipe
 			p.mu.Lock()
-			n, bytes := len(p.sent), 0
-			for _, m := range p.sent {
-				bytes += m.bytes
-			}
+			n, bytes := len(p.sent), p.bytesLocked()
 			p.mu.Unlock()
 			if n < 2 || n > maxFlight || bytes > maxFlightBytes {
 				t.Errorf("commands of %d bytes: %d messages with %d bytes are in flight", size, n, bytes)
@@ -144,13 +144,133 @@ func TestResponseOfAnEarlierTermIsNotUsed(t *testing.T) {
 	close(old.done)
 	for term, want := range map[uint64]*message{3: old, 5: nil} {
 		p := pipe{sent: []*message{old}}
-		if got := p.findLocked(&raft.AppendEntriesRequest{Term: term, PrevLogEntry: 10}); got != want {
+		if got := p.findLocked(&raft.AppendEntriesRequest{Term: term, PrevLogEntry: 10, Entries: make([]*raft.Log, 1)}); got != want {
 			t.Errorf("term %d: got %+v, want %+v", term, got, want)
 		}
 		p.sent = []*message{old}
-		end, _ := p.endLocked(ack{term: term, match: 10, matchTerm: 2, distance: farTrip})
+		end, _ := p.endLocked(ack{term: term, match: 10, matchTerm: 2, shortest: [2]time.Duration{farTrip}})
 		if continues := end == old.last; continues != (want != nil) {
 			t.Errorf("term %d: the next message follows entry %+v", term, end)
 		}
 	}
+}
+
+// writeSteadily proposes n commands, one each pause, and returns their sorted latencies. It calls between after each.
+func writeSteadily(t *testing.T, l *testNode, n int, pause time.Duration, between func(i int)) []time.Duration {
+	took := make([]time.Duration, n)
+	var clients sync.WaitGroup
+	for i := range n {
+		clients.Go(func() {
+			began := time.Now()
+			if _, _, err := l.c.Propose(context.Background(), fmt.Append(nil, i)); err != nil {
+				t.Errorf("write %d: %v", i, err)
+			}
+			took[i] = time.Since(began)
+		})
+		time.Sleep(pause)
+		between(i)
+	}
+	clients.Wait()
+	slices.Sort(took)
+	return took
+}
+
+func TestEntriesShareTheWritesOfASlowFarFollower(t *testing.T) {
+	t.Parallel()
+	for _, write := range []time.Duration{5 * time.Millisecond, 20 * time.Millisecond, 100 * time.Millisecond} {
+		simulate(t, func(t *testing.T) {
+			dc := newDiskCluster(t, production)
+			l := dc.farLeader()
+			for _, f := range dc.followers(l) {
+				dc.disk(f).slow.Store(int64(write))
+			}
+			took := writeSteadily(t, l, 1000, 5*time.Millisecond/2, func(int) {})
+			if median := took[len(took)/2]; median > farTrip+3*write {
+				t.Errorf("with appends of %v, most writes take %v or more", write, median)
+			}
+		})
+	}
+}
+
+// TestFarthestFollowerCatchesUp: the quorum makes more entries in a round trip to this follower than one message holds.
+func TestFarthestFollowerCatchesUp(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		tc := newCluster(t, 3, production)
+		l := tc.farLeader()
+		far, trip := tc.followers(l)[0], 250*time.Millisecond
+		tc.net.SetDelay(l.id, far.id, trip/2, 0)
+		tc.net.SetDelay(far.id, l.id, trip/2, 0)
+		time.Sleep(3 * distancePeriod)
+		const n = 5000
+		writeSteadily(t, l, n, minSpacing, func(i int) {
+			switch lag := l.c.LastIndex() - far.c.LastIndex(); {
+			case i == 100:
+				tc.net.Block(l.id, far.id)
+			case i == 300:
+				tc.net.Unblock(l.id, far.id)
+			case i == n-1 && lag > uint64(2*trip/minSpacing):
+				t.Errorf("the follower lacks %d entries", lag)
+			}
+		})
+	})
+}
+
+func TestDeadConnectionIsFoundBeforeAWriteNeedsIt(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		tc := newCluster(t, 3, production)
+		l := tc.put("first")
+		tc.sameEverywhere()
+		followers := tc.followers(l)
+		tc.net.Mute(l.id, followers[0].id)
+		time.Sleep(30 * time.Second)
+		tc.net.Isolate(followers[1].id, tc.ids()...)
+		if _, _, err := l.c.Propose(tc.ctx(time.Second), make([]byte, 1<<20)); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestNewTermDoesNotWaitForOldMessages(t *testing.T) {
+	t.Parallel()
+	var p pipe
+	old := p.wireLocked(3)
+	defer p.idle.Stop()
+	if p.wireLocked(3) != old || p.wireLocked(4) == old || old.broken.Load() == nil {
+		t.Error("a wire must serve its term, and end with it")
+	}
+}
+
+// hookedLogs calls read before the next read of an entry.
+type hookedLogs struct {
+	raft.LogStore
+	read atomic.Pointer[func()]
+}
+
+func (h *hookedLogs) GetLog(index uint64, l *raft.Log) error {
+	if read := h.read.Swap(nil); read != nil {
+		(*read)()
+	}
+	return h.LogStore.GetLog(index, l)
+}
+
+func TestDeposedLeaderSendsNothingAhead(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		tc := newCluster(t, 3, func(_ string, cfg *Config) { cfg.Logs = &hookedLogs{LogStore: cfg.Logs} })
+		l := tc.put("first")
+		tc.sameEverywhere()
+		to, term := tc.followers(l)[0], l.c.Term()
+		// A server that seems to lack the last entry, and that raft doesn't know.
+		l.c.acks.record("absent", ack{term: term, match: l.c.LastIndex() - 1, matchTerm: term})
+		synctest.Wait()
+		l.c.cfg.Logs.(*hookedLogs).read.Store(new(func() {
+			tc.net.Isolate(l.id, tc.ids()...)
+			tc.until("the leader is deposed", func() bool { return !l.c.IsLeader() })
+		}))
+		if l.c.trans.sendAhead("absent", raft.ServerAddress(to.id+":7000"), term, nil) || l.c.IsLeader() {
+			t.Error("entries were sent although the leader was deposed while it read them")
+		}
+	})
 }

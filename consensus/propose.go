@@ -93,6 +93,7 @@ type queue struct {
 	skip             int           // how many more calls of gather don't wait
 	skips            int           // skip after the last useless wait; 0 after a useful one
 	spacing          time.Duration // between two entries; 0 while a quorum is near
+	took             time.Duration // of the last entry; the spacing spreads the entries in flight over that time
 	spaced           bool          // the spacing after the last entry has not passed yet
 	wake             chan struct{} // holds a token while an entry is due
 	inflight         atomic.Int64  // bytes of the commands that have no result yet
@@ -219,7 +220,7 @@ func (q *queue) takeBatch(distance time.Duration) (batch []*proposal) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.spacing = 0; distance >= farQuorum {
-		q.spacing = max(minSpacing, distance/(maxFlight*3/4))
+		q.spacing = max(minSpacing, min(q.took/(maxFlight*3/4), distance/2))
 	}
 	if !q.dueLocked() {
 		return nil
@@ -241,11 +242,11 @@ func (q *queue) takeBatch(distance time.Duration) (batch []*proposal) {
 	return batch
 }
 
-// batchDone records that an entry of n commands is no longer in flight.
-func (q *queue) batchDone(n int) {
+// batchDone records that an entry of n commands, which lasted for took, is no longer in flight.
+func (q *queue) batchDone(n int, took time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.entriesInFlight, q.commandsInFlight = q.entriesInFlight-1, q.commandsInFlight-n
+	q.entriesInFlight, q.commandsInFlight, q.took = q.entriesInFlight-1, q.commandsInFlight-n, took
 }
 
 func (q *queue) takeLocked() (batch []*proposal, more bool) {
@@ -342,7 +343,7 @@ func (c *Consensus) runProposer() {
 			return
 		}
 		for {
-			_, distance, _ := c.quickestQuorum(c.raft.CurrentTerm(), func(a ack) time.Duration { return a.distance })
+			_, distance, _ := c.quickestQuorum(c.raft.CurrentTerm(), ack.distance)
 			batch := c.queue.takeBatch(distance)
 			if len(batch) == 0 {
 				break
@@ -355,7 +356,7 @@ func (c *Consensus) runProposer() {
 			if len(batch) >= lightLoad && distance < farQuorum {
 				c.queue.gather(len(batch), time.Since(began))
 			}
-			c.queue.batchDone(len(batch))
+			c.queue.batchDone(len(batch), time.Since(began))
 		}
 	}
 }

@@ -111,11 +111,7 @@ func (t *transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, arg
 	if isHeartbeat(args) {
 		return t.heartbeat(id, addr, args, resp)
 	}
-	send := t.replicate
-	if len(args.Entries) == 0 {
-		send = t.append
-	}
-	err := send(id, addr, args, resp)
+	err := t.replicate(id, addr, args, resp)
 	if err == nil {
 		return nil
 	}
@@ -178,7 +174,7 @@ func (c *Consensus) server(id raft.ServerID) (raft.Server, bool) {
 	return raft.Server{}, false
 }
 
-// append sends a message without entries on a connection of raft's pool.
+// append sends a message on a connection of raft's pool.
 func (t *transport) append(id raft.ServerID, addr raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	return call(func() error {
 		return t.exchange(id, args, resp, func() error { return t.NetworkTransport.AppendEntries(id, t.target(id, addr), args, resp) })

@@ -122,3 +122,16 @@ func TestContinueAfterACommitInParts(t *testing.T) {
 		t.Errorf("%d keys were committed; their reader has %d, a new one %d with the state %q", len(big), len(want), len(got), e.State())
 	}
 }
+
+// TestReaderOfTheNewestCommitIsNeverRevoked: an error of this reader would stop the state machine.
+func TestReaderOfTheNewestCommitIsNeverRevoked(t *testing.T) {
+	t.Parallel()
+	e, w, r, release := continued(t, holdTombstones)
+	defer w.Discard()
+	release()
+	must(t, w.Wait())
+	r.Extend(-1)
+	e.revokeOld()
+	_, _, err := r.Get([]byte("kept"))
+	must(t, err)
+}

@@ -202,7 +202,7 @@ func (e *Engine) revokeOld() {
 	rs.mu.Lock()
 	var old []*Reader
 	for r := rs.ring.next; r != &rs.ring && r.floor < newest; r = r.next {
-		if time.Since(r.opened) > r.maxAge {
+		if r.at.seq < newest && time.Since(r.opened) > r.maxAge {
 			old = append(old, r)
 		}
 	}

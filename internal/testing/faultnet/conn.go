@@ -25,6 +25,7 @@ type half struct {
 	eof     bool      // the writer closed
 	gone    bool      // the reader closed
 	broken  bool      // reset
+	muted   bool      // what is written is lost
 	changed chan struct{}
 }
 
@@ -100,6 +101,8 @@ func (h *half) write(b []byte, at time.Time) (n int, changed <-chan struct{}, er
 		return 0, nil, syscall.ECONNRESET
 	case h.gone:
 		return 0, nil, syscall.EPIPE
+	case h.muted:
+		return len(b), nil, nil
 	case h.size >= windowBytes:
 		return 0, h.changed, nil
 	}

@@ -204,6 +204,15 @@ func (n *Network) Hangup(a, b string) {
 	}
 }
 
+// Mute makes the open connections between a and b lose all further data without an error, as a firewall does that has
+// forgotten them. New connections work.
+func (n *Network) Mute(a, b string) {
+	for _, c := range n.between(a, b) {
+		c.in.set(&c.in.muted)
+		c.out.set(&c.out.muted)
+	}
+}
+
 // Connections returns the number of open connections between a and b.
 func (n *Network) Connections(a, b string) int { return len(n.between(a, b)) }
 

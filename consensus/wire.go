@@ -1,0 +1,107 @@
+package consensus
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-msgpack/v2/codec"
+	"github.com/hashicorp/raft"
+)
+
+// sendBufferBytes is the size up to which the parts of a message share a write.
+const sendBufferBytes = 256 << 10
+
+// wire is the connection of a pipe. It speaks the protocol of raft.NetworkTransport, whose receiver handles the messages of a
+// connection in order. Each message has a goroutine, and those take turns.
+type wire struct {
+	term       uint64                // of all its messages
+	newest     *message              // guarded by pipe.mu
+	unanswered atomic.Int64          // bytes of the messages that have begun and not ended
+	broken     atomic.Pointer[error] // the first error; all later messages fail with it
+
+	closer atomic.Pointer[context.CancelFunc] // closes conn
+	conn   net.Conn
+	out    *bufio.Writer
+	enc    *codec.Encoder
+	dec    *codec.Decoder
+}
+
+func (w *wire) dial(c *Consensus, to raft.ServerAddress) {
+	conn, err := c.stream.dial(to, c.cfg.RPCTimeout)
+	if err != nil {
+		_ = w.fail(err)
+		return
+	}
+	ctx, cancel := context.WithCancel(c.ctx)
+	context.AfterFunc(ctx, func() { _ = conn.Close() })
+	if w.closer.Store(&cancel); w.broken.Load() != nil {
+		cancel()
+	}
+	w.conn, w.out = conn, bufio.NewWriterSize(conn, sendBufferBytes)
+	format := new(codec.MsgpackHandle)
+	format.TimeNotBuiltin = true
+	w.enc, w.dec = codec.NewEncoder(w.out, format), codec.NewDecoder(bufio.NewReader(conn), new(codec.MsgpackHandle))
+}
+
+// fail breaks the wire, and returns its first error.
+func (w *wire) fail(err error) error {
+	w.broken.CompareAndSwap(nil, &err)
+	if cancel := w.closer.Load(); cancel != nil {
+		(*cancel)()
+	}
+	return *w.broken.Load()
+}
+
+// try calls step unless the wire is broken. An error of step breaks it.
+func (w *wire) try(step func() error) error {
+	if err := w.broken.Load(); err != nil {
+		return *err
+	}
+	if err := step(); err != nil {
+		return w.fail(err)
+	}
+	return nil
+}
+
+// carry writes args as the message m and reads its response, each after those of the message before it, which may be nil. The
+// time for the response counts from the response before it.
+func (w *wire) carry(before, m *message, args *raft.AppendEntriesRequest, timeout time.Duration) error {
+	deadline := func(from time.Time, bytes int64) time.Time {
+		return from.Add(timeout + time.Duration(bytes)*time.Second/minRate)
+	}
+	if before != nil {
+		<-before.written
+	}
+	m.began = time.Now()
+	defer w.unanswered.Add(-m.bytes)
+	unanswered := w.unanswered.Add(m.bytes)
+	err := w.try(func() error {
+		_ = w.conn.SetWriteDeadline(deadline(m.began, unanswered))
+		return errors.Join(w.out.WriteByte(rpcAppendEntries), w.enc.Encode(args), w.out.Flush())
+	})
+	close(m.written)
+	if err != nil {
+		return err
+	}
+	if m.turn = m.began; before != nil {
+		if <-before.done; before.ended.After(m.turn) {
+			m.turn = before.ended
+		}
+	}
+	var refusal string
+	err = w.try(func() error {
+		_ = w.conn.SetReadDeadline(deadline(m.turn, m.bytes))
+		if err := w.dec.Decode(&refusal); err != nil {
+			return err
+		}
+		return w.dec.Decode(&m.resp)
+	})
+	if m.ended = time.Now(); err == nil && refusal != "" {
+		return errors.New(refusal)
+	}
+	return err
+}

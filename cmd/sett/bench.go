@@ -17,9 +17,11 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/internal/cli/bench"
 	"github.com/settkv/sett/internal/cli/daemon"
+	"github.com/settkv/sett/internal/cli/kubebench"
 	"github.com/settkv/sett/kv"
 )
 
@@ -33,6 +35,10 @@ const (
 type benchFlags struct {
 	api, mix, valueSize, duration, consistency, prefix, user string
 	clients, keys, rate                                      int
+
+	workload, rows string
+	scale          float64
+	compact        bool
 }
 
 func (a *app) benchCommand() *cobra.Command {
@@ -67,7 +73,7 @@ a millisecond by which timers are late. Requests that still wait --timeout after
 the end are reported as unsent.
 
 Throughput and latencies cover the requests that succeeded. If any failed, the
-table counts them and the exit code is 1. --timeout limits each request.`,
+table counts them and the exit code is 1. --timeout limits each request.` + kubeBenchHelp,
 		Args: cobra.NoArgs,
 	}
 	conn := a.connectionFlags(cmd)
@@ -83,14 +89,32 @@ table counts them and the exit code is 1. --timeout limits each request.`,
 	fs.StringVar(&f.consistency, "consistency", "linearizable", "of gets: linearizable, leader or stale (etcd's serializable)")
 	fs.Var((*nonEmpty)(&f.prefix), "prefix", "the start of all keys")
 	fs.Var((*nonEmpty)(&f.user), "user", "log in to etcd as this user, with the token as the password")
+	fs.StringVar(&f.workload, "workload", "random", "random (puts and gets) or kubernetes")
+	fs.Var((*nonEmpty)(&f.rows), "rows", "kubernetes: the loads and rows to run, with commas (default all but big)")
+	fs.Float64Var(&f.scale, "scale", 1, "kubernetes: multiplies the numbers of keys, watchers, waiters and leases")
+	fs.BoolVar(&f.compact, "compact", false, "kubernetes: allow compactions, which discard the history of the whole store")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		kubernetes, err := f.isKubernetes(fs)
+		if err != nil {
+			return err
+		}
+		chosenBy := "--api " + input.Word(f.api)
+		if kubernetes {
+			f.api, chosenBy = string(bench.Etcd), "--workload kubernetes"
+		}
 		l, err := f.load()
 		if err != nil {
 			return err
 		}
-		t, err := f.target(conn, l)
+		t, err := f.target(conn, l, chosenBy)
 		if err != nil {
 			return err
+		}
+		var kube kubebench.Config
+		if kubernetes {
+			if kube, err = f.kubeConfig(fs, t, l); err != nil {
+				return err
+			}
 		}
 		daemon.CatchHangups() // the keys must be deleted also if the terminal or the reader of the output has gone
 		ctx, cancel := daemon.WhileTerminal(cmd.Context())
@@ -98,6 +122,12 @@ table counts them and the exit code is 1. --timeout limits each request.`,
 		ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
 		defer stop()
 		context.AfterFunc(ctx, stop) // a second signal ends the process without waiting for the cleanup
+		if err := checkBenchAccess(ctx, t, l); err != nil {
+			return err
+		}
+		if kubernetes {
+			return runKubeBench(ctx, conn, kube)
+		}
 		return runBench(ctx, conn, t, l)
 	}
 	return cmd
@@ -132,7 +162,8 @@ func (f benchFlags) load() (l bench.Load, err error) {
 	return l, err
 }
 
-func (f benchFlags) target(conn *connection, l bench.Load) (t bench.Target, err error) {
+// target returns the cluster and the client. chosenBy is the flag that has chosen the client.
+func (f benchFlags) target(conn *connection, l bench.Load, chosenBy string) (t bench.Target, err error) {
 	cl, err := conn.dial() // checks the endpoints and completes their URLs
 	if err != nil {
 		return t, err
@@ -146,15 +177,14 @@ func (f benchFlags) target(conn *connection, l bench.Load) (t bench.Target, err 
 	case t.API.IsEtcd() && l.Consistency == kv.Leader:
 		return t, usagef("etcd's API has no --consistency leader: use linearizable or stale")
 	case t.API.IsEtcd() && t.Endpoints[0] == client.DefaultEndpoint && !conn.cmd.Flags().Changed("endpoints"):
-		return t, usagef("--api %s needs the addresses of etcd's API, as in --endpoints http://127.0.0.1:2379", t.API)
+		return t, usagef("%s needs the addresses of etcd's API, as in --endpoints http://127.0.0.1:2379", chosenBy)
 	case f.user != "" && (!t.API.IsEtcd() || t.Token == ""):
 		return t, usagef("--user needs --api etcd or etcd-shared, and the password as the token")
 	}
 	return t, nil
 }
 
-// runBench creates the keys, measures, prints the result and deletes the keys.
-func runBench(ctx context.Context, conn *connection, t bench.Target, l bench.Load) (err error) {
+func checkBenchAccess(ctx context.Context, t bench.Target, l bench.Load) error {
 	if err := bench.Check(ctx, t, l); err != nil {
 		return err
 	}
@@ -162,6 +192,11 @@ func runBench(ctx context.Context, conn *connection, t bench.Target, l bench.Loa
 	if err := bench.Clean(context.WithoutCancel(ctx), t, l, 1); err != nil {
 		return fmt.Errorf("check that the keys can be deleted afterwards: %w", err)
 	}
+	return nil
+}
+
+// runBench creates the keys, measures, prints the result and deletes the keys.
+func runBench(ctx context.Context, conn *connection, t bench.Target, l bench.Load) (err error) {
 	show := conn.app.showStatus
 	show(fmt.Sprintf("creating %d keys", l.Keys))
 	sent, err := bench.Fill(ctx, t, l)

@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -156,12 +157,36 @@ func TestBenchLeavesNoKeys(t *testing.T) {
 	wantNoKeys("without the permission to delete")
 }
 
+func TestBenchPrintsTheChosenRowsOfKubernetes(t *testing.T) {
+	t.Parallel()
+	etcd := procs.Addrs(t, 1)[0]
+	_, addr := serveNode(t, t.TempDir(), "--etcd-addr", etcd)
+	env := []string{"SETT_ENDPOINTS=" + addr, "SETT_TIMEOUT=1m"}
+	mustRun(t, "", env, "put mine 1")
+	line := "bench --workload kubernetes --scale 0.01 --rows link/busy,hot/list-compacted,hot/put --endpoints " + etcd
+	want := regexp.MustCompile(`^ROW .*\nhot/put +1000 +0 .*\nhot/list-compacted .*left out: it needs --compact.*\nlink/busy +9 +0 .*ms .*\n$`)
+	if text := mustRun(t, "", env, line); !want.MatchString(text) {
+		t.Error(text)
+	}
+	var out kubeBenchOutput
+	text := mustRun(t, "", env, line+" --compact --duration 1ms -o json")
+	if err := json.Unmarshal([]byte(text), &out); err != nil || len(out.Rows) != 3 || out.Rows[1].LeftOut || out.Rows[1].Ops == 0 {
+		t.Errorf("%s (%v)", text, err)
+	}
+	if got := mustRun(t, "", env, "ls -o raw"); got != "mine\n" {
+		t.Errorf("the keys afterwards are %q", got)
+	}
+}
+
 func TestBenchRejectsBadFlags(t *testing.T) {
 	t.Parallel()
 	for flags, want := range map[string]string{
 		"--mix scan=1": "unknown operation", "--clients 0": "--clients", "--keys 0": "--keys", "--rate=-1": "--rate", "--duration 0": "--duration",
 		"--value-size 1MiB --clients 2000": "--value-size", "--consistency some": "--consistency", "--api redis": "--api", "--prefix=": "empty",
 		"--api etcd --consistency leader": "no --consistency leader", "--user root": "--user needs",
+		"--workload redis": "--workload", "--compact": "does not apply", "--workload kubernetes --mix put": "does not apply",
+		"--workload kubernetes --rows lists": "unknown load", "--workload kubernetes --rows list/": "unknown row",
+		"--workload kubernetes --scale 0": "--scale", "--workload kubernetes --scale NaN": "--scale", "--workload kubernetes --keys 5": "need --rows big",
 	} {
 		if r := sett(t, "", []string{"SETT_ENDPOINTS=" + newUnusedEndpoint(t)}, strings.Fields("bench "+flags)...); r.code != exitUsage || !strings.Contains(r.stderr, want) {
 			t.Errorf("%s: %+v", flags, r)

@@ -46,7 +46,7 @@ func Run(ctx context.Context, t Target, l Load) (Result, error) {
 const errorPause = 10 * time.Millisecond
 
 type tally struct {
-	latencies histogram
+	latencies Histogram
 	errors    atomic.Int64
 }
 
@@ -54,15 +54,15 @@ func (t *tally) add(latency time.Duration, err error) {
 	if err != nil {
 		t.errors.Add(1)
 	} else {
-		t.latencies.add(latency)
+		t.latencies.Add(latency)
 	}
 }
 
 func (t *tally) stats(took time.Duration) Stats {
 	h := &t.latencies
 	return Stats{
-		Count: h.count.Load(), Errors: t.errors.Load(), PerSecond: float64(h.count.Load()) / max(took, 1).Seconds(),
-		Mean: h.mean(), P50: h.quantile(0.5), P90: h.quantile(0.9), P99: h.quantile(0.99), P999: h.quantile(0.999), Max: h.quantile(1),
+		Count: h.Count(), Errors: t.errors.Load(), PerSecond: float64(h.Count()) / max(took, 1).Seconds(),
+		Mean: h.mean(), P50: h.Quantile(0.5), P90: h.Quantile(0.9), P99: h.Quantile(0.99), P999: h.Quantile(0.999), Max: h.Quantile(1),
 	}
 }
 
@@ -93,7 +93,7 @@ func measure(ctx context.Context, conns []conn, l Load, timeout time.Duration) R
 	running, stop := context.WithCancel(ctx)
 	reporter.Go(func() {
 		for l.Progress != nil && sleep.For(running, time.Second) {
-			l.Progress(Progress{time.Since(r.began), r.all.latencies.count.Load(), r.all.errors.Load()})
+			l.Progress(Progress{time.Since(r.began), r.all.latencies.Count(), r.all.errors.Load()})
 		}
 	})
 	clients.Wait()
@@ -164,13 +164,17 @@ func (r *run) client(ctx context.Context, c conn) {
 // precision is the number of bits after the leading one that a histogram keeps of a duration. Its error is below 0.4 %.
 const precision = 8
 
-// histogram counts durations in constant memory. It is safe for concurrent use.
-type histogram struct {
+// Histogram counts durations in constant memory. It is safe for concurrent use.
+type Histogram struct {
 	buckets         [(64 - precision) << precision]atomic.Int64
 	count, sum, max atomic.Int64
 }
 
-func (h *histogram) add(d time.Duration) {
+// Count returns the number of durations.
+func (h *Histogram) Count() int64 { return h.count.Load() }
+
+// Add counts a duration.
+func (h *Histogram) Add(d time.Duration) {
 	n := max(0, int64(d))
 	shift := max(0, bits.Len64(uint64(n))-precision-1)
 	h.buckets[shift<<precision+int(n>>shift)].Add(1)
@@ -181,8 +185,8 @@ func (h *histogram) add(d time.Duration) {
 	}
 }
 
-// quantile returns a duration that a fraction q of the durations did not exceed, or 0 if there are none.
-func (h *histogram) quantile(q float64) time.Duration {
+// Quantile returns a duration that a fraction q of the durations did not exceed, or 0 if there are none.
+func (h *Histogram) Quantile(q float64) time.Duration {
 	left := int64(math.Ceil(q * float64(h.count.Load())))
 	for i := range h.buckets {
 		if left -= h.buckets[i].Load(); left <= 0 {
@@ -193,6 +197,6 @@ func (h *histogram) quantile(q float64) time.Duration {
 	return time.Duration(h.max.Load())
 }
 
-func (h *histogram) mean() time.Duration {
+func (h *Histogram) mean() time.Duration {
 	return time.Duration(h.sum.Load()/max(1, h.count.Load())) * time.Microsecond
 }

@@ -117,15 +117,15 @@ func TestInterruptWaitsForRequestsInFlight(t *testing.T) {
 
 func TestHistogramIsCloseToExactQuantiles(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
-	var h histogram
+	var h Histogram
 	all := make([]time.Duration, 1000)
 	for i := range all {
 		all[i] = time.Duration(rng.Int64() >> rng.IntN(63))
-		h.add(all[i])
+		h.Add(all[i])
 	}
 	slices.Sort(all)
 	for i, want := range all {
-		if got := h.quantile((float64(i) + 0.5) / 1000); got < want || got-want > want>>precision {
+		if got := h.Quantile((float64(i) + 0.5) / 1000); got < want || got-want > want>>precision {
 			t.Fatalf("duration %d of 1000 is %d, but the histogram has %d", i+1, want, got)
 		}
 	}

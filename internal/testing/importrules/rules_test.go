@@ -13,7 +13,7 @@ var ours = map[string][]string{
 	"internal/base/input": {},
 
 	// The command line. It needs kv for the codes that determine exit codes.
-	"cmd/sett": {"internal/cli/backups", "internal/cli/contexts", "internal/cli/supervise", "internal/cli/bench", "internal/cli/etcdimport", "backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/base/files", "internal/base/sleep", "internal/cli/devcluster", "internal/cli/etcdflags", "internal/front/dump", "internal/cli/advice", "internal/cli/survey", "internal/cli/daemon", "internal/cli/cmdline", "internal/cli/manpage", "internal/cli/certs", "internal/front/etcdauth", "internal/state/accessedit"},
+	"cmd/sett": {"internal/cli/backups", "internal/cli/contexts", "internal/cli/supervise", "internal/cli/bench", "internal/cli/kubebench", "internal/cli/etcdimport", "backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/base/files", "internal/base/sleep", "internal/cli/devcluster", "internal/cli/etcdflags", "internal/front/dump", "internal/cli/advice", "internal/cli/survey", "internal/cli/daemon", "internal/cli/cmdline", "internal/cli/manpage", "internal/cli/certs", "internal/front/etcdauth", "internal/state/accessedit"},
 	// Lists, verifies and restores chains of backup files.
 	"internal/cli/backups": {"backup", "backup/diff", "backup/target", "client", "kv", "internal/base/files", "internal/cli/advice", "internal/cli/survey"},
 	// Keeps the named contexts, and chooses that of a command.
@@ -22,6 +22,8 @@ var ours = map[string][]string{
 	"internal/cli/supervise": {"client", "kv"},
 	// The load generator of sett bench and scripts/bench.
 	"internal/cli/bench": {"client", "kv", "internal/base/sleep"},
+	// The loads of Kubernetes, for the same two.
+	"internal/cli/kubebench": {"internal/cli/bench", "internal/base/sleep"},
 	// Translates the flags of etcd.
 	"internal/cli/etcdflags": {"kv", "peer", "internal/base/login", "internal/base/yamlfile"},
 	// Runs the processes of sett dev.
@@ -166,7 +168,7 @@ var ours = map[string][]string{
 	"internal/testing/soak":        {"internal/testing/procs", "client", "kv", "wire", "internal/testing/blackbox", "internal/testing/faultdisk", "internal/testing/histories", "internal/base/sleep", "internal/cli/etcdimport"},
 	"scripts/soak":                 {"internal/testing/soak"},
 	"internal/testing/importrules": {},
-	"scripts/bench":                {"internal/testing/procs", "internal/cli/bench", "client", "kv", "internal/testing/nocloud", "internal/testing/blackbox", "internal/base/sleep"},
+	"scripts/bench":                {"internal/testing/procs", "internal/cli/bench", "internal/cli/kubebench", "client", "kv", "internal/testing/nocloud", "internal/testing/blackbox", "internal/base/sleep"},
 	"scripts/smoke":                {"internal/testing/procs", "internal/testing/blackbox", "client", "kv"},
 }
 
@@ -184,6 +186,7 @@ var oursInTests = map[string][]string{
 	"peer":                         {"internal/testing/faultnet"},
 	"internal/cli/takeover":        {"internal/front/etcdfile", "internal/testing/blackbox", "internal/testing/faultdisk"},
 	"internal/cli/daemon":          {"internal/testing/testnode"},
+	"internal/cli/kubebench":       {"config", "node", "internal/testing/testnode"},
 	"cluster":                      {"internal/testing/faultnet"},
 	"consensus":                    {"internal/testing/faultnet"},
 	"internal/testing/testcluster": {"kv", "engine", "fsm", "snapshot", "peer", "replica", "httpapi"},
@@ -270,11 +273,11 @@ var doors = map[string]map[string]reach{
 	"golang.org/x/net/http/httpguts": {"internal/front/tracing": oneFile},
 
 	// etcd's protocol and files. No package imports etcd's server.
-	"go.etcd.io/etcd/api/v3":     {"internal/cli/takeover": inTests, "internal/front/etcdfile": anywhere, "internal/front/etcdauth": anywhere, "internal/front/tracing": inTests, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "cmd/sett": inTests, "internal/testing/soak": anywhere},
-	"google.golang.org/grpc":     {"internal/front/tracing": inTests, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "internal/testing/soak": anywhere},
-	"google.golang.org/protobuf": {"internal/cli/takeover": anywhere, "internal/front/tracing": inTests, "scripts/bench": oneFile, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "cmd/sett": inTests, "internal/front/etcdfile": anywhere},
+	"go.etcd.io/etcd/api/v3":     {"internal/cli/kubebench": anywhere, "internal/cli/takeover": inTests, "internal/front/etcdfile": anywhere, "internal/front/etcdauth": anywhere, "internal/front/tracing": inTests, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "cmd/sett": inTests, "internal/testing/soak": anywhere},
+	"google.golang.org/grpc":     {"internal/cli/kubebench": inTests, "internal/front/tracing": inTests, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "internal/testing/soak": anywhere},
+	"google.golang.org/protobuf": {"scripts/bench": oneFile, "internal/cli/takeover": anywhere, "internal/front/tracing": inTests, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "cmd/sett": inTests, "internal/front/etcdfile": anywhere},
 	"go.etcd.io/bbolt":           {"internal/cli/takeover": inTests, "internal/cli/etcdimport": oneFile, "cmd/sett": inTests, "internal/front/etcdfile": inTests},
-	"go.etcd.io/etcd/client/v3":  {"internal/cli/takeover": inTests, "internal/cli/bench": oneFile, "scripts/bench": anywhere, "internal/front/etcdapi": inTests, "internal/testing/soak": anywhere},
+	"go.etcd.io/etcd/client/v3":  {"internal/cli/takeover": inTests, "internal/cli/bench": oneFile, "internal/cli/kubebench": anywhere, "scripts/bench": anywhere, "internal/front/etcdapi": inTests, "internal/testing/soak": anywhere},
 	"go.uber.org/zap":            {"internal/cli/takeover": inTests, "internal/cli/bench": oneFile, "internal/front/etcdapi": inTests, "internal/testing/soak": anywhere},
 
 	"github.com/hashicorp/go-metrics":       {"consensus": inTests},

@@ -12,7 +12,7 @@ TARGETS := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
 DIST    := dist
 # Arguments of `make bench`; see docs/benchmarks.md.
 BENCH      ?= -clients 1,64 -value-size 256 -duration 10s
-BENCH_ETCD ?= -duration 2.5s -rounds 5 -chart docs/images/bench-etcd.svg
+BENCH_ETCD ?= -duration 2.5s -rounds 3 -chart docs/images/bench-etcd.svg
 # Arguments of `make soak`; `make soak SOAK=-h` lists them.
 SOAK ?= -duration 3m
 # `make check` tries the mutants whose files differ from this commit.

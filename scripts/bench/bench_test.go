@@ -1,14 +1,15 @@
 package main
 
 import (
-	"bytes"
-	"compress/flate"
 	"context"
 	"encoding/xml"
-	"maps"
+	"io"
+	"net"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 func TestSidesTakeTurns(t *testing.T) {
@@ -26,21 +27,16 @@ func TestSidesTakeTurns(t *testing.T) {
 	}
 }
 
-func TestTableJudgesTheMedianOfTheRatios(t *testing.T) {
-	rounds := [2][]float64{{10, 40, 90}, {10, 10, 45}} // the ratio of the medians would be 4
-	for _, c := range []struct {
-		goal   goal
-		errors int64
-		want   string
-	}{
-		{goal{atLeast: 2}, 0, "≥ 2.00 | met"}, {goal{atLeast: 3}, 0, "≥ 3.00 | missed"}, {goal{atMost: 1}, 0, "≤ 1.00 | missed"},
-		{goal{atMost: 30, own: true}, 0, "≤ 30/s | missed"}, {goal{atLeast: 2}, 7, "≥ 2.00 | 7 requests failed"},
-	} {
-		var out strings.Builder
-		err := printTable(&out, [2]store{{}, {isEtcd: true}}, []verdict{{"row", rounds, throughput.format, c.goal, c.errors}})
-		if got := strings.Join(strings.Fields(out.String()), " "); err != nil || !strings.HasSuffix(got, "| row | 40/s | 10/s | 2.00 | 1.00 to 4.00 | "+c.want+" |") {
-			t.Errorf("%+v: %s, %v", c, got, err)
-		}
+func TestTableShowsTheMedianOfTheRatios(t *testing.T) {
+	var rows table
+	for _, round := range [][2]float64{{100, 100}, {400, 100}, {900, 450}} { // the ratio of the medians would be 4
+		rows.add("rate", perSecond, round[0], round[1], 0)
+		rows.add("time", nanoseconds, round[0], round[1], 2)
+	}
+	const want = "| above 1, a is better | a | b | ratio | lowest to highest |\n|---|---|---|---|---|\n" +
+		"| rate | 400/s | 100/s | 2.00 | 1.00 to 4.00 |\n| time (6 requests failed) | 400ns | 100ns | 0.50 | 0.25 to 1.00 |\n"
+	if got := rows.markdown([2]store{{name: "a"}, {name: "b"}}); got != want {
+		t.Error(got)
 	}
 }
 
@@ -50,46 +46,29 @@ func TestUnknownPartIsRejected(t *testing.T) {
 	}
 }
 
-func TestChartEnclosesItsValues(t *testing.T) {
-	for _, values := range [][]float64{{1}, {0.07, 350}, {600, 123_456}} {
-		for _, logarithmic := range []bool{false, true} {
-			p := panel{title: "a < b", logarithmic: logarithmic, lines: [][]float64{values}}
-			if ticks, _ := p.axis(); len(ticks) < 2 || ticks[0] > values[0] || ticks[len(ticks)-1] < slices.Max(values) {
-				t.Errorf("%+v has the ticks %v", p, ticks)
-			}
-			svg := chart{clients: []int{1, 4}[:len(values)], panels: []panel{p}}.svg()
-			if err := xml.Unmarshal([]byte(svg), new(struct{})); err != nil || strings.Contains(svg, "NaN") {
-				t.Errorf("%v in\n%s", err, svg)
-			}
-		}
+func TestChartHasABarForEachRow(t *testing.T) {
+	var rows table
+	rows.add("a < b", perSecond, 1000, 1, 0)
+	rows.add("slow", nanoseconds, 2, 1, 0)
+	svg := chart("a & b", rows)
+	if err := xml.Unmarshal([]byte(svg), new(struct{})); err != nil || strings.Contains(svg, "%!") ||
+		!strings.Contains(svg, `class="ahead" d="M630 56H780.0"`) || !strings.Contains(svg, `class="behind" d="M630 74H580.0"`) {
+		t.Errorf("%v in\n%s", err, svg)
 	}
 }
 
-// The pods must not become easier to compress unnoticed: the row about disk space would flatter Sett.
-func TestPodsAreVaried(t *testing.T) {
-	const count = 1000
-	pods := map[string]string{}
-	for i := range count {
-		key, value := newPod(i, count/podsOfWorkload)
-		pods[key] = value
-	}
-	var packed bytes.Buffer
-	w, _ := flate.NewWriter(nil, flate.DefaultCompression)
-	deflated := func(text string) int {
-		packed.Reset()
-		w.Reset(&packed)
-		w.Write([]byte(text))
-		w.Close()
-		return packed.Len()
-	}
-	sorted, alone := mapped(slices.Sorted(maps.Keys(pods)), func(key string) string { return pods[key] }), 0
-	for _, value := range sorted {
-		alone += deflated(value)
-	}
-	all := strings.Join(sorted, "")
-	size, together := len(all), deflated(all)
-	t.Logf("%d bytes a pod; with deflate %d alone, %d in key order", size/count, alone/count, together/count)
-	if len(pods) != count || size < count*podBytes*9/10 || size > count*podBytes*11/10 || alone < size/4 || together < size/12 {
-		t.Errorf("only %d different keys, or the sizes are off", len(pods))
-	}
+func TestLinkDelaysAllBytesAlike(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sender, src := net.Pipe()
+		dst, receiver := net.Pipe()
+		go copyLate(dst, src, time.Second)
+		began := time.Now()
+		for _, text := range []string{"a", "b", "c"} {
+			io.WriteString(sender, text)
+		}
+		sender.Close()
+		if got, err := io.ReadAll(receiver); err != nil || string(got) != "abc" || time.Since(began) != time.Second {
+			t.Errorf("%q after %v, %v", got, time.Since(began), err)
+		}
+	})
 }

@@ -14,7 +14,6 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/cli/bench"
 	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/procs"
 )
@@ -24,7 +23,6 @@ type bigOptions struct {
 	gigabytes, catchUp float64
 	valueBytes         int
 	memoryMiB          int
-	beside             int
 	sample             time.Duration
 }
 
@@ -33,7 +31,6 @@ func (b *bigOptions) declare() {
 	flag.Float64Var(&b.catchUp, "catch-up", 0, "measure only how a new node catches up with this many gigabytes; with -big, both use one load")
 	flag.IntVar(&b.valueBytes, "big-value-size", 4096, "with -big or -catch-up: bytes of a value")
 	flag.IntVar(&b.memoryMiB, "memory", 1024, "with -big or -catch-up: MiB of each node's control group, which needs root; 0 for none")
-	flag.IntVar(&b.beside, "beside", 0, "with -catch-up: clients that write meanwhile")
 	flag.DurationVar(&b.sample, "sample", 0, "with -big: end each scan and backup after this time; 0 reads all data")
 }
 
@@ -60,8 +57,8 @@ type bigRow struct {
 
 // measureBig fills one node, and stops at each size at which it has something to measure.
 func measureBig(ctx context.Context, o options) (err error) {
-	if b := o.big; b.valueBytes < 1 || min(b.gigabytes, b.catchUp) < 0 || b.memoryMiB < 0 || b.beside < 0 {
-		return errors.New("-big-value-size must be positive, and -big, -catch-up, -memory and -beside must not be negative")
+	if b := o.big; b.valueBytes < 1 || min(b.gigabytes, b.catchUp) < 0 || b.memoryMiB < 0 {
+		return errors.New("-big-value-size must be positive, and -big, -catch-up and -memory must not be negative")
 	}
 	one := store{name: "sett", path: o.sett, memoryMiB: o.big.memoryMiB, profiled: true}
 	s := &bigStore{options: o}
@@ -140,7 +137,7 @@ func (s *bigStore) readRandomly(ctx context.Context) (count int, err error) {
 }
 
 func (s *bigStore) scan(ctx context.Context) (keys int, err error) {
-	got, err := download(ctx, s.node.URL+"/v1/kv", streamed, s.big.sample)
+	got, err := download(ctx, s.node.URL+"/v1/kv", s.big.sample)
 	if got.whole && got.lines <= s.data.keys { // the last line has no key
 		return 0, fmt.Errorf("got %d lines for %d keys", got.lines, s.data.keys)
 	}
@@ -148,7 +145,7 @@ func (s *bigStore) scan(ctx context.Context) (keys int, err error) {
 }
 
 func (s *bigStore) backup(ctx context.Context) (keys int, err error) {
-	got, err := download(ctx, s.node.URL+"/v1/snapshot", streamed, s.big.sample)
+	got, err := download(ctx, s.node.URL+"/v1/snapshot", s.big.sample)
 	if keys = got.size / s.data.valueBytes; got.whole && keys < s.data.keys {
 		return 0, fmt.Errorf("got %d bytes for %d keys", got.size, s.data.keys)
 	}
@@ -195,13 +192,6 @@ const catchUpTimeout = time.Hour
 func (s *bigStore) measureCatchUp(ctx context.Context, gigabytes float64) error {
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
-	if s.big.beside > 0 {
-		stop := s.writeBeside(ctx)
-		sleep.For(ctx, s.duration)
-		fmt.Printf("%g GB: before the catch-up: %s\n", gigabytes, stop())
-	}
-	stop := s.writeBeside(ctx)
-	defer stop()
 	fresh, err := s.cluster.add()
 	if err != nil {
 		return err
@@ -214,7 +204,6 @@ func (s *bigStore) measureCatchUp(ctx context.Context, gigabytes float64) error 
 	stopSender, stopReceiver := observe(&s.pid), observe(&freshPid)
 	phases, err := s.awaitVote(ctx, fresh)
 	sender, receiver := stopSender(1), stopReceiver(1)
-	meanwhile := stop()
 	if err != nil {
 		return fmt.Errorf("catch up: %w", err)
 	}
@@ -223,9 +212,6 @@ func (s *bigStore) measureCatchUp(ctx context.Context, gigabytes float64) error 
 	}
 	fmt.Printf("%g GB: a new node has all data and votes after %v (%s)\n", gigabytes, receiver.took.Round(100*time.Millisecond), phases)
 	fmt.Printf("%g GB: the sender took %v of CPU and at most %d MiB, the receiver %v and %d MiB\n", gigabytes, sender.cpu, sender.memoryMiB(1), receiver.cpu, receiver.memoryMiB(1))
-	if s.big.beside > 0 {
-		fmt.Printf("%g GB: during the catch-up: %s\n", gigabytes, meanwhile)
-	}
 	if err := s.client.RemoveMember(ctx, fresh.ID, client.MemberOptions{}); err != nil {
 		return err
 	}
@@ -291,22 +277,5 @@ func observe(pid *atomic.Int64) (stop func(count int) cost) {
 			c.cpu -= before
 		}
 		return c
-	}
-}
-
-// writeBeside starts the clients of -beside. Each waits for the response to a small put before the next one. stop ends them
-// and describes their latencies.
-func (s *bigStore) writeBeside(ctx context.Context) (stop func() string) {
-	if s.big.beside == 0 {
-		return func() string { return "no puts" }
-	}
-	puts := bench.Load{Prefix: "beside/", Keys: s.big.beside, ValueBytes: 256, Mix: put.mix, Clients: s.big.beside}
-	end := inBackground(ctx, bench.Target{API: bench.Go, Endpoints: []string{s.node.URL}, Timeout: time.Minute}, puts)
-	return func() string {
-		r, err := end()
-		if err != nil {
-			return err.Error()
-		}
-		return "puts: " + describe(r)
 	}
 }

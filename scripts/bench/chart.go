@@ -4,151 +4,49 @@ import (
 	"fmt"
 	"html"
 	"math"
-	"os"
-	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
-
-	"github.com/settkv/sett/internal/cli/bench"
 )
 
-// chart shows figures against the number of clients, in panels of two columns.
-type chart struct {
-	clients []int
-	names   []string // of the four lines of each panel
-	panels  []panel
-	caption string
-}
-
-type panel struct {
-	title       string
-	logarithmic bool
-	lines       [][]float64 // a value for each number of clients
-}
-
-func (s series) legend() string {
-	name := strings.Replace(s.cluster.name, "sett", "Sett", 1)
-	return name + ", " + map[bench.API]string{
-		bench.Go: "its Go client", bench.HTTP: "HTTP", bench.SharedEtcd: "its Go client", bench.Etcd: "a connection each",
-	}[s.api]
-}
-
-func (o options) caption() string {
-	return fmt.Sprintf("Three nodes and the load on %d cores, %d keys of %d bytes, closed loop, medians of alternate rounds", runtime.NumCPU(), o.keys, o.valueBytes)
-}
-
 const (
-	panelWidth, panelHeight = 420, 250
-	// The plot of a panel lies at plotLeft and plotTop.
-	plotLeft, plotTop, plotWidth, plotHeight = 64, 36, 332, 168
-	legendHeight, captionHeight              = 40, 30
+	chartWidth, chartTop, barPitch = 840, 56, 18
+	// A ratio of 1 is at chartMiddle, and each doubling adds chartOctave. Bars end at ratios of 1/chartLimit and chartLimit.
+	chartMiddle, chartOctave, chartLimit = 630, 50, 8
 )
 
 // chartStyle gives the chart a background of its own, because a page's theme can differ from that of the system.
 const chartStyle = `<style>
-svg { --paper: #ffffff; --ink: #1f2328; --faint: #59636e; --grid: #d8dee4; --ours: #0969da; --theirs: #bc4c00; font: 13px system-ui, sans-serif }
-@media (prefers-color-scheme: dark) { svg { --paper: #0d1117; --ink: #e6edf3; --faint: #9198a1; --grid: #30363d; --ours: #58a6ff; --theirs: #f0883e } }
+svg { --paper: #ffffff; --ink: #1f2328; --grid: #d8dee4; --ahead: #0969da; --behind: #bc4c00; font: 12px system-ui, sans-serif }
+@media (prefers-color-scheme: dark) { svg { --paper: #0d1117; --ink: #e6edf3; --grid: #30363d; --ahead: #58a6ff; --behind: #f0883e } }
 rect { fill: var(--paper) }
-text { fill: var(--faint) }
-.title { fill: var(--ink); font-weight: 600 }
+text { fill: var(--ink); text-anchor: end }
+path { stroke: var(--ink) }
+.centered { text-anchor: middle }
 .grid { stroke: var(--grid) }
-.line0, .line1 { color: var(--ours) }
-.line2, .line3 { color: var(--theirs) }
-polyline { fill: none; stroke: currentColor; stroke-width: 2 }
-circle { fill: currentColor; stroke: currentColor; stroke-width: 1.5 }
-.line1 polyline, .line3 polyline { stroke-dasharray: 5 4 }
-.line1 circle, .line3 circle { fill: var(--paper) }
+.ahead { stroke: var(--ahead); stroke-width: 11 }
+.behind { stroke: var(--behind); stroke-width: 11 }
 </style>
 `
 
-func (c chart) save(path string) error {
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return err
+// chart returns an SVG image with a bar for the median ratio of each row, and a line from its lowest to its highest ratio.
+func chart(title string, rows []verdict) string {
+	x := func(ratio float64) float64 {
+		return chartMiddle + chartOctave*math.Log2(min(max(ratio, 1.0/chartLimit), chartLimit))
 	}
-	return os.WriteFile(path, []byte(c.svg()), 0o644)
-}
-
-func (c chart) svg() string {
-	var d drawing
-	width, height := 2*panelWidth, legendHeight+(len(c.panels)+1)/2*panelHeight+captionHeight
-	fmt.Fprintf(&d, `<svg xmlns="http://www.w3.org/2000/svg" width="%[1]d" height="%[2]d" viewBox="0 0 %[1]d %[2]d" role="img">`+"\n", width, height)
-	d.WriteString("<title>Throughput and p99 latency against the number of clients</title>\n" + chartStyle + `<rect width="100%" height="100%" rx="6"/>` + "\n")
-	for i, name := range c.names {
-		x := float64(plotLeft + i*180)
-		d.line(i, []point{{x, 22}, {x + 32, 22}})
-		d.text(point{x + 42, 26}, "start", name)
+	var b strings.Builder
+	height := chartTop + barPitch*len(rows) + 4
+	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" width="%[1]d" height="%[2]d" viewBox="0 0 %[1]d %[2]d" role="img"><title>%[3]s</title>`+"\n"+
+		`%[4]s<rect width="100%%" height="100%%" rx="6"/><text class="centered" x="50%%" y="20">%[3]s</text>`+"\n", chartWidth, height, html.EscapeString(title), chartStyle)
+	for tick := 1.0 / chartLimit; tick <= chartLimit; tick *= 2 {
+		fmt.Fprintf(&b, `<text class="centered" x="%.0[1]f" y="%[2]d">%[3]g</text><path class="grid" d="M%.0[1]f %[4]dV%[5]d"/>`+"\n", x(tick), chartTop-14, tick, chartTop-8, height-10)
 	}
-	for i, p := range c.panels {
-		// The two panels of an operation share a column.
-		fmt.Fprintf(&d, `<g transform="translate(%d %d)">`+"\n", i/2*panelWidth, legendHeight+i%2*panelHeight)
-		p.draw(&d, c.clients)
-		d.WriteString("</g>\n")
-	}
-	d.text(point{float64(width) / 2, float64(height - 12)}, "middle", c.caption)
-	return d.String() + "</svg>\n"
-}
-
-func (p panel) draw(d *drawing, clients []int) {
-	fmt.Fprintf(d, `<text class="title" x="%d" y="%d">%s</text>`+"\n", plotLeft, plotTop-16, html.EscapeString(p.title))
-	ticks, scale := p.axis()
-	low, high := scale(ticks[0]), scale(ticks[len(ticks)-1])
-	y := func(v float64) float64 { return plotTop + plotHeight*(high-scale(v))/(high-low) }
-	x := func(i int) float64 { return plotLeft + plotWidth*float64(i)/float64(max(1, len(clients)-1)) }
-	for _, tick := range ticks {
-		fmt.Fprintf(d, `<path class="grid" d="M%d %.1fh%d"/>`+"\n", plotLeft, y(tick), plotWidth)
-		label := fmt.Sprintf("%.4g", tick)
-		if tick >= 1000 && !p.logarithmic {
-			label = fmt.Sprintf("%.4gk", tick/1000)
+	for i, v := range rows {
+		y, r, class := chartTop+barPitch*i, v.ratios(), "ahead"
+		if median(r) < 1 {
+			class = "behind"
 		}
-		d.text(point{plotLeft - 10, y(tick) + 4}, "end", label)
+		fmt.Fprintf(&b, `<text x="%.0f" y="%d">%s</text><text x="%d" y="%[2]d">%.2[5]f</text>`, x(0)-12, y+4, html.EscapeString(v.label), chartWidth-14, median(r))
+		fmt.Fprintf(&b, `<path class="%s" d="M%d %dH%.1f"/><path d="M%.1f %[3]dH%.1[6]f"/>`+"\n", class, chartMiddle, y, x(median(r)), x(slices.Min(r)), x(slices.Max(r)))
 	}
-	for i, n := range clients {
-		d.text(point{x(i), plotTop + plotHeight + 20}, "middle", fmt.Sprint(n))
-	}
-	d.text(point{plotLeft + plotWidth/2, plotTop + plotHeight + 37}, "middle", "clients")
-	for style, values := range slices.Backward(p.lines) {
-		points := make([]point, len(values))
-		for i, v := range values {
-			points[i] = point{x(i), y(v)}
-		}
-		d.line(style, points)
-	}
-}
-
-// axis returns at least two round values that enclose those of p, and the function that spaces them. A linear axis begins at 0.
-func (p panel) axis() (ticks []float64, scale func(float64) float64) {
-	values := slices.Concat(p.lines...)
-	low, high := slices.Min(values), slices.Max(values)
-	var round []float64 // 1, 2, 5, 10, …
-	for power := -4; power < 10; power++ {
-		round = append(round, math.Pow10(power), 2*math.Pow10(power), 5*math.Pow10(power))
-	}
-	above := func(v float64) int { i, _ := slices.BinarySearch(round, v); return i }
-	if p.logarithmic {
-		return round[above(low)-1 : above(high)+1], math.Log
-	}
-	step := round[above(high/6)]
-	for i := range int(math.Ceil(high/step)) + 1 {
-		ticks = append(ticks, float64(i)*step)
-	}
-	return ticks, func(v float64) float64 { return v }
-}
-
-type point struct{ x, y float64 }
-
-// drawing collects elements of SVG.
-type drawing struct{ strings.Builder }
-
-func (d *drawing) text(at point, anchor, text string) {
-	fmt.Fprintf(d, `<text x="%.1f" y="%.1f" text-anchor="%s">%s</text>`+"\n", at.x, at.y, anchor, html.EscapeString(text))
-}
-
-func (d *drawing) line(style int, points []point) {
-	path := mapped(points, func(p point) string { return fmt.Sprintf("%.1f,%.1f", p.x, p.y) })
-	fmt.Fprintf(d, `<g class="line%d"><polyline points="%s"/>`, style, strings.Join(path, " "))
-	for _, p := range points {
-		fmt.Fprintf(d, `<circle cx="%.1f" cy="%.1f" r="3"/>`, p.x, p.y)
-	}
-	d.WriteString("</g>\n")
+	return b.String() + "</svg>\n"
 }

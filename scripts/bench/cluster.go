@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -28,6 +29,8 @@ type store struct {
 	memoryMiB  int    // of each node's control group; 0 for none
 	profiled   bool   // the nodes serve profiles
 	certs      string // the directory of the nodes' certificate; empty without TLS
+	// roundTrip is the delay of the links between the nodes.
+	roundTrip time.Duration
 	// access has the TLS settings and the token that clients need.
 	access bench.Target
 }
@@ -37,11 +40,12 @@ type cluster struct {
 	store
 	data  string
 	nodes []*procs.Node
+	links map[*procs.Node]net.Listener // to each node, if there is a round trip
 }
 
 // start starts a new cluster and waits until each node responds to a linearizable read.
 func (s store) start(ctx context.Context, nodes int) (_ *cluster, err error) {
-	c := &cluster{store: s}
+	c := &cluster{store: s, links: map[*procs.Node]net.Listener{}}
 	if c.data, err = os.MkdirTemp("", "sett-bench"); err != nil {
 		return nil, err
 	}
@@ -56,7 +60,7 @@ func (s store) start(ctx context.Context, nodes int) (_ *cluster, err error) {
 		}
 	}
 	for _, n := range c.nodes {
-		n.AddFlags("--bootstrap-expect", strconv.Itoa(nodes), "--join", procs.Join(c.nodes), "--etcd-addr", n.EtcdAddr)
+		n.AddFlags("--bootstrap-expect", strconv.Itoa(nodes), "--join", procs.Join(c.nodes), "--etcd-addr", n.EtcdAddr, "--raft-advertise", c.peerAddr(n))
 		n.AddFlags(s.flags...)
 		if err := c.startNode(n); err != nil {
 			return nil, fmt.Errorf("start %s (make bench or make bench-etcd builds it): %w", s.path, err)
@@ -74,6 +78,11 @@ func (c *cluster) add() (*procs.Node, error) {
 	c.nodes = append(c.nodes, n)
 	if c.certs != "" {
 		n.UseTLS(c.certs)
+	}
+	if c.roundTrip > 0 {
+		if c.links[n], err = slowLink(n.RaftAddr, c.roundTrip); err != nil {
+			return nil, err
+		}
 	}
 	if c.profiled {
 		debug, err := procs.FreeAddrs(1)
@@ -103,11 +112,21 @@ func (c *cluster) startNode(n *procs.Node) error {
 	if !c.isEtcd {
 		return n.Start()
 	}
-	peers := mapped(c.nodes, func(n *procs.Node) string { return n.ID + "=http://" + n.RaftAddr })
+	peers := mapped(c.nodes, func(n *procs.Node) string { return n.ID + "=http://" + c.peerAddr(n) })
 	return n.StartWithArgs([]string{
-		"-name", n.ID, "-data-dir", n.Dir, "-initial-cluster", strings.Join(peers, ","),
-		"-client", etcdURL(n), "-peer", "http://" + n.RaftAddr,
+		"--name", n.ID, "--data-dir", n.Dir, "--initial-cluster", strings.Join(peers, ","), "--log-level", "error",
+		"--listen-client-urls", etcdURL(n), "--advertise-client-urls", etcdURL(n),
+		"--listen-peer-urls", "http://" + n.RaftAddr, "--initial-advertise-peer-urls", "http://" + c.peerAddr(n),
+		"--quota-backend-bytes", strconv.FormatInt(32<<30, 10), // the default of 2 GiB is too small for the big cluster
 	})
+}
+
+// peerAddr returns the address at which the other nodes reach n.
+func (c *cluster) peerAddr(n *procs.Node) string {
+	if link := c.links[n]; link != nil {
+		return link.Addr().String()
+	}
+	return n.RaftAddr
 }
 
 func etcdURL(n *procs.Node) string { return strings.Replace(n.URL, n.HTTPAddr, n.EtcdAddr, 1) }
@@ -131,6 +150,9 @@ func (c *cluster) stop() {
 		defer n.Release()
 		if n.Process != nil {
 			n.Kill()
+		}
+		if link := c.links[n]; link != nil {
+			_ = link.Close()
 		}
 		for _, name := range []string{"raft", "state"} { // in memory mode, links to directories in memory
 			if target, err := os.Readlink(filepath.Join(n.Dir, name)); err == nil {
@@ -271,6 +293,11 @@ func memoryOf(pid int, name string) (n int) {
 	_, rest, _ := strings.Cut(string(text), "\n"+name)
 	_, _ = fmt.Sscan(rest, &n)
 	return n
+}
+
+// anonBytes returns the memory of a process that is not file cache.
+func anonBytes(pid int) float64 {
+	return float64((memoryOf(pid, "RssAnon:") + memoryOf(pid, "RssShmem:")) << 10)
 }
 
 func printMemory(when string, pids []int) {

@@ -23,16 +23,23 @@ type sample struct {
 	anonBytes float64
 }
 
-// observe runs one round on c. The round calls begin after its preparations. Afterwards observe waits for the background
-// work that the round has caused. That work counts as its CPU time, and does not slow down the other store's round.
-func (c *cluster) observe(ctx context.Context, round func(begin func()) (bench.Stats, error)) (s sample, err error) {
+// observe runs one round on c. Afterwards it waits for the background work that the round has caused. That work counts as
+// its CPU time, and does not slow down the other store's round.
+func (c *cluster) observe(ctx context.Context, t bench.Target, l bench.Load) (s sample, err error) {
 	pids, self := c.pids(), []int{os.Getpid()}
-	if s.Stats, err = round(func() { s.nodeCPU, s.loadCPU = cpuTime(pids), cpuTime(self) }); err != nil {
+	l.Progress = func(p bench.Progress) {
+		if p.Elapsed == 0 { // the clients have connected
+			s.nodeCPU, s.loadCPU = cpuTime(pids), cpuTime(self)
+		}
+	}
+	r, err := runLoad(ctx, t, l)
+	if err != nil {
 		return s, fmt.Errorf("%s: %w", c.name, err)
 	}
+	s.Stats = r.Stats
 	s.loadCPU = (cpuTime(self) - s.loadCPU) / time.Duration(s.Count)
 	for _, pid := range pids {
-		s.anonBytes += float64((memoryOf(pid, "RssAnon:")+memoryOf(pid, "RssShmem:"))<<10) / float64(len(pids))
+		s.anonBytes += anonBytes(pid) / float64(len(pids))
 	}
 	c.awaitQuiet(ctx, 5*time.Second)
 	s.nodeCPU = (cpuTime(pids) - s.nodeCPU) / time.Duration(s.Count)
@@ -73,39 +80,22 @@ func (w workload) String() string {
 	return fmt.Sprintf("%s, %d clients", w.op.name, w.clients)
 }
 
-// series is a workload on a cluster through an API.
-type series struct {
-	workload
-	cluster *cluster
-	api     bench.API
-}
-
-func (c *cluster) series(api bench.API, w workload) series { return series{w, c, c.target(api).API} }
-
-func (o options) side(s series) side {
-	return side{s.cluster.name + " " + string(s.api), func(ctx context.Context) (sample, error) {
-		if err := s.cluster.sortLeaderFirst(ctx); err != nil {
+func (o options) side(c *cluster, api bench.API, w workload) side {
+	return side{c.name + " " + string(c.target(api).API), func(ctx context.Context) (sample, error) {
+		if err := c.sortLeaderFirst(ctx); err != nil {
 			return sample{}, err
 		}
-		t, l := s.cluster.target(s.api), o.load(s.op, s.clients)
-		if s.atFollower {
+		t := c.target(api)
+		if w.atFollower {
 			slices.Reverse(t.Endpoints)
 		}
-		return s.cluster.observe(ctx, func(begin func()) (bench.Stats, error) {
-			l.Progress = func(p bench.Progress) {
-				if p.Elapsed == 0 {
-					begin()
-				}
-			}
-			r, err := runLoad(ctx, t, l)
-			return r.Stats, err
-		})
+		return c.observe(ctx, t, o.load(w.op, w.clients))
 	}}
 }
 
 // compare runs a workload on both clusters in turn, and returns the rounds of each.
 func (o options) compare(ctx context.Context, p pair, api bench.API, w workload) ([][]sample, error) {
-	return alternate(ctx, w.String(), o.rounds, mapped(p[:], func(c *cluster) side { return o.side(c.series(api, w)) }))
+	return alternate(ctx, w.String(), o.rounds, mapped(p[:], func(c *cluster) side { return o.side(c, api, w) }))
 }
 
 // prepare creates the keys in both clusters, and warms them up with puts: the first use of memory is slow.
@@ -115,14 +105,14 @@ func (o options) prepare(ctx context.Context, p pair) error {
 		if _, err := bench.Fill(ctx, c.target(bench.Go), o.load(put, 1)); err != nil {
 			return fmt.Errorf("fill %s: %w", c.name, err)
 		}
-		if _, err := o.side(c.series(bench.Go, workload{op: put, clients: manyClients})).run(ctx); err != nil {
+		if _, err := o.side(c, bench.Go, workload{op: put, clients: manyClients}).run(ctx); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// alternate runs the sides in turn, and every second round in reverse order. Other load on the machine then affects all
+// alternate runs two sides in turn, and every second round in reverse order. Other load on the machine then affects all
 // alike. It prints the medians, and returns the rounds of each side.
 func alternate(ctx context.Context, title string, rounds int, sides []side) ([][]sample, error) {
 	all := make([][]sample, len(sides))
@@ -148,12 +138,10 @@ func alternate(ctx context.Context, title string, rounds int, sides []side) ([][
 	for i, s := range sides {
 		line(s.name, fmt.Sprint(failures(all[i])), func(f figure) string { return f.format(median(mapped(all[i], f.of))) })
 	}
-	if len(sides) == 2 {
-		for i, pick := range []func([]float64) float64{median, slices.Min[[]float64], slices.Max[[]float64]} {
-			line([]string{"ratio", "lowest", "highest"}[i], "", func(f figure) string {
-				return fmt.Sprintf("%.2f", pick(ratios(mapped(all[0], f.of), mapped(all[1], f.of))))
-			})
-		}
+	for i, pick := range []func([]float64) float64{median, slices.Min[[]float64], slices.Max[[]float64]} {
+		line([]string{"ratio", "lowest", "highest"}[i], "", func(f figure) string {
+			return fmt.Sprintf("%.2f", pick(ratios(mapped(all[0], f.of), mapped(all[1], f.of))))
+		})
 	}
 	fmt.Println()
 	return all, nil
@@ -161,17 +149,17 @@ func alternate(ctx context.Context, title string, rounds int, sides []side) ([][
 
 // figure is one number of a sample.
 type figure struct {
-	of     func(sample) float64
-	format func(float64) string
+	of func(sample) float64
+	unit
 }
 
 var (
-	throughput = figure{func(s sample) float64 { return s.PerSecond }, func(v float64) string { return fmt.Sprintf("%.0f/s", v) }}
-	p50        = figure{func(s sample) float64 { return float64(s.P50) }, formatTime}
-	p99        = figure{func(s sample) float64 { return float64(s.P99) }, formatTime}
-	p999       = figure{func(s sample) float64 { return float64(s.P999) }, formatTime}
-	nodeCPU    = figure{func(s sample) float64 { return float64(s.nodeCPU) }, formatTime}
-	loadCPU    = figure{func(s sample) float64 { return float64(s.loadCPU) }, formatTime}
+	throughput = figure{func(s sample) float64 { return s.PerSecond }, perSecond}
+	p50        = figure{func(s sample) float64 { return float64(s.P50) }, nanoseconds}
+	p99        = figure{func(s sample) float64 { return float64(s.P99) }, nanoseconds}
+	p999       = figure{func(s sample) float64 { return float64(s.P999) }, nanoseconds}
+	nodeCPU    = figure{func(s sample) float64 { return float64(s.nodeCPU) }, nanoseconds}
+	loadCPU    = figure{func(s sample) float64 { return float64(s.loadCPU) }, nanoseconds}
 )
 
 func formatTime(v float64) string { return short(time.Duration(v)).String() }
@@ -189,7 +177,7 @@ func median(values []float64) float64 {
 }
 
 // quantile returns the value below which the share q of the values lies, or 0 if there are none.
-func quantile[T int | time.Duration](values []T, q float64) T {
+func quantile(values []int, q float64) int {
 	if len(values) == 0 {
 		return 0
 	}

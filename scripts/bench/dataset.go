@@ -109,16 +109,20 @@ type received struct {
 }
 
 // download reads a response to its end, or for the time limit unless that is 0.
-func download(ctx context.Context, url, accept string, limit time.Duration) (got received, err error) {
-	body, err := open(ctx, url, accept)
+func download(ctx context.Context, url string, limit time.Duration) (got received, err error) {
+	get := blackbox.Request{Method: http.MethodGet, Header: blackbox.Header("Accept", streamed)}
+	resp, err := get.Open(ctx, http.DefaultClient, url)
 	if err != nil {
 		return got, err
 	}
-	defer body.Close()
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return got, fmt.Errorf("GET %s: %s", url, resp.Status)
+	}
 	buf := make([]byte, 1<<20)
 	for began := time.Now(); err == nil && (limit == 0 || time.Since(began) < limit); {
 		var n int
-		n, err = body.Read(buf)
+		n, err = resp.Body.Read(buf)
 		got.size, got.lines = got.size+n, got.lines+bytes.Count(buf[:n], []byte{'\n'})
 		got.tail = append(got.tail[max(0, len(got.tail)-100):], buf[max(0, n-100):n]...)
 	}
@@ -126,17 +130,4 @@ func download(ctx context.Context, url, accept string, limit time.Duration) (got
 		got.whole, err = true, nil
 	}
 	return got, err
-}
-
-// open sends a GET and returns the body of the response, whose status must be 200.
-func open(ctx context.Context, url, accept string) (io.ReadCloser, error) {
-	get := blackbox.Request{Method: http.MethodGet, Header: blackbox.Header("Accept", accept)}
-	resp, err := get.Open(ctx, http.DefaultClient, url)
-	if err != nil {
-		return nil, err
-	}
-	if resp.StatusCode != http.StatusOK {
-		return nil, errors.Join(fmt.Errorf("GET %s: %s", url, resp.Status), resp.Body.Close())
-	}
-	return resp.Body, nil
 }

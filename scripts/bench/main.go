@@ -16,42 +16,34 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/cli/kubebench"
 	"github.com/settkv/sett/internal/testing/nocloud"
 )
 
 type options struct {
-	sett       string
-	endpoints  string
-	duration   time.Duration
-	valueBytes int
-	keys       int
-	clients    []int
-	etcd       string
-	rounds     int
-	parts      []string
-	listKeys   int
-	leases     int
-	leaseTTL   time.Duration
+	sett, etcd, against     string
+	settFlags, againstFlags string
+	nodeMemoryMiB           int
+	duration                time.Duration
+	valueBytes, keys        int
+	clients                 []int
+	// ownClients is true if -clients was given. It then replaces the numbers of the rows.
+	ownClients bool
 
-	// ownClients is true if -clients was given. It then replaces the numbers of the rows and of the chart.
-	ownClients                       bool
-	against, settFlags, againstFlags string
-	chart                            string
-	memoryKeys, podMegabytes         int
-	rest                             time.Duration
+	rounds      int
+	parts, rows []string
+	chart       string
+	scale       float64
+	nodes       int
+	roundTrip   time.Duration
+	memoryKeys  int
 
-	nodeMemoryMiB int
-	restartKeys   int
-	dataKeys      int
-	steps         string
-	flat          float64
-	big           bigOptions
-	secure        bool
-	idle          int
-	disk          int
-	overwrites    int
-	watchers      int
-	tuning        string
+	bigCluster                  time.Duration
+	pods, rate                  int
+	restartKeys, dataKeys, disk int
+	big                         bigOptions
+	secure                      bool
+	tuning                      string
 }
 
 func main() {
@@ -59,43 +51,43 @@ func main() {
 	var o options
 	var clients string
 	flag.StringVar(&o.sett, "sett", "bin/sett", "path of the sett binary")
-	flag.StringVar(&o.endpoints, "endpoints", "", "measure a cluster that runs already (comma separated URLs) instead of starting one")
 	flag.DurationVar(&o.duration, "duration", 10*time.Second, "length of each measurement")
 	flag.IntVar(&o.valueBytes, "value-size", 256, "bytes of a value")
 	flag.IntVar(&o.keys, "keys", 20_000, "keys to choose from")
 	flag.StringVar(&clients, "clients", "1,64", "numbers of concurrent clients; each is measured on its own")
-	flag.StringVar(&o.etcd, "etcd", "", "compare with etcd; path of the binary built from ./etcd")
+	flag.StringVar(&o.etcd, "etcd", "", "compare with etcd; the path of its binary")
 	flag.StringVar(&o.against, "against", "", "compare with another sett binary instead of etcd")
 	flag.StringVar(&o.settFlags, "sett-flags", "", "more flags for sett serve, separated by spaces")
 	flag.StringVar(&o.againstFlags, "against-flags", "", "the same for the binary of -against")
-	parts := flag.String("parts", defaultParts, "with -etcd or -against: the parts to run, out of "+strings.Join(allParts(), ", ")+"; http stands for all that begin with http-, and so on")
-	flag.StringVar(&o.chart, "chart", "bin/bench-etcd.svg", "the file that the part chart writes")
+	partNames := flag.String("parts", defaultParts, "with -etcd or -against: the parts to run, out of "+strings.Join(allParts(), ", ")+"; http stands for all that begin with http-, and so on")
+	flag.StringVar(&o.chart, "chart", "", "with -etcd or -against: draw the ratios into this SVG file")
+	flag.Func("rows", "the loads and rows of the part kube, as for sett bench (default all but big)", func(text string) error {
+		o.rows = strings.Split(text, ",")
+		_, err := kubebench.Loads(o.rows)
+		return err
+	})
+	flag.Float64Var(&o.scale, "scale", 1, "multiplies the keys, watchers, waiters and leases of the part kube")
+	flag.DurationVar(&o.roundTrip, "round-trip", 30*time.Millisecond, "between the nodes, in the load link of the part kube")
+	flag.IntVar(&o.nodes, "nodes", 3, "nodes of the part kube and of -big-cluster")
+	flag.DurationVar(&o.bigCluster, "big-cluster", 0, "measure only the big cluster for this time: on Sett, and then on the store of -etcd or -against")
+	flag.IntVar(&o.pods, "pods", 150_000, "with -big-cluster: pods of 10 to 20 KB")
+	flag.IntVar(&o.rate, "rate", 1000, "with -big-cluster: updates a second")
 	flag.IntVar(&o.memoryKeys, "memory-keys", 1_000_000, "keys of the part memory")
-	flag.IntVar(&o.podMegabytes, "pods", 2000, "megabytes of pods of the part disk")
-	flag.DurationVar(&o.rest, "rest", 35*time.Second, "how long the part disk waits before it measures; etcd deletes old log files every 30 s")
-	flag.IntVar(&o.listKeys, "list-keys", 150_000, "with -etcd: keys of the paged list")
-	flag.IntVar(&o.leases, "leases", 100_000, "with -etcd: number of leases")
-	flag.DurationVar(&o.leaseTTL, "lease-ttl", 30*time.Second, "with -etcd: their time to live; clients renew after a third of it")
 	flag.IntVar(&o.rounds, "rounds", 3, "number of rounds for each side of a comparison")
 	flag.IntVar(&o.nodeMemoryMiB, "node-memory", 0, "MiB of a control group for each node of -sett, which needs root; -big has -memory instead")
 	flag.IntVar(&o.restartKeys, "restart", 0, "measure only the restart after kill -9, with this many keys")
-	flag.IntVar(&o.dataKeys, "data", 0, "measure only operations on much data, with this many keys: loads, streams, pages, watches, expiry")
-	flag.StringVar(&o.steps, "steps", "load,stream,pages,watched,expiry", "with -data: the operations to measure")
-	flag.Float64Var(&o.flat, "flat", 0, "measure only memory while this many gigabytes are streamed in and out")
+	flag.IntVar(&o.dataKeys, "data", 0, "measure only operations on much data, with this many keys: loads, streams, expiry")
 	flag.BoolVar(&o.secure, "secure", false, "compare a cluster with secret, TLS and tokens with one without, in alternate rounds")
 	o.big.declare()
 	flag.IntVar(&o.disk, "disk", 0, "measure only disk use while this many megabytes are put, overwritten and deleted")
-	flag.IntVar(&o.overwrites, "overwrites", 0, "with -disk: only overwrite the data this many times, with a retention of 10 s")
-	flag.IntVar(&o.idle, "idle", 0, "measure only the cost of this many idle watchers")
 	flag.StringVar(&o.tuning, "tuning", "", "measure only one node with each of these settings: lines of flags of sett serve, separated by |; the first line, usually empty, is the base")
-	flag.IntVar(&o.watchers, "watchers", 1000, "with -data or -etcd: number of watchers during writes")
 	flag.Parse()
-	if flag.NArg() > 0 || min(o.rounds, o.keys, o.memoryKeys, o.podMegabytes, o.listKeys, o.watchers) < 1 || o.duration <= 0 || o.valueBytes < 0 {
+	if flag.NArg() > 0 || min(o.rounds, o.keys, o.memoryKeys, o.nodes, o.pods, o.rate) < 1 || o.scale <= 0 || o.duration <= 0 || o.valueBytes < 0 {
 		fmt.Fprintln(os.Stderr, "bench: want only flags, and positive numbers; -h lists the flags")
 		os.Exit(2)
 	}
 	flag.Visit(func(f *flag.Flag) { o.ownClients = o.ownClients || f.Name == "clients" })
-	o.parts = strings.Split(*parts, ",")
+	o.parts = strings.Split(*partNames, ",")
 	for _, text := range strings.Split(clients, ",") {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 1 {
@@ -114,7 +106,15 @@ func main() {
 
 // store returns the Sett that is measured.
 func (o options) store() store {
-	return store{name: "sett", path: o.sett, flags: strings.Fields(o.settFlags), memoryMiB: o.nodeMemoryMiB}
+	return store{name: "Sett", path: o.sett, flags: strings.Fields(o.settFlags), memoryMiB: o.nodeMemoryMiB}
+}
+
+// stores returns Sett and the store that it is compared with, whose path is empty if there is none.
+func (o options) stores() [2]store {
+	if o.against != "" {
+		return [2]store{o.store(), {name: "other", path: o.against, flags: strings.Fields(o.againstFlags)}}
+	}
+	return [2]store{o.store(), {name: "etcd", path: o.etcd, isEtcd: true}}
 }
 
 // scenario is a measurement that flags choose.
@@ -127,15 +127,13 @@ type scenario struct {
 func run(ctx context.Context, o options) error {
 	chosen := slices.DeleteFunc([]scenario{
 		{o.restartKeys > 0, measureRestart},
-		{o.etcd != "" || o.against != "", measureParts}, // parts.go has its table
+		{o.bigCluster > 0, measureBigCluster},
+		{o.bigCluster <= 0 && o.stores()[1].path != "", measureParts}, // parts.go has its table
 		{o.secure, measureSecure},
 		{o.big.gigabytes != 0 || o.big.catchUp != 0, measureBig},
 		{o.tuning != "", measureTuning},
 		{o.dataKeys > 0, onThreeNodes(site.measureData)},
-		{o.flat > 0, onThreeNodes(site.measureFlat)},
-		{o.disk > 0 && o.overwrites > 0, onThreeNodes(site.measureOverwrites)},
-		{o.disk > 0 && o.overwrites <= 0, onThreeNodes(site.measureDisk)},
-		{o.idle > 0, onThreeNodes(site.measureIdle)},
+		{o.disk > 0, onThreeNodes(site.measureDisk)},
 	}, func(s scenario) bool { return !s.chosen })
 	switch len(chosen) {
 	case 0:
@@ -151,24 +149,21 @@ type site struct {
 	options
 	urls  []string
 	nodes []*client.Client // a client of each
-	pids  []int            // none with -endpoints
+	pids  []int
 }
 
-// onThreeNodes returns a scenario that measures a new cluster, or that of -endpoints.
+// onThreeNodes returns a scenario that measures a new cluster.
 func onThreeNodes(measure func(site, context.Context) error) func(context.Context, options) error {
 	return func(ctx context.Context, o options) error {
-		s := site{options: o, urls: strings.Split(o.endpoints, ",")}
-		if o.endpoints == "" {
-			three := o.store()
-			three.profiled = true
-			c, err := three.start(ctx, 3)
-			if err != nil {
-				return err
-			}
-			defer c.stop()
-			s.urls, s.pids = c.urls(), c.pids()
-			printMemory("empty store", s.pids)
+		three := o.store()
+		three.profiled = true
+		c, err := three.start(ctx, 3)
+		if err != nil {
+			return err
 		}
+		defer c.stop()
+		s := site{options: o, urls: c.urls(), pids: c.pids()}
+		printMemory("empty store", s.pids)
 		for _, url := range s.urls {
 			c, err := dial(url)
 			if err != nil {

@@ -275,9 +275,9 @@ var doors = map[string]map[string]reach{
 	// etcd's protocol and files. No package imports etcd's server.
 	"go.etcd.io/etcd/api/v3":     {"internal/cli/kubebench": anywhere, "internal/cli/takeover": inTests, "internal/front/etcdfile": anywhere, "internal/front/etcdauth": anywhere, "internal/front/tracing": inTests, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "cmd/sett": inTests, "internal/testing/soak": anywhere},
 	"google.golang.org/grpc":     {"internal/cli/kubebench": inTests, "internal/front/tracing": inTests, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "internal/testing/soak": anywhere},
-	"google.golang.org/protobuf": {"scripts/bench": oneFile, "internal/cli/takeover": anywhere, "internal/front/tracing": inTests, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "cmd/sett": inTests, "internal/front/etcdfile": anywhere},
+	"google.golang.org/protobuf": {"internal/cli/takeover": anywhere, "internal/front/tracing": inTests, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "cmd/sett": inTests, "internal/front/etcdfile": anywhere},
 	"go.etcd.io/bbolt":           {"internal/cli/takeover": inTests, "internal/cli/etcdimport": oneFile, "cmd/sett": inTests, "internal/front/etcdfile": inTests},
-	"go.etcd.io/etcd/client/v3":  {"internal/cli/takeover": inTests, "internal/cli/bench": oneFile, "internal/cli/kubebench": anywhere, "scripts/bench": anywhere, "internal/front/etcdapi": inTests, "internal/testing/soak": anywhere},
+	"go.etcd.io/etcd/client/v3":  {"internal/cli/takeover": inTests, "internal/cli/bench": oneFile, "internal/cli/kubebench": anywhere, "internal/front/etcdapi": inTests, "internal/testing/soak": anywhere},
 	"go.uber.org/zap":            {"internal/cli/takeover": inTests, "internal/cli/bench": oneFile, "internal/front/etcdapi": inTests, "internal/testing/soak": anywhere},
 
 	"github.com/hashicorp/go-metrics":       {"consensus": inTests},

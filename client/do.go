@@ -193,7 +193,7 @@ func (c *Client) gaveUp(ctx context.Context, r *request, last *kv.Error, unknown
 // key or an idempotent write is sent again. Any other write could be applied twice.
 func retriable(e *kv.Error, r *request) bool {
 	if r.write && e.Outcome == kv.OutcomeUnknown {
-		return r.idempotent
+		return r.idempotent && e.Reason != kv.ReasonForgotten
 	}
 	if r.write && e.Outcome != kv.OutcomeNotApplied {
 		return false

@@ -57,7 +57,7 @@ func (f failures) explain() *kv.Error {
 // true if the outcome of any attempt is unknown.
 func finalError(e *kv.Error, r *request, unknown bool) *kv.Error {
 	switch {
-	case !unknown:
+	case !unknown || e.Reason == kv.ReasonForgotten: // the latter is unknown already, and no retry can help
 		return e
 	case e.Code.FromStateMachine() && r.once == "":
 		// Without a key the error holds only for the last attempt.

@@ -349,3 +349,13 @@ func TestOlderNodeGetsAnOrdinaryKeyOnlyIfNothingWasApplied(t *testing.T) {
 		t.Errorf("after a lost response: %v, %v", keys, err)
 	}
 }
+
+func TestForgottenWriteIsNotRetried(t *testing.T) {
+	t.Parallel()
+	gone := problem(504, map[string]any{"code": kv.CodeOutcomeUnknown, "outcome": kv.OutcomeUnknown, "reason": kv.ReasonForgotten, "detail": "read the keys"})
+	n := newNode(t, foreign(502, ""), gone, created)
+	_, err := dial(t, patience, n.URL).Put(t.Context(), "k", nil, client.WriteOptions{IdempotencyKey: numbered.Key{Sequence: strings.Repeat("s", 26)}.String()})
+	if e := kv.AsError(err); e.Reason != kv.ReasonForgotten || e.Outcome != kv.OutcomeUnknown || e.Msg != "read the keys" || len(n.seen()) != 2 {
+		t.Errorf("%v after %d requests", err, len(n.seen()))
+	}
+}

@@ -55,6 +55,7 @@ const (
 	ReasonNoLease        Reason = "no-lease"        // not-found: the lease is unknown or has ended
 	ReasonLeaseExists    Reason = "lease-exists"    // conflict: a lease has the requested id
 	ReasonFutureRevision Reason = "future-revision" // invalid-argument: the store has not reached the revision
+	ReasonForgotten      Reason = "forgotten"       // outcome-unknown: the result of a numbered write is gone, so no retry can get it
 )
 
 // The reasons for which a RosterChange is refused.

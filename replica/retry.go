@@ -62,6 +62,9 @@ func (r *Replica) onLeader(ctx context.Context, how retryPolicy, do func(context
 		}
 		lost := errors.Is(err, kv.ErrOutcomeUnknown) && how != atMostOnce && how != harmless
 		unknown = unknown || lost
+		if lost && kv.AsError(err).Reason == kv.ReasonForgotten { // the state machine would say the same again
+			return err
+		}
 		again := lost || retryable(err) || how == harmless || how == patient && errors.Is(err, kv.ErrOverloaded)
 		if err == nil || !again || !r.awaitLeader(ctx, changed, pause) {
 			return settle(err, how, unknown)

@@ -146,6 +146,7 @@ func TestOnlySafeRequestsAreRepeated(t *testing.T) {
 		{"no leader, and nothing is said of the outcome", kv.Errorf(kv.CodeNoLeader, "x"), []retryPolicy{harmless}},
 		{"no leader, and the outcome is unknown", &kv.Error{Code: kv.CodeNoLeader, Outcome: kv.OutcomeUnknown}, []retryPolicy{harmless}},
 		{"lost", kv.Unknown(nil, "x"), []retryPolicy{keyed, patient, idempotent, harmless}},
+		{"forgotten", kv.Unknown(nil, "x").Because(kv.ReasonForgotten), []retryPolicy{harmless}},
 		{"overloaded", kv.NotApplied(kv.CodeOverloaded, "x"), []retryPolicy{patient, harmless}},
 		{"disk full", kv.NotApplied(kv.CodeDiskFull, "x"), []retryPolicy{harmless}},
 		{"too late", kv.NotApplied(kv.CodeTimeout, "x"), []retryPolicy{harmless}},

@@ -146,7 +146,8 @@ func (t *Table) lookUpNumber(c *Command) (f found, err error) {
 }
 
 func errForgotten() *kv.Error {
-	return kv.Unknown(nil, "the result of this numbered write is no longer kept; read the keys to see whether it was applied")
+	return kv.Unknown(nil, "the result of this numbered write is no longer kept; read the keys to see whether it was applied").
+		Because(kv.ReasonForgotten)
 }
 
 func shortRequest(c *Command) uint64 { return binary.BigEndian.Uint64(c.Once.Request[:]) }

@@ -1,11 +1,8 @@
 package wire
 
 import (
-	"bytes"
-	"encoding/base64"
 	"errors"
 	"net/http"
-	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -36,6 +33,63 @@ type BatchResult struct {
 	Body         []byte
 }
 
+// BatchLine is a BatchCall or a BatchResult whose headers are a list. That is cheaper than a map, and can be used for the next line.
+type BatchLine struct {
+	Method, Path string // of a call
+	Call, Status int    // of a result
+	Headers      BatchHeaders
+	Body         []byte
+}
+
+// BatchHeader is a header of a line. Its name has the canonical form of net/http.
+type BatchHeader struct{ Name, Value string }
+
+// BatchHeaders are the headers of a line. Each name occurs once.
+type BatchHeaders []BatchHeader
+
+// Get returns the value of the header with a canonical name, or "".
+func (l BatchHeaders) Get(name string) string {
+	if i := l.index(name); i >= 0 {
+		return l[i].Value
+	}
+	return ""
+}
+
+func (l BatchHeaders) index(name string) int {
+	for i := range l {
+		if l[i].Name == name {
+			return i
+		}
+	}
+	return -1
+}
+
+// Set adds or replaces the header with a canonical name.
+func (l *BatchHeaders) Set(name, value string) {
+	if i := l.index(name); i >= 0 {
+		(*l)[i].Value = value
+	} else {
+		*l = append(*l, BatchHeader{name, value})
+	}
+}
+
+// Append appends the headers of h, none of which l may have.
+func (l BatchHeaders) Append(h http.Header) BatchHeaders {
+	for name, values := range h {
+		l = append(l, BatchHeader{name, strings.Join(values, ", ")})
+	}
+	return l
+}
+
+// Header returns l as a new map.
+func (l BatchHeaders) Header() http.Header {
+	h := make(http.Header, len(l))
+	for _, f := range l {
+		h[f.Name] = []string{f.Value}
+	}
+	return h
+}
+
 // messageForm has the fields that calls and results share.
 type messageForm struct {
 	Headers    headerForm `json:"headers"`
@@ -52,7 +106,6 @@ func (h *headerForm) UnmarshalJSONFrom(dec *jsontext.Decoder) error {
 		return errHeaderForm
 	}
 	*h = headerForm{}
-	values := make([]string, 0, 6) // one allocation for the usual headers
 	for {
 		t, err := dec.ReadToken()
 		if err != nil || t.Kind() == jsontext.KindEndObject {
@@ -62,8 +115,7 @@ func (h *headerForm) UnmarshalJSONFrom(dec *jsontext.Decoder) error {
 		if t, err = dec.ReadToken(); err != nil || t.Kind() != jsontext.KindString || (*h)[name] != nil {
 			return errHeaderForm
 		}
-		values = append(values, t.String())
-		(*h)[name] = values[len(values)-1 : len(values) : len(values)]
+		(*h)[name] = []string{t.String()}
 	}
 }
 
@@ -71,176 +123,108 @@ var errHeaderForm = errors.New("it takes an object with one text for each header
 
 // AppendBatchCall appends the line of c with its line feed.
 func AppendBatchCall(dst []byte, c *BatchCall) []byte {
-	dst = appendNamed(append(dst, '{'), "method", c.Method, true)
-	return appendMessage(appendNamed(append(dst, ','), "path", c.Path, true), c.Header, c.Body)
+	return (&BatchLine{Method: c.Method, Path: c.Path, Headers: BatchHeaders{}.Append(c.Header), Body: c.Body}).AppendCall(dst)
 }
 
 // AppendBatchResult appends the line of r with its line feed.
 func AppendBatchResult(dst []byte, r *BatchResult) []byte {
-	dst = appendUint(dst, `{"call":`, uint64(r.Call))
-	if r.Status != 0 {
-		dst = appendUint(dst, `,"status":`, uint64(r.Status))
-	}
-	return appendMessage(dst, r.Header, r.Body)
+	return (&BatchLine{Call: r.Call, Status: r.Status, Headers: BatchHeaders{}.Append(r.Header), Body: r.Body}).AppendResult(dst)
 }
 
-func appendMessage(dst []byte, h http.Header, body []byte) []byte {
-	if len(h) > 0 {
+// AppendCall appends l as a call, with its line feed.
+func (l *BatchLine) AppendCall(dst []byte) []byte {
+	dst = appendNamed(append(dst, '{'), "method", l.Method, true)
+	return l.appendMessage(appendNamed(append(dst, ','), "path", l.Path, true))
+}
+
+// AppendResult appends l as a result, with its line feed.
+func (l *BatchLine) AppendResult(dst []byte) []byte {
+	dst = appendUint(dst, `{"call":`, uint64(l.Call))
+	if l.Status != 0 {
+		dst = appendUint(dst, `,"status":`, uint64(l.Status))
+	}
+	return l.appendMessage(dst)
+}
+
+func (l *BatchLine) appendMessage(dst []byte) []byte {
+	if len(l.Headers) > 0 {
 		dst = append(dst, `,"headers":{`...)
-		for name, values := range h {
-			dst = append(appendNamed(dst, name, strings.Join(values, ", "), true), ',')
+		for _, h := range l.Headers {
+			dst = append(appendNamed(dst, h.Name, h.Value, true), ',')
 		}
 		dst[len(dst)-1] = '}'
 	}
-	if len(body) > 0 {
-		dst = appendNamed(append(dst, ','), "body", body, utf8.Valid(body))
+	if len(l.Body) > 0 {
+		dst = appendNamed(append(dst, ','), "body", l.Body, utf8.Valid(l.Body))
 	}
 	return append(dst, "}\n"...)
 }
 
 // ParseBatchCall parses a line of a batch as Parse does. The call's Header is never nil.
 func ParseBatchCall(line []byte) (BatchCall, error) {
-	if c, ok := cutBatchCall(line); ok {
-		return c, nil
-	}
-	return unmarshalBatchCall(line)
+	var l BatchLine
+	err := l.ParseCall(line)
+	return BatchCall{Method: l.Method, Path: l.Path, Header: l.Headers.Header(), Body: l.Body}, err
 }
 
-func unmarshalBatchCall(line []byte) (c BatchCall, err error) {
+// ParseBatchResult parses a line of the response to a batch. It ignores unknown fields.
+func ParseBatchResult(line []byte) (BatchResult, error) {
+	var l BatchLine
+	err := l.ParseResult(line)
+	r := BatchResult{Call: l.Call, Status: l.Status, Body: l.Body}
+	if len(l.Headers) > 0 {
+		r.Header = l.Headers.Header()
+	}
+	return r, err
+}
+
+// ParseCall is ParseBatchCall into l. It reuses the memory of l.Headers, and keeps no reference to line.
+func (l *BatchLine) ParseCall(line []byte) error {
+	if l.cutCall(line) {
+		return nil
+	}
+	return l.unmarshalCall(line)
+}
+
+// ParseResult is ParseBatchResult into l. It treats memory as ParseCall does.
+func (l *BatchLine) ParseResult(line []byte) error {
+	if l.cutResult(line) {
+		return nil
+	}
+	return l.unmarshalResult(line)
+}
+
+func (l *BatchLine) unmarshalCall(line []byte) (err error) {
 	var f struct {
 		Method string `json:"method"`
 		Path   string `json:"path"`
 		messageForm
 	}
+	*l = BatchLine{Headers: l.Headers[:0]}
 	if err := Parse(line, &f); err != nil {
-		return c, err
+		return err
 	}
 	if f.Method == "" || f.Path == "" {
-		return c, badBody("needs a method and a path")
+		return badBody("needs a method and a path")
 	}
-	if c = (BatchCall{Method: f.Method, Path: f.Path, Header: http.Header(f.Headers)}); c.Header == nil {
-		c.Header = http.Header{}
+	l.Method, l.Path, l.Headers = f.Method, f.Path, l.Headers.Append(http.Header(f.Headers))
+	if l.Body, err = join(f.Body, f.BodyBase64); err != nil {
+		return badBody("has a bad body: %v", err)
 	}
-	if c.Body, err = join(f.Body, f.BodyBase64); err != nil {
-		return c, badBody("has a bad body: %v", err)
-	}
-	return c, nil
+	return nil
 }
 
-// ParseBatchResult parses a line of the response to a batch. It ignores unknown fields.
-func ParseBatchResult(line []byte) (BatchResult, error) {
-	if r, ok := cutBatchResult(line); ok {
-		return r, nil
-	}
-	return unmarshalBatchResult(line)
-}
-
-func unmarshalBatchResult(line []byte) (BatchResult, error) {
+func (l *BatchLine) unmarshalResult(line []byte) (err error) {
 	f := struct {
 		Call   int `json:"call"`
 		Status int `json:"status"`
 		messageForm
 	}{Call: -1}
+	*l = BatchLine{Headers: l.Headers[:0]}
 	if err := json.Unmarshal(line, &f, jsontext.AllowDuplicateNames(true)); err != nil { // the check for duplicates is slow
-		return BatchResult{}, err
+		return err
 	}
-	body, err := join(f.Body, f.BodyBase64)
-	return BatchResult{Call: f.Call, Status: f.Status, Header: http.Header(f.Headers), Body: body}, err
-}
-
-// cutter reads a line of a batch that has exactly the form that this package writes, several times as fast as the JSON library. It
-// accepts only lines that the library reads in the same way, and leaves all others to the library, including every mistake.
-type cutter struct {
-	head   string // the unread part of the line before its body
-	body   []byte // the rest of the line
-	failed bool
-}
-
-// bodyField begins the names of both fields for a body. If it is found at the end of a string instead, the cutter fails.
-const bodyField = `,"body`
-
-// maxCutHeaders bounds the headers of a line that a cutter reads.
-const maxCutHeaders = 64
-
-func newCutter(line []byte) cutter {
-	line, closed := bytes.CutSuffix(bytes.TrimSuffix(line, []byte("\n")), []byte("}"))
-	n := bytes.Index(line, []byte(bodyField))
-	if n < 0 {
-		n = len(line)
-	}
-	return cutter{head: string(line[:n]), body: line[n:], failed: !closed || !utf8.Valid(line[:n])}
-}
-
-func cutBatchCall(line []byte) (call BatchCall, ok bool) {
-	c := newCutter(line)
-	call.Method, call.Path = c.text(`{"method":"`), c.text(`,"path":"`)
-	if call.Header, call.Body = c.message(); call.Header == nil {
-		call.Header = http.Header{}
-	}
-	return call, !c.failed && call.Method != "" && call.Path != ""
-}
-
-func cutBatchResult(line []byte) (r BatchResult, ok bool) {
-	c := newCutter(line)
-	r.Call, r.Status = c.number(`{"call":`), c.number(`,"status":`)
-	r.Header, r.Body = c.message()
-	return r, !c.failed
-}
-
-// skip consumes prefix if it comes next.
-func (c *cutter) skip(prefix string) (found bool) {
-	c.head, found = strings.CutPrefix(c.head, prefix)
-	return found
-}
-
-// text reads prefix, which ends in a quote, and the rest of a string. Only quotes may be escaped in it, as they are in an ETag.
-func (c *cutter) text(prefix string) (v string) {
-	found := c.skip(prefix)
-	n := plain(c.head)
-	for strings.HasPrefix(c.head[n:], `\"`) {
-		n += 2 + plain(c.head[n+2:])
-	}
-	v, c.head = strings.ReplaceAll(c.head[:n], `\"`, `"`), c.head[n:]
-	c.failed = c.failed || !found || !c.skip(`"`)
-	return v
-}
-
-// number reads prefix and a natural number.
-func (c *cutter) number(prefix string) int {
-	found, n := c.skip(prefix), 0
-	for n < len(c.head) && '0' <= c.head[n] && c.head[n] <= '9' {
-		n++
-	}
-	v, err := strconv.Atoi(c.head[:n])
-	c.failed = c.failed || !found || err != nil || n > 1 && c.head[0] == '0'
-	c.head = c.head[n:]
-	return v
-}
-
-// message reads the rest of the line: the headers and the body, which are both optional.
-func (c *cutter) message() (h http.Header, body []byte) {
-	if c.skip(`,"headers":{`) {
-		h = http.Header{}
-		values := make([]string, 0, min(8, strings.Count(c.head, `":"`))) // one allocation for the usual headers
-		for more := true; more && !c.failed && len(values) < maxCutHeaders; more = c.skip(",") {
-			name := http.CanonicalHeaderKey(c.text(`"`))
-			values = append(values, c.text(`:"`))
-			h[name] = values[len(values)-1 : len(values) : len(values)]
-		}
-		c.failed = c.failed || !c.skip("}") || len(h) < len(values) || len(values) == maxCutHeaders
-	}
-	if c.failed = c.failed || c.head != ""; c.failed || len(c.body) == 0 {
-		return h, nil
-	}
-	var err error
-	if quoted, ok := bytes.CutPrefix(c.body, []byte(`,"body":`)); ok {
-		body, err = jsontext.AppendUnquote(make([]byte, 0, len(quoted)), quoted)
-	} else {
-		rest, opened := bytes.CutPrefix(c.body, []byte(`,"body_base64":"`))
-		encoded, closed := bytes.CutSuffix(rest, []byte(`"`))
-		body, err = base64.StdEncoding.Strict().AppendDecode([]byte{}, encoded)
-		c.failed = !opened || !closed || plain(encoded) < len(encoded) // the decoder ignores line breaks
-	}
-	c.failed = c.failed || err != nil
-	return h, body
+	l.Call, l.Status, l.Headers = f.Call, f.Status, l.Headers.Append(http.Header(f.Headers))
+	l.Body, err = join(f.Body, f.BodyBase64)
+	return err
 }

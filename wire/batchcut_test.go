@@ -20,12 +20,17 @@ func batchLines() (lines [][]byte) {
 // checkCut fails if the cutter accepts line and the JSON library does not read the same. It reports whether the cutter accepted it.
 func checkCut(t *testing.T, line []byte) bool {
 	t.Helper()
-	call, isCall := cutBatchCall(line)
-	if want, err := unmarshalBatchCall(line); isCall && (err != nil || !reflect.DeepEqual(call, want)) {
+	same := func(a, b BatchLine) bool {
+		inA, inB := a.Headers.Header(), b.Headers.Header()
+		a.Headers, b.Headers = nil, nil
+		return reflect.DeepEqual(a, b) && reflect.DeepEqual(inA, inB)
+	}
+	var call, result, want BatchLine
+	isCall, isResult := call.cutCall(line), result.cutResult(line)
+	if err := want.unmarshalCall(line); isCall && (err != nil || !same(call, want)) {
 		t.Fatalf("%q: cut as %+v, but the library reads %+v, %v", line, call, want, err)
 	}
-	result, isResult := cutBatchResult(line)
-	if want, err := unmarshalBatchResult(line); isResult && (err != nil || !reflect.DeepEqual(result, want)) {
+	if err := want.unmarshalResult(line); isResult && (err != nil || !same(result, want)) {
 		t.Fatalf("%q: cut as %+v, but the library reads %+v, %v", line, result, want, err)
 	}
 	return isCall || isResult

@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"maps"
 	"net/url"
 	"slices"
 	"strings"
@@ -17,11 +16,11 @@ func (x *exchange) auditTarget() (target, query string) {
 	}
 	p := x.params
 	if raw := x.r.URL.RawQuery; p == nil && len(raw) <= maxInstanceBytes { // the request was rejected before its query was parsed
-		p, _ = parseParams(raw, x.allowed)
+		p, _ = parseParams(nil, raw, x.allowed)
 	}
 	var pairs []string
-	for _, name := range slices.Sorted(maps.Keys(p)) {
-		v := p[name]
+	for _, q := range p {
+		name, v := q.name, q.value
 		if slices.Contains([]string{"key", "prefix", "start", "end", "after"}, name) {
 			v = x.s.gate.Conceal(v)
 		}

@@ -27,7 +27,7 @@ type bodyState struct {
 	last time.Time   // end of the last Read of a body without a deadline
 	eof  atomic.Bool // the whole body has been read
 	err  error       // of the read from the client that failed
-	// client is nil until the first Read, and for the calls of a batch.
+	// client is nil until the first Read.
 	client *gate.Transfer
 	// begun is set by the first Read, which asks a client that sent Expect: 100-continue for the body.
 	begun bool
@@ -121,9 +121,6 @@ func (b *bodyState) Read(p []byte) (int, error) {
 // receive reads from the client. If that stalls while other calls wait for memory, the read fails as at its deadline.
 func (b *bodyState) receive(p []byte) (int, error) {
 	x := b.x
-	if x.part != nil {
-		return b.src.Read(p)
-	}
 	if b.client == nil {
 		evict := func() { _ = x.ctl.SetReadDeadline(time.Unix(1, 0)) } // a recorder in a test has none
 		b.client = x.s.gate.NewTransfer(gate.TransferConfig{Evict: evict, Link: http2Conn(x.r).Requests()})
@@ -167,6 +164,9 @@ const (
 // rejectBody prepares a response that is sent before the whole body was read. Over HTTP/1 the connection closes after the
 // response, and a read deadline bounds the server's attempt to read the rest. Over HTTP/2 only the stream ends.
 func (x *exchange) rejectBody() {
+	if x.part != nil {
+		return
+	}
 	if x.r.ProtoMajor == 1 {
 		x.Header().Set("Connection", "close")
 		_ = x.ctl.SetReadDeadline(time.Now().Add(lingerTime)) // a recorder in a test has none
@@ -225,6 +225,11 @@ func (x *exchange) readBody(what string, limit uint64, extra int64) ([]byte, err
 	total := x.r.ContentLength // upper bound of the body's size
 	if total > 0 && uint64(total) > limit {
 		return nil, kv.TooLarge(what, limit)
+	}
+	if x.part != nil { // the batch has read it
+		x.body.eof.Store(true)
+		x.call.Received(int(total), nil, nil)
+		return x.part.line.Body, x.call.Grow(extra + total)
 	}
 	if total > 0 && !x.call.Fits(extra+total) { // a part would only take memory from the bodies that have begun
 		if err := x.call.Grow(extra + total); err != nil {

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/settkv/sett/internal/base/deadline"
 	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/internal/front/httprules"
 	"github.com/settkv/sett/internal/front/listener"
@@ -71,9 +72,10 @@ type exchange struct {
 	part *part
 
 	call     *gate.Call
-	session  gate.Session // valid once the request is admitted, unless its route is open
-	failure  *kv.Error    // for the audit log
-	allowed  []string     // names of the query parameters that the route knows
+	ctx      *deadline.Context // nil until the request is admitted
+	session  gate.Session      // valid once the request is admitted, unless its route is open
+	failure  *kv.Error         // for the audit log
+	allowed  []string          // names of the query parameters that the route knows
 	params   params
 	onceKey  string // the request's idempotency key, or empty
 	body     bodyState
@@ -97,11 +99,17 @@ type exchange struct {
 	status int
 	sent   int64
 
-	values []string // see setHeader
+	values      []string // see setHeader
+	callMemory  gate.Call
+	paramMemory [4]param // enough for most requests
 }
 
 // setHeader is Header().Set for a name in canonical form. The values of a response share one allocation.
 func (x *exchange) setHeader(name, value string) {
+	if p := x.part; p != nil && p.header == nil {
+		p.result.Headers.Set(name, value)
+		return
+	}
 	if len(x.values) == 0 {
 		x.values = make([]string, 12) // enough for a get
 	}
@@ -109,7 +117,7 @@ func (x *exchange) setHeader(name, value string) {
 	x.Header()[name], x.values = x.values[:1:1], x.values[1:]
 }
 
-// serve serves a request for a route. It begins and ends the call, and handles errors, panics, metrics and the access log.
+// serve serves a request for a route.
 func (s *Server) serve(w http.ResponseWriter, r *http.Request, rt *route) {
 	if r.ProtoMajor > 1 {
 		release, ok := s.gate.Conns.HoldHeaders(listener.RequestHeaderBytes(r))
@@ -118,28 +126,36 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, rt *route) {
 			panic(http.ErrAbortHandler) // a client that doesn't read could keep a response, and so the headers, waiting
 		}
 	}
-	x := &exchange{ResponseWriter: w, s: s, r: r, ctl: http.NewResponseController(w), allowed: rt.allowed[r.Method]}
-	x.body.x, x.body.src = x, r.Body
+	x := &exchange{ResponseWriter: w, s: s, r: r, ctl: http.NewResponseController(w)}
+	x.body.src = r.Body
 	x.body.eof.Store(r.Body == nil || r.Body == http.NoBody || r.ContentLength == 0)
-	var batch *gate.Call
-	if p, ok := w.(*part); ok {
-		x.part, batch = p, p.b.x.call
-	}
 	client, proxy := httprules.Client(s.gate, r.RemoteAddr, r.Header.Values)
-	x.call = s.gate.Begin(r.Context(), gate.Request{
-		Operation: gate.Operation{
-			Route: rt.name, Method: r.Method, Write: !isRead(r) && r.Method != http.MethodOptions,
-			Open: rt.open, Probe: rt.probe || x.isPreflight(),
-			Permission: rt.permission, Reserved: rt.reserved, Audited: rt.audited,
-		},
-		ID: x.requestID(), Remote: client, Proxy: proxy,
-		Token: httprules.Bearer(r.Header.Values("Authorization")), Rejection: s.site.CheckHost(r),
-		Metered: true, Path: r.URL.EscapedPath(), Target: x.auditTarget, Success: http.StatusOK,
-		Parent: s.gate.TraceContext(r.Header.Values), Within: batch, Impatient: http2Conn(r).Crowded(),
+	x.serve(rt, gate.Request{
+		Remote: client, Proxy: proxy, Token: httprules.Bearer(r.Header.Values("Authorization")),
+		Rejection: s.site.CheckHost(r), Impatient: http2Conn(r).Crowded(),
 	})
+}
+
+// serve begins and ends the call, and handles errors, panics, metrics and the access log. q says who calls.
+func (x *exchange) serve(rt *route, q gate.Request) {
+	r := x.r
+	x.allowed, x.body.x = rt.allowed[r.Method], x
+	q.Operation = gate.Operation{
+		Route: rt.name, Method: r.Method, Write: !isRead(r) && r.Method != http.MethodOptions,
+		Open: rt.open, Probe: rt.probe || x.isPreflight(),
+		Permission: rt.permission, Reserved: rt.reserved, Audited: rt.audited,
+	}
+	q.ID, q.Path, q.Target, q.Parent = x.requestID(), r.URL.EscapedPath(), x.auditTarget, x.s.gate.TraceContext(r.Header.Values)
+	q.Metered, q.Success = true, http.StatusOK
+	x.call = x.s.gate.BeginIn(r.Context(), &x.callMemory, q)
+	x.step(func() error { return x.run(rt) })
+}
+
+// step runs f and ends the call, unless f has left the rest of it to a batch.
+func (x *exchange) step(f func() error) {
 	defer x.finish()
 	defer x.onPanic()
-	if err := x.run(rt); err != nil {
+	if err := f(); err != nil {
 		x.writeFailure(err)
 	}
 	if x.cut {
@@ -148,6 +164,12 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, rt *route) {
 }
 
 func (x *exchange) finish() {
+	if x.part != nil && x.part.rest != nil {
+		return
+	}
+	if x.ctx != nil {
+		x.ctx.Cancel()
+	}
 	if x.body.aside != nil {
 		x.awaitReader()
 	}
@@ -192,7 +214,7 @@ func (x *exchange) requestID() string {
 		return v[0]
 	}
 	if p := x.part; p != nil {
-		return p.b.x.call.ID + "." + strconv.Itoa(p.index)
+		return p.b.x.call.ID + "." + strconv.Itoa(p.result.Call)
 	}
 	return rand.Text()
 }
@@ -204,7 +226,6 @@ func (x *exchange) WriteHeader(status int) {
 	}
 	x.status = status
 	x.call.Report(status, x.failure)
-	h := x.Header()
 	if x.part != nil { // the batch has the headers about the node
 		if x.mayDescribe(status) {
 			x.describeCall()
@@ -212,6 +233,7 @@ func (x *exchange) WriteHeader(status int) {
 		x.part.WriteHeader(status)
 		return
 	}
+	h := x.Header()
 	x.setHeader(headerRequestID, x.call.ID)
 	for name, value := range x.s.commonHeaders {
 		if _, ok := h[name]; !ok {
@@ -285,13 +307,15 @@ func (x *exchange) Write(p []byte) (int, error) {
 // awaitClient prepares a write of n bytes that may block. The caller must call rest after it.
 func (x *exchange) awaitClient(n int) {
 	switch {
+	case x.part != nil: // the batch has the deadlines
+		return
 	case x.follows && x.armed:
 		_ = x.ctl.SetWriteDeadline(time.Time{}) // an error has no effect, as in extendWrite
 	case !x.follows && !x.armed:
 		x.extendWrite()
 	}
 	x.armed = false
-	if x.client == nil && x.part == nil && (x.follows || x.r.ProtoMajor > 1 || x.sent+int64(n) >= ProgressBytes) {
+	if x.client == nil && (x.follows || x.r.ProtoMajor > 1 || x.sent+int64(n) >= ProgressBytes) {
 		link := http2Conn(x.r).Responses()
 		cfg := gate.TransferConfig{Evict: x.evict, Link: link, Watch: x.follows}
 		if x.follows {

@@ -101,7 +101,7 @@ func probeResponse(r *http.Request, id string, checks []kv.Check) (resp *http.Re
 	if r.URL.EscapedPath() == "/health" {
 		return etcdHealth(checks)
 	}
-	p, err := parseParams(r.URL.RawQuery, []string{"verbose"})
+	p, err := parseParams(nil, r.URL.RawQuery, []string{"verbose"})
 	status, text, notReady := describeChecks(checks, p)
 	if err := cmp.Or(err, p.checkFlags(), notReady); err != nil {
 		return problemResponse(kv.AsError(err))

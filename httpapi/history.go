@@ -23,14 +23,14 @@ func (s *Server) getHistory(ctx context.Context, x *exchange) error {
 	}
 	if x.params.has("after") {
 		// The cursor names its cluster, because a revision means nothing in another one.
-		number, cluster, _ := strings.Cut(x.params["after"], ".")
+		number, cluster, _ := strings.Cut(x.params.get("after"), ".")
 		rev, err := strconv.ParseUint(number, 10, 64)
 		if err != nil || rev == 0 || cluster != s.clusterID() {
 			return badParam("after", "it does not continue a history of this cluster; copy \"next\" from the last page")
 		}
 		opts.Revision = kv.Revision(rev)
 	}
-	h, err := x.session.History(ctx, kv.HistoryQuery{Key: x.params["key"], Limit: limit, ReadOptions: opts})
+	h, err := x.session.History(ctx, kv.HistoryQuery{Key: x.params.get("key"), Limit: limit, ReadOptions: opts})
 	if err != nil {
 		return err
 	}

@@ -23,7 +23,7 @@ const (
 
 // key returns the key that the request names. It rejects an empty key and one that is longer than the cluster allows.
 func (x *exchange) key() (string, error) {
-	key := x.params["key"]
+	key := x.params.get("key")
 	if x.call.Route == routeKey {
 		key = x.pathName()
 	}
@@ -111,10 +111,10 @@ func (s *Server) deleteKey(ctx context.Context, x *exchange) error {
 // postKey serves POST of a key: op=incr, append or touch.
 func (s *Server) postKey(ctx context.Context, x *exchange) (err error) {
 	var op kv.Op
-	switch v := x.params["op"]; v {
+	switch v := x.params.get("op"); v {
 	case "incr":
 		op.Kind, op.By = kv.OpIncr, 1
-		if by, ok := x.params["by"]; ok {
+		if by, ok := x.params.lookup("by"); ok {
 			if op.By, err = input.Int(by); err != nil {
 				return badParam("by", "%s is not a 64-bit integer", quote(by))
 			}
@@ -162,7 +162,17 @@ func (x *exchange) writeKey(ctx context.Context, op kv.Op, respond func(kv.OpRes
 	if err != nil {
 		return err
 	}
-	result, err := x.session.Txn(ctx, kv.Txn{If: conds, Then: []kv.Op{op}, Once: x.once(op.Value)})
+	t := kv.Txn{If: conds, Then: []kv.Op{op}, Once: x.once(op.Value)}
+	if p := x.part; p != nil && p.inTurn {
+		p.stage(t, func() error { return x.executeKey(ctx, t, respond) })
+		return nil
+	}
+	return x.executeKey(ctx, t, respond)
+}
+
+// executeKey executes the transaction of writeKey, and responds.
+func (x *exchange) executeKey(ctx context.Context, t kv.Txn, respond func(kv.OpResult) error) error {
+	result, err := x.session.Txn(ctx, t)
 	switch {
 	case err != nil:
 		return err
@@ -174,7 +184,7 @@ func (x *exchange) writeKey(ctx context.Context, op kv.Op, respond func(kv.OpRes
 		e.CurrentRevision = result.FailedRevision
 		return e
 	}
-	r := result.Ops[0]
+	op, r := &t.Then[0], result.Ops[0]
 	if op.Kind != kv.OpDelete {
 		x.setHeader(headerETag, etag(r.ModRevision))
 	}

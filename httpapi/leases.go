@@ -17,7 +17,7 @@ func (p params) lease(name string) (kv.LeaseID, error) {
 	if !p.has(name) {
 		return 0, nil
 	}
-	id, err := wire.ParseLease(p[name])
+	id, err := wire.ParseLease(p.get(name))
 	if err != nil {
 		return 0, badParam(name, "%s", kv.AsError(err).Msg)
 	}

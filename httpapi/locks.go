@@ -37,7 +37,7 @@ func (x *exchange) claim() (name string, c kv.Claim, err error) {
 
 // wait parses the timeout of a request that waits in a queue.
 func (p params) wait() (time.Duration, error) {
-	if input.Off(p["timeout"]) {
+	if input.Off(p.get("timeout")) {
 		return locks.Forever, nil
 	}
 	return p.duration("timeout", 0, kv.MaxTTL, gate.DefaultTimeout)

@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"cmp"
-	"maps"
 	"net/url"
 	"slices"
 	"strings"
@@ -33,11 +32,10 @@ func (x *exchange) once(body []byte) kv.Idempotency {
 	if x.onceKey == "" {
 		return kv.Idempotency{}
 	}
-	fields := [][]byte{[]byte(x.r.Method), []byte(x.r.URL.EscapedPath())}
-	common := commonParams()
-	for _, name := range slices.Sorted(maps.Keys(x.params)) {
-		if !slices.Contains(common, name) {
-			fields = append(fields, []byte(url.QueryEscape(name)+"="+url.QueryEscape(x.params[name])))
+	fields := append(make([][]byte, 0, 8), []byte(x.r.Method), []byte(x.call.Path))
+	for _, p := range x.params {
+		if !slices.Contains(commonParams(), p.name) {
+			fields = append(fields, []byte(url.QueryEscape(p.name)+"="+url.QueryEscape(p.value)))
 		}
 	}
 	for _, name := range []string{"Content-Type", "If-Match", "If-None-Match"} {

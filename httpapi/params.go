@@ -14,16 +14,15 @@ import (
 	"github.com/settkv/sett/wire"
 )
 
-// params are the decoded query parameters of a request. Each parameter occurs at most once.
-type params map[string]string
+// params are the decoded query parameters of a request. Each parameter occurs at most once. They are sorted by name.
+type params []param
+
+type param struct{ name, value string }
 
 // parseParams parses a query strictly: it rejects unknown parameters, duplicate parameters and malformed escapes. A + is a
-// space, and ; is an ordinary byte.
-func parseParams(raw string, allowed []string) (params, error) {
-	if raw == "" {
-		return nil, nil
-	}
-	p := params{}
+// space, and ; is an ordinary byte. The result reuses the memory of p.
+func parseParams(p params, raw string, allowed []string) (params, error) {
+	p = p[:0]
 	for piece := range strings.SplitSeq(raw, "&") {
 		if piece == "" {
 			continue
@@ -39,14 +38,15 @@ func parseParams(raw string, allowed []string) (params, error) {
 		if !slices.Contains(allowed, name) {
 			return nil, errUnknownParam(name, allowed)
 		}
-		if _, twice := p[name]; twice {
+		if p.has(name) {
 			return nil, kv.Errorf(kv.CodeInvalidArgument, "query parameter %s is given twice", quote(name))
 		}
 		if name == "op" || name == "consistency" { // their values are words
 			value = input.Word(value)
 		}
-		p[name] = value
+		p = append(p, param{name, value})
 	}
+	slices.SortFunc(p, func(a, b param) int { return strings.Compare(a.name, b.name) })
 	return p, nil
 }
 
@@ -65,16 +65,34 @@ func badParam(name, format string, args ...any) error {
 	return kv.Errorf(kv.CodeInvalidArgument, "%s: %s", subject, fmt.Sprintf(format, args...)).MarkParam(name, subject)
 }
 
+func (p params) lookup(name string) (value string, ok bool) {
+	for i := range p {
+		if p[i].name == name {
+			return p[i].value, true
+		}
+	}
+	return "", false
+}
+
+// get returns the value of a parameter, or "" if it is missing.
+func (p params) get(name string) string {
+	v, _ := p.lookup(name)
+	return v
+}
+
 func (p params) has(name string) bool {
-	_, ok := p[name]
+	_, ok := p.lookup(name)
 	return ok
 }
 
 // flag reports whether a boolean parameter is on. It must be one of flagParams.
 func (p params) flag(name string) bool {
-	v, ok := p[name]
+	v, ok := p.lookup(name)
+	if v == "" {
+		return ok
+	}
 	on, _ := input.Bool(v)
-	return on || ok && v == ""
+	return on
 }
 
 // flagParams are the boolean parameters of all routes.
@@ -86,7 +104,7 @@ var flagParams = []string{
 // checkFlags verifies the values of the boolean parameters.
 func (p params) checkFlags() error {
 	for _, name := range flagParams {
-		if v := p[name]; v != "" {
+		if v := p.get(name); v != "" {
 			if _, err := input.Bool(v); err != nil {
 				return badParam(name, "%s is neither true nor false", quote(v))
 			}
@@ -101,10 +119,10 @@ func (p params) revision(name, ifZero string) (kv.Revision, error) {
 	if !p.has(name) {
 		return 0, nil
 	}
-	n, err := input.Revision(p[name])
+	n, err := input.Revision(p.get(name))
 	switch {
 	case err != nil:
-		return 0, badParam(name, "%s is not a revision (a decimal number)", quote(p[name]))
+		return 0, badParam(name, "%s is not a revision (a decimal number)", quote(p.get(name)))
 	case n == 0 && ifZero != "":
 		return 0, badParam(name, "%s", ifZero)
 	}
@@ -114,7 +132,7 @@ func (p params) revision(name, ifZero string) (kv.Revision, error) {
 // duration parses "1m30s", "7d" or a number of seconds. The result must be between low and high, inclusive. It is
 // otherwise if the parameter is missing.
 func (p params) duration(name string, low, high, otherwise time.Duration) (time.Duration, error) {
-	v, ok := p[name]
+	v, ok := p.lookup(name)
 	if !ok {
 		return otherwise, nil
 	}
@@ -133,19 +151,19 @@ func (p params) number(name string, low, high, otherwise int) (int, error) {
 	if !p.has(name) {
 		return otherwise, nil
 	}
-	n, err := input.Int(p[name])
+	n, err := input.Int(p.get(name))
 	if err != nil || n < int64(low) || n > int64(high) {
-		return 0, badParam(name, "%s is not a number from %d to %d", quote(p[name]), low, high)
+		return 0, badParam(name, "%s is not a number from %d to %d", quote(p.get(name)), low, high)
 	}
 	return int(n), nil
 }
 
 // ttl parses the ttl parameter. It returns 0 if there is none, or if a put says "never". A touch can't remove a TTL.
 func (p params) ttl() (time.Duration, error) {
-	if !p.has("ttl") || input.Off(p["ttl"]) && !p.has("op") {
+	if !p.has("ttl") || input.Off(p.get("ttl")) && !p.has("op") {
 		return 0, nil
 	}
-	d, err := wire.ParseTTL(p["ttl"])
+	d, err := wire.ParseTTL(p.get("ttl"))
 	if err != nil {
 		return 0, badParam("ttl", "%v", err)
 	}
@@ -159,9 +177,9 @@ func readParams() []string {
 
 // readOptions parses the options that every read takes.
 func (p params) readOptions() (o kv.ReadOptions, err error) {
-	level, ok := kv.ParseConsistency(p["consistency"])
-	if !ok || (p.has("consistency") && p["consistency"] == "") {
-		return o, badParam("consistency", "%s is unknown; use linearizable, leader or stale", quote(p["consistency"]))
+	level, ok := kv.ParseConsistency(p.get("consistency"))
+	if !ok || (p.has("consistency") && p.get("consistency") == "") {
+		return o, badParam("consistency", "%s is unknown; use linearizable, leader or stale", quote(p.get("consistency")))
 	}
 	if p.has("max_staleness") && level != kv.Stale {
 		return o, badParam("max_staleness", "it goes with consistency=stale; the other levels are never stale")

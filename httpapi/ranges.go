@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"net/http"
 	"slices"
 
@@ -30,12 +29,12 @@ func rangeParams(more ...string) []string { return append([]string{"prefix", "st
 
 // rangeOf parses the range that a request names. Without parameters it is all keys.
 func (p params) rangeOf() (kv.Range, error) {
-	r := kv.Range{Start: p["start"], End: p["end"]}
+	r := kv.Range{Start: p.get("start"), End: p.get("end")}
 	if p.has("prefix") {
 		if p.has("start") || p.has("end") {
 			return r, badParam("prefix", "it does not go with start and end; give one or the other")
 		}
-		r = kv.PrefixRange(p["prefix"])
+		r = kv.PrefixRange(p.get("prefix"))
 	}
 	return r, r.Check()
 }
@@ -53,9 +52,9 @@ func (s *Server) byKey(one, many endpoint) endpoint {
 			} else {
 				x.call.Route = routeRange
 			}
-			for _, name := range slices.Sorted(maps.Keys(x.params)) {
-				if !slices.Contains(takes, name) {
-					return errUnknownParam(name, takes)
+			for _, p := range x.params {
+				if !slices.Contains(takes, p.name) {
+					return errUnknownParam(p.name, takes)
 				}
 			}
 			return e.handle(ctx, x)
@@ -86,10 +85,10 @@ func (x *exchange) parseListing(stream bool) (*listing, error) {
 		return nil, err
 	}
 	l := &listing{scan: kv.Scan{Range: r}, opts: opts, limit: limit}
-	l.scan.Prefix, l.scan.Delimiter = p["prefix"], p["delimiter"]
+	l.scan.Prefix, l.scan.Delimiter = p.get("prefix"), p.get("delimiter")
 	l.scan.Reverse, l.scan.KeysOnly = p.flag("reverse"), p.flag("keys_only")
 	l.countOnly = p.flag("count_only")
-	if p.has("delimiter") && p["delimiter"] == "" {
+	if p.has("delimiter") && p.get("delimiter") == "" {
 		return nil, badParam("delimiter", "it has at least one byte, for example delimiter=/")
 	}
 	if stream {
@@ -100,7 +99,7 @@ func (x *exchange) parseListing(stream bool) (*listing, error) {
 	}
 	l.rest = l.scan
 	if p.has("after") {
-		c, err := decodeCursor(l, p["after"])
+		c, err := decodeCursor(l, p.get("after"))
 		if err == nil {
 			err = c.checkCluster(x.s.clusterID())
 		}

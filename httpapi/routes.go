@@ -11,6 +11,7 @@ import (
 	"github.com/gorilla/mux"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/settkv/sett/internal/base/deadline"
 	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/internal/front/httprules"
 	"github.com/settkv/sett/kv"
@@ -240,10 +241,10 @@ func (x *exchange) run(rt *route) (err error) {
 	if badParams != nil {
 		return badParams
 	}
-	ctx := &lazyDeadline{parent: x.r.Context(), at: x.call.Start.Add(x.call.Timeout)}
-	defer ctx.end()
+	ctx := deadline.New(x.r.Context(), x.call.Start.Add(x.call.Timeout))
+	x.ctx = ctx
 	x.call.Hold.Within(ctx)
-	if e.leader || p["consistency"] == kv.Leader.String() {
+	if e.leader || p.get("consistency") == kv.Leader.String() {
 		if redirected, err := x.redirect(ctx); redirected || err != nil {
 			return err
 		}
@@ -267,7 +268,7 @@ func (x *exchange) run(rt *route) (err error) {
 
 // parseQuery returns the parameters of a request for e, and sets the call's timeout.
 func (x *exchange) parseQuery(e endpoint) (params, error) {
-	p, err := parseParams(x.r.URL.RawQuery, x.allowed)
+	p, err := parseParams(x.paramMemory[:], x.r.URL.RawQuery, x.allowed)
 	if err := cmp.Or(err, p.checkFlags()); err != nil {
 		return nil, err
 	}

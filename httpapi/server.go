@@ -26,6 +26,7 @@ type Server struct {
 	site          *httprules.Site
 	buffers       bufferPool
 	eventBuffers  bufferPool
+	parts         sync.Pool // of idle *part values
 	commonHeaders http.Header
 
 	// serving is locked for reading while Serve runs, so that Shutdown and Close can wait for it.

@@ -18,12 +18,12 @@ func (s *Server) getUsage(ctx context.Context, x *exchange) error {
 	if err := cmp.Or(err, badDepth, badLimit); err != nil {
 		return err
 	}
-	q := kv.UsageQuery{Directory: x.params["prefix"], Depth: depth, Limit: limit, ReadOptions: opts}
+	q := kv.UsageQuery{Directory: x.params.get("prefix"), Depth: depth, Limit: limit, ReadOptions: opts}
 	if err := kv.CheckDirectory(q.Directory); err != nil {
 		return badParam("prefix", "%s", kv.AsError(err).Msg)
 	}
 	if x.params.has("after") {
-		b, err := base64.RawURLEncoding.DecodeString(x.params["after"])
+		b, err := base64.RawURLEncoding.DecodeString(x.params.get("after"))
 		q.From = string(b)
 		if err != nil || kv.CheckDirectory(q.From) != nil || q.From == "" || !strings.HasPrefix(q.From, q.Directory) {
 			return badParam("after", "it does not continue this list; copy \"next\" from the last page")

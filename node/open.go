@@ -15,6 +15,7 @@ import (
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/httpapi"
 	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/internal/base/staged"
 	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/internal/front/listener"
 	"github.com/settkv/sett/internal/front/tracing"
@@ -217,6 +218,7 @@ func (n *Node) serveClients(ports listeners, conns int, memory *budget.Budget) {
 	httpLog := n.log.With("component", "http")
 	shared := gate.New(gate.Config{
 		Store: store, Login: func(ctx context.Context, token string) (gate.Backend, error) { return store.Session(ctx, token) },
+		Stage:            stage,
 		LoginByName:      func(ctx context.Context, name string) (gate.Backend, error) { return store.SessionOf(ctx, name) },
 		Limits:           gate.Limits{Requests: int64(n.cfg.LimitRequests), Bytes: n.cfg.LimitBytes, Watches: n.cfg.LimitWatches, Connections: n.cfg.LimitConnections},
 		MaxInflightBytes: n.cfg.MaxInflightBytes, Budget: memory, Logger: httpLog, SlowRequest: n.cfg.SlowRequest,
@@ -359,6 +361,14 @@ func (d directory) PutRecord(ctx context.Context, r kv.MemberRecord) error {
 	}
 	if out, ok := res.(fsm.Result); !ok || out.Err != nil {
 		return kv.Unknown(out.Err, "the member's record may not have been stored")
+	}
+	return nil
+}
+
+// stage is gate.Config.Stage for the sessions of a replica.
+func stage(ctx context.Context, b gate.Backend, t kv.Txn, w *kv.Trace) staged.Txn {
+	if s, ok := b.(*replica.Session); ok {
+		return s.Stage(ctx, t, w)
 	}
 	return nil
 }

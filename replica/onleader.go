@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"strings"
 
+	"github.com/settkv/sett/consensus"
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
@@ -73,36 +74,50 @@ func (r *Replica) serveRequest(ctx context.Context, b []byte) (a peer.Answer, er
 //
 // Invariant (honest outcome): success needs the commit of the entry and the state machine's result.
 func (r *Replica) propose(ctx context.Context, c command, w *kv.Trace) (result fsm.Result, err error) {
-	if err := r.checkLevel(c); err != nil {
+	body, leave, err := r.enter(ctx, c)
+	if err != nil {
 		return fsm.Result{}, err
+	}
+	defer func() { leave(err) }()
+	res, t, err := r.consensus.Propose(ctx, body)
+	return r.resultOf(res, t, err, w)
+}
+
+// enter checks whether c may be proposed, counts it as in flight, and returns the command for the log. The caller must call
+// leave with the error of the proposal.
+func (r *Replica) enter(ctx context.Context, c command) (body []byte, leave func(error), err error) {
+	if err := r.checkLevel(c); err != nil {
+		return nil, nil, err
 	}
 	if !hasOps(c.txn) {
 		if err := r.admitLease(&c); err != nil {
-			return fsm.Result{}, err
+			return nil, nil, err
 		}
 	}
 	// A transaction may wait long for free space or memory. Drain must not wait for it, so it does not count as in flight yet.
 	release, err := r.admit(ctx, c)
 	if err != nil {
-		return fsm.Result{}, err
+		return nil, nil, err
 	}
-	defer func() { release(err) }()
 	if c.permit != nil {
 		// The state machine decides. This check keeps commands that it would skip out of the log.
 		if err = r.checkPermit(ctx, *c.permit); err != nil {
-			return fsm.Result{}, err
+			release(err)
+			return nil, nil, err
 		}
 		c.body = fsm.EncodePermitted(*c.permit, c.body)
 	}
-	entered := r.proposals.TryAcquire(1)
-	if entered {
-		defer r.proposals.Release(1)
-	}
 	// After a fatal error this node must acknowledge nothing, although raft may still run.
-	if !entered || r.serve.Err() != nil {
-		return fsm.Result{}, retryLater(kv.CodeNoLeader, "this node is stopping and transfers its leadership; retry on another node")
+	if r.serve.Err() != nil || !r.proposals.TryAcquire(1) {
+		err = retryLater(kv.CodeNoLeader, "this node is stopping and transfers its leadership; retry on another node")
+		release(err)
+		return nil, nil, err
 	}
-	res, t, err := r.consensus.Propose(ctx, c.body)
+	return c.body, func(err error) { r.proposals.Release(1); release(err) }, nil
+}
+
+// resultOf converts the results of a proposal, and records its times in w.
+func (r *Replica) resultOf(res any, t consensus.Timing, err error, w *kv.Trace) (fsm.Result, error) {
 	w.Queue, w.Replicate = t.Queue, t.Replicate
 	if err != nil {
 		return fsm.Result{}, err

@@ -47,11 +47,18 @@ type leadership interface {
 // Invariant (no blind repetition): a request whose outcome is unknown is retried only if it has an idempotency
 // key, or if applying it twice has the same effect. Otherwise it could be applied twice.
 func (r *Replica) onLeader(ctx context.Context, how retryPolicy, do func(context.Context, kv.LeaderInfo) error) error {
+	return r.onLeaderAfter(ctx, how, nil, do)
+}
+
+// onLeaderAfter is onLeader for a request whose first attempt may have begun. Unless begun is nil, it returns the error of that attempt.
+func (r *Replica) onLeaderAfter(ctx context.Context, how retryPolicy, begun func() error, do func(context.Context, kv.LeaderInfo) error) error {
 	pause, unknown := firstPause, false
 	for {
 		changed := r.leadership.LeaderChanged()
 		var err error
-		if leader, ok := r.leadership.Leader(); ok {
+		if begun != nil {
+			err, begun = begun(), nil
+		} else if leader, ok := r.leadership.Leader(); ok {
 			err = do(ctx, leader)
 		} else {
 			e := r.errNoLeader()

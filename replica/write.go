@@ -17,29 +17,40 @@ import (
 // Txn executes the transaction t and returns the state machine's result. If the result contains a Revision
 // beside an error, the decision was made at that revision.
 func (s *Session) Txn(ctx context.Context, t kv.Txn, w *kv.Trace) (kv.TxnResult, error) {
-	received, err := s.r.receivedAt(t.Once)
+	c, err := s.txnCommand(ctx, t)
 	if err != nil {
 		return kv.TxnResult{}, err
+	}
+	return s.executeTxn(ctx, c, w)
+}
+
+// txnCommand encodes t with the idempotency key that is stored for the caller.
+func (s *Session) txnCommand(ctx context.Context, t kv.Txn) (c command, err error) {
+	received, err := s.r.receivedAt(t.Once)
+	if err != nil {
+		return c, err
 	}
 	key := t.Once.Key
 	if _, ok := numbered.Parse(key); ok {
 		key = "" // the state machine ties a sequence to its token, so the key needs neither the token's name nor an alias
 	} else if t.Once, err = s.once(ctx, t.Once); err != nil {
-		return kv.TxnResult{}, err
+		return c, err
 	}
-	encode := func() ([]byte, error) {
+	c = command{txn: t, big: readsValues(&t), encode: func() ([]byte, error) {
 		cmd, err := fsm.EncodeTxn(t, received)
 		return s.alias(key, cmd), err
-	}
-	cmd, err := encode()
-	if err != nil {
-		return kv.TxnResult{}, err
-	}
+	}}
+	c.body, err = c.encode()
+	return c, err
+}
+
+// executeTxn executes the result of txnCommand.
+func (s *Session) executeTxn(ctx context.Context, c command, w *kv.Trace) (kv.TxnResult, error) {
+	t := c.txn
 	hold, err := s.r.reserveResult(budget.From(ctx), &t)
 	if err != nil {
 		return kv.TxnResult{}, err
 	}
-	c := command{txn: t, body: cmd, encode: encode, big: readsValues(&t)}
 	res, err := s.command(ctx, func(s *Session) error { return s.txn(&t) }, c, txnRetryPolicy(&t), w)
 	if hold != nil && hold.Resize(res.ItemBytes()) != nil {
 		return kv.TxnResult{}, errDropped()
@@ -152,6 +163,8 @@ type command struct {
 	big    bool // whether the response may be big
 	// permit is that of the caller. It is nil for the leader's background jobs.
 	permit *fsm.Permit
+	// begun, if not nil, waits for a first attempt that was proposed already.
+	begun func() (fsm.Result, error)
 }
 
 // take returns the command for one attempt. c keeps no reference to a body that it can encode again.
@@ -170,7 +183,16 @@ func (c *command) take() (attempt command, err error) {
 // command lets the leader propose c if allowed accepts the caller, and returns the state machine's result. An error in
 // the result is also returned as err.
 func (s *Session) command(ctx context.Context, allowed func(*Session) error, c command, how retryPolicy, w *kv.Trace) (res fsm.Result, err error) {
-	err = s.r.onLeader(ctx, how, func(ctx context.Context, leader kv.LeaderInfo) error {
+	var begun func() error
+	if c.begun != nil {
+		begun = func() (err error) {
+			if res, err = c.begun(); err == nil && res.Err != nil {
+				return res.Err
+			}
+			return err
+		}
+	}
+	err = s.r.onLeaderAfter(ctx, how, begun, func(ctx context.Context, leader kv.LeaderInfo) error {
 		now, err := s.allow(ctx, allowed)
 		if err != nil {
 			return err

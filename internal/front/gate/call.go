@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/internal/base/staged"
 	"github.com/settkv/sett/kv"
 )
 
@@ -80,13 +81,19 @@ type Call struct {
 	cleanup []func()
 	in, out flow
 	record  record
-	span    Span // nil unless the call is traced
-	carries bool // see Carry
+	span    Span       // nil unless the call is traced
+	carries bool       // see Carry
+	staged  staged.Txn // from Stage until Txn
 }
 
 // Begin begins a call. ctx ends when the client is gone; it has no timeout. The caller must call End.
 func (g *Gate) Begin(ctx context.Context, r Request) *Call {
-	c := &Call{Request: r, Start: time.Now(), Timeout: DefaultTimeout, g: g, ctx: ctx, memory: budget.Grant{Account: g.Budget.Requests}}
+	return g.BeginIn(ctx, new(Call), r)
+}
+
+// BeginIn is Begin in the memory of c, which must be new or have ended. It returns c.
+func (g *Gate) BeginIn(ctx context.Context, c *Call, r Request) *Call {
+	*c = Call{Request: r, Start: time.Now(), Timeout: DefaultTimeout, g: g, ctx: ctx, memory: budget.Grant{Account: g.Budget.Requests}}
 	c.startSpan()
 	return c
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/internal/base/seldom"
+	"github.com/settkv/sett/internal/base/staged"
 	"github.com/settkv/sett/internal/front/etcdfile"
 	"github.com/settkv/sett/internal/front/listener"
 	"github.com/settkv/sett/kv"
@@ -43,7 +44,9 @@ type Config struct {
 	Login func(ctx context.Context, token string) (Backend, error)
 	// LoginByName returns the backend for the token with a name. It is required if a front end sets Request.Certificate.
 	LoginByName func(ctx context.Context, name string) (Backend, error)
-	Limits      Limits
+	// Stage, if not nil, admits a transaction for a backend, or returns nil if that needs Backend.Txn. ctx has ended, so nothing waits.
+	Stage  func(ctx context.Context, b Backend, t kv.Txn, w *kv.Trace) staged.Txn
+	Limits Limits
 	// TrustedProxies are the networks whose word about a client's address counts.
 	TrustedProxies []netip.Prefix
 	// MaxInflightBytes bounds the number of calls in flight, and the default Budget. Default 64 MiB.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/internal/base/staged"
 	"github.com/settkv/sett/kv"
 )
 
@@ -86,10 +87,14 @@ func (s Session) Txn(ctx context.Context, t kv.Txn) (res kv.TxnResult, err error
 	c := s.c
 	t.Patient = false // only parts may wait, and exceed max_request_bytes
 	err = s.write("", CheckIdempotencyKey(t.Once.Key), func() error {
-		if err = s.admitTxnMemory(ctx, t); err != nil {
+		if c.staged != nil {
+			res, err = c.staged.Result(c.bound(ctx))
+			c.staged = nil
+		} else if err = s.admitTxnMemory(ctx, t); err == nil {
+			res, err = c.backend.Txn(budget.With(c.bound(ctx), &c.Hold), t, &c.Trace)
+		} else {
 			return err
 		}
-		res, err = c.backend.Txn(budget.With(c.bound(ctx), &c.Hold), t, &c.Trace)
 		c.Revision, c.Replayed = res.Revision, res.Replayed
 		if err == nil && c.record.listed {
 			c.ListOps(executed(&t, &res))
@@ -98,6 +103,16 @@ func (s Session) Txn(ctx context.Context, t kv.Txn) (res kv.TxnResult, err error
 		return err
 	})
 	return res, err
+}
+
+// Stage does the part of Txn that comes before the proposal, for a Metered call. It returns nil, and has no effect, if that would wait or
+// fail. The caller must propose a result that is not nil, and must then call Txn with the same t in either case.
+func (s Session) Stage(t kv.Txn) staged.Txn {
+	c := s.c
+	if t.Patient = false; c.Metered && c.g.cfg.Stage != nil && CheckIdempotencyKey(t.Once.Key) == nil && s.admitTxnMemory(expired, t) == nil {
+		c.staged = c.g.cfg.Stage(expired, c.backend, t, &c.Trace)
+	}
+	return c.staged
 }
 
 // admitTxnMemory checks t against the rules. Unless the front end has done so, it names t in the audit record and

@@ -45,22 +45,22 @@ var ours = map[string][]string{
 	// Sorts keys in a temporary database.
 	"internal/cli/tempindex": {"engine"},
 	// Assembles a node from all other packages.
-	"node": {"kv", "config", "engine", "fsm", "snapshot", "raftstore", "consensus", "cluster", "peer", "replica", "httpapi", "internal/front/etcdapi", "internal/front/tracing", "backup/schedule", "backup/target", "internal/base/files", "internal/storage/format1", "internal/base/seldom", "internal/base/sleep", "internal/base/budget", "internal/front/gate", "internal/front/listener", "internal/base/login", "internal/front/etcdfile"},
+	"node": {"kv", "config", "engine", "fsm", "snapshot", "raftstore", "consensus", "cluster", "peer", "replica", "httpapi", "internal/front/etcdapi", "internal/front/tracing", "backup/schedule", "backup/target", "internal/base/files", "internal/storage/format1", "internal/base/seldom", "internal/base/sleep", "internal/base/budget", "internal/base/staged", "internal/front/gate", "internal/front/listener", "internal/base/login", "internal/front/etcdfile"},
 
 	// Offers the whole store on every node.
 	"internal/state/maintenance": {"kv", "fsm", "cluster", "internal/base/sleep"},
-	"replica":                    {"kv", "fsm", "consensus", "cluster", "peer", "internal/state/maintenance", "internal/base/sleep", "internal/base/budget", "internal/base/arrival", "internal/base/login", "internal/base/numbered"},
+	"replica":                    {"kv", "fsm", "consensus", "cluster", "peer", "internal/state/maintenance", "internal/base/sleep", "internal/base/budget", "internal/base/arrival", "internal/base/staged", "internal/base/login", "internal/base/numbered"},
 
 	// The API, its client and the configuration. None of them imports another.
-	"httpapi": {"kv", "wire", "backup", "internal/front/httprules", "internal/base/budget", "internal/front/gate", "internal/front/listener", "internal/front/locks", "internal/front/dump", "internal/base/arrival", "internal/front/console"},
-	"client":  {"kv", "wire", "internal/base/numbered", "internal/base/sleep"},
+	"httpapi": {"kv", "wire", "backup", "internal/front/httprules", "internal/base/budget", "internal/front/gate", "internal/front/listener", "internal/front/locks", "internal/front/dump", "internal/base/arrival", "internal/base/deadline", "internal/base/staged", "internal/front/console"},
+	"client":  {"kv", "wire", "internal/base/deadline", "internal/base/numbered", "internal/base/sleep"},
 	"config":  {"kv", "internal/base/files", "internal/base/yamlfile"},
 	// The files of the web console.
 	"internal/front/console": {},
 	// Accepts the connections of all front ends.
 	"internal/front/listener": {"kv", "internal/base/seldom"},
 	// The limits, the rules and the audit log of all front ends.
-	"internal/front/gate": {"kv", "backup", "internal/base/budget", "internal/front/listener", "internal/base/seldom", "internal/base/sleep", "internal/front/etcdauth", "internal/front/etcdfile"},
+	"internal/front/gate": {"kv", "backup", "internal/base/staged", "internal/base/budget", "internal/front/listener", "internal/base/seldom", "internal/base/sleep", "internal/front/etcdauth", "internal/front/etcdfile"},
 	// The rules about proxies, tokens and browsers that both ports share.
 	"internal/front/httprules": {"kv", "internal/front/gate"},
 	// Exports the calls of the gate as traces.
@@ -133,6 +133,8 @@ var ours = map[string][]string{
 	"internal/base/files":         {},
 	"internal/base/yamlfile":      {},
 	"internal/base/arrival":       {},
+	"internal/base/deadline":      {},
+	"internal/base/staged":        {"kv"},
 	"internal/base/numbered":      {},
 	"internal/base/seldom":        {},
 	"internal/base/sleep":         {},
@@ -189,7 +191,7 @@ var oursInTests = map[string][]string{
 	"internal/cli/kubebench":       {"config", "node", "internal/testing/testnode"},
 	"cluster":                      {"internal/testing/faultnet"},
 	"consensus":                    {"internal/testing/faultnet"},
-	"internal/testing/testcluster": {"kv", "engine", "fsm", "snapshot", "peer", "replica", "httpapi"},
+	"internal/testing/testcluster": {"kv", "engine", "fsm", "snapshot", "peer", "replica", "httpapi", "wire"},
 	"internal/storage/recovery":    {"internal/testing/badgertest", "internal/testing/crash"},
 	"internal/storage/tree":        {"internal/testing/badgertest", "internal/storage/recovery"},
 	"internal/storage/table":       {"internal/testing/badgertest"},

@@ -1,4 +1,4 @@
-package httpapi
+package deadline
 
 import (
 	"context"
@@ -11,16 +11,16 @@ import (
 func TestLazyDeadlineEndsLikeAnyOther(t *testing.T) {
 	gone := errors.New("the client is gone")
 	for _, early := range []bool{false, true} { // whether a child waits before the end
-		for want, end := range map[error]func(*lazyDeadline, context.CancelCauseFunc){
-			context.DeadlineExceeded: func(*lazyDeadline, context.CancelCauseFunc) { <-time.After(2 * time.Second) },
-			context.Canceled:         func(d *lazyDeadline, _ context.CancelCauseFunc) { d.end() },
-			gone:                     func(_ *lazyDeadline, cancel context.CancelCauseFunc) { cancel(gone) },
+		for want, end := range map[error]func(*Context, context.CancelCauseFunc){
+			context.DeadlineExceeded: func(*Context, context.CancelCauseFunc) { <-time.After(2 * time.Second) },
+			context.Canceled:         func(d *Context, _ context.CancelCauseFunc) { d.Cancel() },
+			gone:                     func(_ *Context, cancel context.CancelCauseFunc) { cancel(gone) },
 		} {
 			synctest.Test(t, func(t *testing.T) {
 				parent, cancel := context.WithCancelCause(context.WithValue(t.Context(), valueKey{}, "value"))
 				defer cancel(nil)
-				d := &lazyDeadline{parent: parent, at: time.Now().Add(time.Second)}
-				if at, ok := d.Deadline(); !ok || !at.Equal(d.at) || d.Value(valueKey{}) != "value" || d.started.Load() {
+				d := New(parent, time.Now().Add(time.Second))
+				if at, ok := d.Deadline(); !ok || !at.Equal(d.at) || d.Value(valueKey{}) != "value" || d.Err() != nil || d.started.Load() {
 					t.Errorf("deadline %v, value %v, started %v", at, d.Value(valueKey{}), d.started.Load())
 				}
 				var ctx context.Context = d

@@ -1,0 +1,150 @@
+package httpapi
+
+import (
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/settkv/sett/internal/base/staged"
+	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
+)
+
+var (
+	// partHeaders are the headers that a call of a batch may have.
+	partHeaders = [...]string{"Content-Type", "If-Match", "If-None-Match", headerIdempotencyKey, headerRequestID, "Traceparent", "Tracestate"}
+	// omittedHeaders describe a response of its own, and mean nothing in the result of a call.
+	omittedHeaders = []string{"Content-Length", "Connection", "Vary", "Accept-Ranges"}
+)
+
+// line is a parsed call of a batch.
+type line struct {
+	wire.BatchLine
+	url   *url.URL
+	route *route
+}
+
+func (l *line) parse(text []byte) (err error) {
+	if err := l.ParseCall(text); err != nil {
+		return err
+	}
+	l.url, err = url.ParseRequestURI(l.Path)
+	if err != nil || !strings.HasPrefix(l.Path, keyPrefix) && !strings.HasPrefix(l.Path, rangePath+"?") {
+		return kv.Errorf(kv.CodeInvalidArgument, "the path %s is neither /v1/kv/KEY nor /v1/kv?key=KEY with a percent-encoded key", quote(l.Path))
+	}
+	for _, h := range l.Headers {
+		if !slices.Contains(partHeaders[:], h.Name) {
+			return kv.Errorf(kv.CodeInvalidArgument, "a call does not take the header %s; it takes %s", quote(h.Name), strings.Join(partHeaders[:], ", "))
+		}
+		if strings.ContainsFunc(h.Value, func(c rune) bool { return c < ' ' && c != '\t' || c == 0x7f }) {
+			return kv.Errorf(kv.CodeInvalidArgument, "the header %s has a control character", h.Name)
+		}
+	}
+	return nil
+}
+
+// part has the memory in which a call of a batch is served, and is its http.ResponseWriter. One call after the other uses it.
+//
+// Invariant (no leftovers): a call sees nothing of the call that used the part before, which may be another client's.
+type part struct {
+	b    *envelope
+	line *line
+	x    exchange
+	r    http.Request
+	ctl  http.ResponseController
+	// result is the response. Its Body is the piece that was written last.
+	result wire.BatchLine
+	// header replaces result.Headers once a handler has asked for a map.
+	header http.Header
+	// inTurn is set if other calls wait for the goroutine that begins this one. A write then sets rest to what is left to do
+	// once it has its transaction, and staged if the leader has admitted that.
+	inTurn bool
+	rest   func() error
+	staged staged.Txn
+}
+
+// begin executes a call. If inTurn is set, it stops before a write would wait for the leader, and returns the part to resume.
+// Otherwise it returns nil.
+func (b *envelope) begin(l *line, inTurn bool) (unfinished *part) {
+	s, batch := b.x.s, b.x.call
+	p, ok := s.parts.Get().(*part)
+	if !ok {
+		p = &part{r: http.Request{Header: http.Header{}}}
+	}
+	defer p.release()
+	header := p.r.Header
+	for _, h := range l.Headers {
+		header[h.Name] = []string{h.Value}
+	}
+	p.b, p.line, p.inTurn, p.result.Call = b, l, inTurn, l.Call
+	p.r, p.ctl = *b.shared, *http.NewResponseController(p)
+	p.r.Method, p.r.URL, p.r.Header, p.r.ContentLength = l.Method, l.url, header, int64(len(l.Body))
+	p.x.ResponseWriter, p.x.ctl, p.x.s, p.x.r, p.x.part = p, &p.ctl, s, &p.r, p
+	p.x.body.eof.Store(len(l.Body) == 0)
+	p.x.serve(l.route, gate.Request{Remote: batch.Remote, Proxy: batch.Proxy, Token: batch.Token, Within: batch})
+	if p.rest == nil {
+		return nil
+	}
+	return p
+}
+
+// stage leaves the execution of t to rest.
+func (p *part) stage(t kv.Txn, rest func() error) {
+	if p.x.call.Timeout >= writesInTurn { // a shorter one could expire while the batch waits for another write
+		p.staged = p.x.session.Stage(t)
+	}
+	p.rest = rest
+}
+
+// resume ends a call that begin has returned.
+func (p *part) resume() {
+	defer p.release()
+	rest := p.rest
+	p.rest = nil
+	p.x.step(rest)
+}
+
+// release frees p if its call has ended. It must be deferred. A call whose response was aborted gets no result.
+func (p *part) release() {
+	_ = recover() // exchange.step has logged any panic other than http.ErrAbortHandler
+	if p.rest != nil {
+		return
+	}
+	b := p.b
+	clear(p.r.Header)
+	*p = part{r: http.Request{Header: p.r.Header}, result: wire.BatchLine{Headers: p.result.Headers[:0], Body: p.result.Body[:0]}}
+	b.x.s.parts.Put(p)
+	b.calls.Done()
+}
+
+// finish adds the call's last line to the response.
+func (p *part) finish() {
+	r := &p.result
+	r.Headers = slices.DeleteFunc(r.Headers.Append(p.header), func(h wire.BatchHeader) bool { return slices.Contains(omittedHeaders, h.Name) })
+	_ = p.b.add(r) // fails if the client is gone
+}
+
+// Header implements http.ResponseWriter.
+func (p *part) Header() http.Header {
+	if p.header == nil {
+		p.header, p.result.Headers = p.result.Headers.Header(), p.result.Headers[:0]
+	}
+	return p.header
+}
+
+// WriteHeader implements http.ResponseWriter.
+func (p *part) WriteHeader(status int) { p.result.Status = status }
+
+// Write implements http.ResponseWriter. Each piece of a long body becomes a line, so that other results can pass it.
+func (p *part) Write(piece []byte) (int, error) {
+	r := &p.result
+	if len(r.Body) > 0 {
+		if err := p.b.add(&wire.BatchLine{Call: r.Call, Body: r.Body}); err != nil {
+			return 0, err
+		}
+	}
+	r.Body = append(r.Body[:0], piece...)
+	return len(piece), nil
+}

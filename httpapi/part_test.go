@@ -1,0 +1,151 @@
+package httpapi_test
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"net/http"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/internal/base/staged"
+	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
+)
+
+// The calls of a batch use the same memory one after the other.
+func TestCallOfBatchGetsTheResponseThatItGetsAlone(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.do(t, "PUT", "/v1/kv/rich?ttl=1h", "a long value", "Content-Type: text/plain")
+	f.do(t, "PUT", "/v1/kv/plain", "")
+	var lines []string
+	var want []wire.BatchResult
+	for _, c := range [][]string{
+		{"GET", "/v1/kv/rich"},
+		{"GET", "/v1/kv/rich", "If-None-Match: *"},
+		{"GET", "/v1/kv/rich", `If-Match: "999"`},
+		{"GET", "/v1/kv?key=none&consistency=stale"},
+		{"GET", "/v1/kv/rich?revision=x"},
+		{"PUT", "/v1/kv/rich", "If-None-Match: *"},
+		{"DELETE", "/v1/kv/none"},
+	} {
+		for _, c := range [][]string{c, {"GET", "/v1/kv/plain"}} {
+			call := wire.BatchCall{Method: c[0], Path: c[1], Header: http.Header{}}
+			headers := append([]string{"Sett-Request-Id: id"}, c[2:]...)
+			for _, h := range headers {
+				name, value, _ := strings.Cut(h, ": ")
+				call.Header.Set(name, value)
+			}
+			alone := f.do(t, c[0], c[1], "", headers...)
+			r := wire.BatchResult{Call: len(lines), Status: alone.Code, Header: http.Header{}, Body: alone.Body.Bytes()}
+			for _, name := range []string{"Etag", "Content-Type", "Sett-Revision", "Sett-Create-Revision", "Sett-Version", "Sett-Expires-At"} {
+				if v := alone.Header()[name]; v != nil {
+					r.Header[name] = v
+				}
+			}
+			lines, want = append(lines, strings.TrimSpace(string(wire.AppendBatchCall(nil, &call)))), append(want, r)
+		}
+	}
+	for i, got := range f.batch(t, lines) {
+		if got.Status != want[i].Status || !reflect.DeepEqual(got.Header, want[i].Header) || !bytes.Equal(got.Body, want[i].Body) {
+			t.Errorf("%s:\n got %d %v %s\nwant %d %v %s", lines[i], got.Status, got.Header, got.Body, want[i].Status, want[i].Header, want[i].Body)
+		}
+	}
+}
+
+// Nodes of all versions must compute the same hash, or they would take a retry for another request.
+func TestHashOfRequestIsStable(t *testing.T) {
+	t.Parallel()
+	f := sharedFixture(t)
+	var want [][]byte
+	for _, field := range []string{"PUT", "/v1/kv/batch/a%20b", "previous=0", "ttl=1+h", "Content-Type: a/b", "If-Match: ", "If-None-Match: *", "v"} {
+		want = append(want, []byte(field))
+	}
+	f.store.onTxn = func(_ context.Context, txn kv.Txn) (kv.TxnResult, error) {
+		if txn.Once.Request != gate.Digest(want...) {
+			t.Error("the hash has changed")
+		}
+		return kv.TxnResult{}, kv.NotApplied(kv.CodeConflict, "seen")
+	}
+	const path = "/v1/kv/batch/a%20b?ttl=1+h&timeout=9s&previous=0"
+	wantProblem(t, f.do(t, "PUT", path, "v", "Idempotency-Key: k", "Content-Type: a/b", "If-None-Match: *"), 409, kv.CodeConflict)
+	wantStatuses(t, f.batch(t, []string{`{"method":"PUT","path":"` + path + `","headers":{"Idempotency-Key":"k","content-type":"a/b","If-None-Match":"*"},"body":"v"}`}), 409)
+}
+
+// heldTxn is a staged write that succeeds once done is closed.
+type heldTxn struct{ done <-chan struct{} }
+
+func (heldTxn) Propose() {}
+
+func (h heldTxn) Await(ctx context.Context) bool {
+	select {
+	case <-h.done:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+func (h heldTxn) Result(ctx context.Context) (kv.TxnResult, error) {
+	if !h.Await(ctx) {
+		return kv.TxnResult{}, kv.Unknown(nil, "timed out")
+	}
+	return kv.TxnResult{Succeeded: true, Ops: []kv.OpResult{{}}}, nil
+}
+
+func TestSlowWriteHoldsNeitherResultsNorTimeoutsOfItsBatch(t *testing.T) {
+	t.Parallel()
+	held, release := context.WithCancel(t.Context())
+	defer release()
+	now := make(chan struct{})
+	close(now)
+	f := sharedFixture(t, func(c *Config) {
+		c.Gate = gate.New(gate.Config{
+			Store: c.Store, Login: func(ctx context.Context, token string) (gate.Backend, error) { return c.Login(ctx, token) },
+			Stage: func(_ context.Context, _ gate.Backend, txn kv.Txn, _ *kv.Trace) staged.Txn {
+				if txn.Then[0].Key == "quick" {
+					return heldTxn{now}
+				}
+				return heldTxn{held.Done()}
+			},
+		})
+	})
+	f.store.onTxn = func(ctx context.Context, txn kv.Txn) (kv.TxnResult, error) { // for writes that are not staged
+		if txn.Then[0].Key == "quick" {
+			return heldTxn{now}.Result(ctx)
+		}
+		return heldTxn{held.Done()}.Result(ctx)
+	}
+	f.store.onGet = func(context.Context, string, kv.ReadOptions) (kv.Item, kv.Revision, error) { return kv.Item{}, 1, nil }
+	body := `{"method":"PUT","path":"/v1/kv/slow?timeout=10m"}
+		{"method":"PUT","path":"/v1/kv/quick?timeout=10m"}
+		{"method":"PUT","path":"/v1/kv/slow?timeout=300ms"}
+		{"method":"PUT","path":"/v1/kv/slow?timeout=1ms"}
+		{"method":"GET","path":"/v1/kv/quick"}`
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	req, _ := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+f.listen(t)+"/v1/batch", strings.NewReader(body))
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	lines, results := bufio.NewReader(resp.Body), make([]wire.BatchResult, 5)
+	for i := range results {
+		if i == len(results)-1 {
+			release()
+		}
+		line, _ := lines.ReadBytes('\n')
+		r, err := wire.ParseBatchResult(line)
+		if err != nil {
+			t.Fatalf("after %d results: %v", i, err)
+		}
+		results[r.Call] = r
+	}
+	wantStatuses(t, results, 204, 204, 504, 504, 200)
+	eventually(t, "all calls have ended", func() bool { return f.srv.Requests().Used() == 0 })
+}

@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/settkv/sett/internal/base/deadline"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -121,14 +122,15 @@ func (q *batcher) gathering() int {
 
 // small reports whether r, a request for one key, fits a line of a batch.
 func (r *request) small() bool {
-	size := len(r.path) + len(r.query.Get("key")) + len(r.body)
+	size := len(r.path) + len(r.query.Get("key")) + len(r.once) + len(r.body)
+	unusual := func(c rune) bool { return c < ' ' || c > '~' }
 	for _, v := range r.header {
 		size += len(v[0])
-		if strings.ContainsFunc(v[0], func(c rune) bool { return c < ' ' || c > '~' }) {
+		if strings.ContainsFunc(v[0], unusual) {
 			return false
 		}
 	}
-	return size <= smallBytes
+	return size <= smallBytes && !strings.ContainsFunc(r.once, unusual)
 }
 
 // share makes the first attempt of r in a batch. The attempt ends with ctx, or at end. shared is false if r was certainly not
@@ -140,8 +142,11 @@ func (c *Client) share(ctx context.Context, i int, r *request, end time.Time) (a
 		return nil, v, false
 	}
 	path := r.path + "?" + r.encodeQuery(end)
-	line := make([]byte, 0, 48+64*len(r.header)+len(path)+len(r.body)*4/3)
-	call := &sharedCall{line: wire.AppendBatchCall(line, &wire.BatchCall{Method: r.method, Path: path, Header: r.header, Body: r.body}), done: make(chan *sharedResult, 1)}
+	l := wire.BatchLine{Method: r.method, Path: path, Headers: make(wire.BatchHeaders, 0, 4).Append(r.header), Body: r.body}
+	if r.once != "" {
+		l.Headers = append(l.Headers, wire.BatchHeader{Name: headerIdempotencyKey, Value: r.once})
+	}
+	call := &sharedCall{line: l.AppendCall(make([]byte, 0, 48+96*len(l.Headers)+len(path)+len(r.body)*4/3)), done: make(chan *sharedResult, 1)}
 	b := c.join(i, r.write, call)
 	if b == nil {
 		return nil, v, false
@@ -177,7 +182,7 @@ func (b *batch) await(ctx context.Context, call *sharedCall, end time.Time) (*sh
 		select {
 		case res := <-call.done:
 			return res, nil
-		case <-ctx.Done():
+		case <-deadline.Parent(ctx).Done():
 		case <-b.slow:
 		}
 	}
@@ -330,12 +335,14 @@ func (c *Client) receive(ctx context.Context, b *batch, a *response, calls []*sh
 	defer c.batcher.readers.Put(buffered)
 	buffered.Reset(a.stream.body)
 	lines := lineReader{r: buffered}
+	node, level := a.get(headerNode), a.get(headerLevel)
+	var res wire.BatchLine
 	for left := len(calls); left > 0; {
 		line, err := lines.next()
 		if err != nil {
 			return err
 		}
-		res, err := wire.ParseBatchResult(line)
+		err = res.ParseResult(line)
 		if err != nil || res.Call < 0 || res.Call >= len(calls) || calls[res.Call].ended || len(calls[res.Call].result.body) > maxBodyBytes {
 			return errors.New("the response to a batch cannot be read")
 		}
@@ -350,15 +357,13 @@ func (c *Client) receive(ctx context.Context, b *batch, a *response, calls []*sh
 			c.batcher.suspend(b.endpoint, shortBreak) // big values are cheaper alone
 			continue
 		}
-		if res.Header == nil {
-			res.Header = http.Header{}
-		}
 		if own.body == nil {
 			own.body = []byte{}
 		}
-		res.Header[headerNode], res.Header[headerLevel] = a.header[headerNode], a.header[headerLevel]
+		res.Headers.Set(headerNode, node)
+		res.Headers.Set(headerLevel, level)
 		call.ended, left = true, left-1
-		own.endpoint, own.status, own.header, own.resent = a.endpoint, res.Status, res.Header, resent
+		own.endpoint, own.status, own.listed, own.resent = a.endpoint, res.Status, slices.Clone(res.Headers), resent
 		call.done <- own
 		if b.release(call) && left > 0 {
 			b.cancel() // the other callers have given up

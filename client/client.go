@@ -196,18 +196,18 @@ func (c *Client) order(forLeader bool) []int {
 	return append(list, bad...)
 }
 
-// learn records that endpoint i responded, and the node and the leader that the headers name.
-func (c *Client) learn(i int, h http.Header, forLeader bool) {
+// learn records that endpoint i responded, and the node and the leader that a names.
+func (c *Client) learn(i int, a *response, forLeader bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.failed[i] = time.Time{}
 	if forLeader {
 		c.good = i
 	}
-	if id := h.Get(headerNode); id != "" {
+	if id := a.get(headerNode); id != "" {
 		c.nodes[i] = id
 	}
-	if id := h.Get("Sett-Leader"); id != "" {
+	if id := a.get("Sett-Leader"); id != "" {
 		c.leader = id
 	}
 }

@@ -14,8 +14,10 @@ import (
 
 	"github.com/cenkalti/backoff/v5"
 
+	"github.com/settkv/sett/internal/base/deadline"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
 )
 
 // response is an HTTP response with its complete body.
@@ -23,9 +25,19 @@ type response struct {
 	endpoint string
 	status   int
 	header   http.Header
-	body     []byte
+	// listed replaces header for the result of a call in a batch.
+	listed wire.BatchHeaders
+	body   []byte
 	// stream replaces body for a successful response if request.stream is set.
 	stream *lineStream
+}
+
+// get returns the value of the header with a canonical name, or "".
+func (a *response) get(name string) string {
+	if a.header == nil {
+		return a.listed.Get(name)
+	}
+	return a.header.Get(name)
 }
 
 const (
@@ -78,7 +90,7 @@ func (c *Client) doNumbered(ctx context.Context, r request) (*response, error) {
 		return a, err
 	}
 	c.counter.Finish(k)
-	if a == nil || e.Code != kv.CodeInvalidArgument || numbersWrites(a.header) {
+	if a == nil || e.Code != kv.CodeInvalidArgument || numbersWrites(a) {
 		return a, err
 	}
 	// A node of an older version has rejected the parameter numbered. No attempt was applied, so another key is safe.
@@ -171,7 +183,8 @@ func (c *Client) bounded(ctx context.Context) (context.Context, context.CancelFu
 	if _, ok := ctx.Deadline(); ok {
 		return ctx, func() {}
 	}
-	return context.WithTimeout(ctx, c.timeout)
+	d := deadline.New(ctx, time.Now().Add(c.timeout))
+	return d, d.Cancel
 }
 
 // gaveUp returns the error of a call whose context ended. last describes the failed attempts.
@@ -260,7 +273,7 @@ func (c *Client) try(ctx context.Context, i int, r *request, limit time.Duration
 		short && v.err.Code == kv.CodeTimeout && ctx.Err() == nil
 	v.again = v.again && !r.consumed()
 	if !v.again && a != nil && !v.foreign {
-		c.learn(i, a.header, r.forwarded)
+		c.learn(i, a, r.forwarded)
 	}
 	return a, v
 }
@@ -327,11 +340,11 @@ func (c *Client) attempt(ctx context.Context, i int, r *request) (a *response, v
 		v.err = transportError(endpoint, r, v.sent, err)
 		return nil, v
 	}
-	if r.write && a.header.Get("Sett-Revision") != "" { // only a node that has accepted the token sends it
-		c.numbering.Store(numbersWrites(a.header))
+	if r.write && a.get("Sett-Revision") != "" { // only a node that has accepted the token sends it
+		c.numbering.Store(numbersWrites(a))
 	}
 	if v.err, v.foreign = r.checkResponse(a); v.err == nil {
-		c.learn(i, a.header, r.forwarded)
+		c.learn(i, a, r.forwarded)
 	}
 	return a, v
 }
@@ -405,6 +418,9 @@ func (c *Client) newRequest(ctx context.Context, i int, r *request) (*http.Reque
 		req.GetBody = nil // without it, net/http cannot send the request again
 	}
 	maps.Copy(req.Header, r.header)
+	if r.once != "" {
+		req.Header.Set(headerIdempotencyKey, r.once)
+	}
 	if c.token != "" {
 		req.Header.Set("Authorization", "Bearer "+c.token)
 	}

@@ -205,7 +205,7 @@ func revisionOf(a *response) kv.Revision {
 	if a == nil {
 		return 0
 	}
-	n, err := strconv.ParseUint(a.header.Get("Sett-Revision"), 10, 64)
+	n, err := strconv.ParseUint(a.get("Sett-Revision"), 10, 64)
 	if err != nil {
 		return 0
 	}
@@ -214,24 +214,24 @@ func revisionOf(a *response) kv.Revision {
 
 // itemOf decodes an item from a response whose body is the value and whose headers are the rest.
 func itemOf(key string, a *response) (kv.Item, error) {
-	modified, ok := wire.ParseETag(a.header.Get("Etag"))
-	created, badCreated := strconv.ParseUint(a.header.Get("Sett-Create-Revision"), 10, 64)
-	version, badVersion := strconv.ParseUint(a.header.Get("Sett-Version"), 10, 64)
+	modified, ok := wire.ParseETag(a.get("Etag"))
+	created, badCreated := strconv.ParseUint(a.get("Sett-Create-Revision"), 10, 64)
+	version, badVersion := strconv.ParseUint(a.get("Sett-Version"), 10, 64)
 	if !ok || badCreated != nil || badVersion != nil {
 		return kv.Item{}, errors.New("no ETag, Sett-Create-Revision or Sett-Version")
 	}
 	item := kv.Item{
-		Key: key, Value: a.body, ContentType: a.header.Get("Content-Type"),
+		Key: key, Value: a.body, ContentType: a.get("Content-Type"),
 		ModRevision: modified, CreateRevision: kv.Revision(created), Version: version,
 	}
-	if text := a.header.Get("Sett-Expires-At"); text != "" {
+	if text := a.get("Sett-Expires-At"); text != "" {
 		at, err := time.Parse(time.RFC3339Nano, text)
 		if err != nil {
 			return kv.Item{}, fmt.Errorf("read Sett-Expires-At: %w", err)
 		}
 		item.ExpiresAt = at.UTC()
 	}
-	if text := a.header.Get("Sett-Lease"); text != "" {
+	if text := a.get("Sett-Lease"); text != "" {
 		var err error
 		if item.Lease, err = kv.ParseLeaseID(text); err != nil {
 			return kv.Item{}, fmt.Errorf("read Sett-Lease: %w", err)

@@ -20,7 +20,7 @@ const (
 )
 
 // succeeded reports whether a is a success that a node wrote. Login pages and other servers send status 200 too.
-func (a *response) succeeded() bool { return success(a.status) && a.header.Get(headerNode) != "" }
+func (a *response) succeeded() bool { return success(a.status) && a.get(headerNode) != "" }
 
 // checkResponse returns the error that a reports for r, or nil for a success. foreign is as in verdict.
 //
@@ -42,7 +42,7 @@ func (r *request) checkResponse(a *response) (e *kv.Error, foreign bool) {
 		return e, true
 	}
 	e = p.Err()
-	e.RetryAfter = retryAfter(a.header)
+	e.RetryAfter = retryAfter(a)
 	if e.Code == kv.CodeNotFound && e.Msg == wire.NoSuchResource { // older nodes send no hint
 		e = e.Mark(kv.HintUnknownRoute, e.Msg)
 	}
@@ -55,11 +55,11 @@ func nodeProblem(a *response) (p wire.Problem, ok bool) {
 	if success(a.status) || a.mediaType() != wire.ProblemType || wire.Unmarshal(a.body, &p) != nil || p.Code == "" {
 		return p, false
 	}
-	return p, a.header.Get(headerNode) != "" || p.Type == wire.NewProblem(p.Err()).Type
+	return p, a.get(headerNode) != "" || p.Type == wire.NewProblem(p.Err()).Type
 }
 
 func (a *response) mediaType() string {
-	kind, _, _ := mime.ParseMediaType(a.header.Get("Content-Type"))
+	kind, _, _ := mime.ParseMediaType(a.get("Content-Type"))
 	return kind
 }
 
@@ -77,7 +77,7 @@ func (r *request) arrivedAt(instance string) bool {
 // checkCluster returns an error if r continues at a revision of one cluster and a comes from another. Nodes of older
 // versions name no cluster.
 func (r *request) checkCluster(a *response) *kv.Error {
-	id := a.header.Get(headerCluster)
+	id := a.get(headerCluster)
 	if r.cluster == "" || id == "" || id == r.cluster {
 		return nil
 	}
@@ -92,7 +92,7 @@ func (r *request) foreignError(a *response) *kv.Error {
 	switch {
 	case a.status >= http.StatusInternalServerError:
 		e = kv.Errorf(kv.CodeNotReady, "%s; the response did not come from Sett: check the proxies between this client and the node", said)
-		e.RetryAfter = retryAfter(a.header)
+		e.RetryAfter = retryAfter(a)
 	case success(a.status):
 		e.Msg = fmt.Sprintf("%s (%s) without the header %s: is this endpoint a Sett node?", said, a.mediaType(), headerNode)
 	case a.status == http.StatusBadRequest && bytes.HasPrefix(a.body, []byte("Client sent an HTTP request to an HTTPS server")):
@@ -123,8 +123,8 @@ func rejected(status int) bool {
 	return status >= http.StatusBadRequest && status < http.StatusInternalServerError
 }
 
-func retryAfter(h http.Header) time.Duration {
-	seconds, err := strconv.Atoi(h.Get("Retry-After"))
+func retryAfter(a *response) time.Duration {
+	seconds, err := strconv.Atoi(a.get("Retry-After"))
 	if err != nil || seconds < 0 {
 		return 0
 	}

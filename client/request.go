@@ -89,14 +89,13 @@ type OnceOptions struct {
 	IdempotencyKey string
 }
 
-func replayed(a *response) bool { return a != nil && a.header.Get(headerReplayed) == "true" }
+func replayed(a *response) bool { return a != nil && a.get(headerReplayed) == "true" }
 
 // setOnce makes r a write with an idempotency key. It generates a random key if key is empty.
 func (r *request) setOnce(key string) {
 	if key == "" {
 		key = rand.Text()
 	}
-	r.header.Set(headerIdempotencyKey, key)
 	r.once, r.idempotent, r.write, r.forwarded = key, true, true, true
 }
 
@@ -108,8 +107,8 @@ func (r *request) setTxnOnce(key string) {
 }
 
 // numbersWrites reports whether the node of a response knows that its cluster has the feature level of numbered keys.
-func numbersWrites(h http.Header) bool {
-	level, _ := strconv.Atoi(h.Get(headerLevel)) // 0 without the header
+func numbersWrites(a *response) bool {
+	level, _ := strconv.Atoi(a.get(headerLevel)) // 0 without the header
 	return level >= 3
 }
 

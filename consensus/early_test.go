@@ -97,7 +97,7 @@ func (d *disk) StoreLogs(logs []*raft.Log) error {
 	if err := d.reach(stepWritten, last); err != nil {
 		return err
 	}
-	time.Sleep(time.Duration(d.slow.Load()))
+	<-time.After(time.Duration(d.slow.Load()))
 	if err := d.sync(last); err != nil {
 		return err
 	}

@@ -65,7 +65,7 @@ func TestFarWritesDoNotWaitForEachOther(t *testing.T) {
 							t.Errorf("write %d took %.2f round trips: %v", i, trips, err)
 						}
 					})
-					time.Sleep(load.pause)
+					<-time.After(load.pause)
 				}
 				clients.Wait()
 				tc.sameEverywhere()
@@ -86,7 +86,7 @@ func TestSilentFollowerGetsBoundedMessages(t *testing.T) {
 			var clients sync.WaitGroup
 			for i := range 3 * maxFlight {
 				clients.Go(func() { dc.put(fmt.Sprint(i, strings.Repeat("x", size))) })
-				time.Sleep(minSpacing)
+				<-time.After(minSpacing)
 			}
 			clients.Wait()
 			p := &l.c.trans.courier(raft.ServerID(silent.id)).pipe
@@ -113,9 +113,9 @@ func TestResponseConfirmsOnlyItsOwnEntries(t *testing.T) {
 		var clients sync.WaitGroup
 		for _, cmd := range []string{"a", "b", "c"} {
 			clients.Go(func() { dc.put(cmd) })
-			time.Sleep(2 * minSpacing)
+			<-time.After(2 * minSpacing)
 		}
-		time.Sleep(farTrip/2 - 3*minSpacing) // b has arrived, and c has not
+		<-time.After(farTrip/2 - 3*minSpacing) // b has arrived, and c has not
 		var holds []*hold
 		for _, f := range dc.followers(l) {
 			holds = append(holds, dc.disk(f).holdAt(stepReceived))
@@ -125,7 +125,7 @@ func TestResponseConfirmsOnlyItsOwnEntries(t *testing.T) {
 				t.Errorf("a follower is held at entry %d, want %d", held, second+1)
 			}
 		}
-		time.Sleep(3 * farTrip)
+		<-time.After(3 * farTrip)
 		if commit := l.c.CommitIndex(); commit != second {
 			t.Errorf("the followers have the log up to %d; the commit index is %d", second, commit)
 		}
@@ -167,7 +167,7 @@ func writeSteadily(t *testing.T, l *testNode, n int, pause time.Duration, betwee
 			}
 			took[i] = time.Since(began)
 		})
-		time.Sleep(pause)
+		<-time.After(pause)
 		between(i)
 	}
 	clients.Wait()
@@ -201,7 +201,7 @@ func TestFarthestFollowerCatchesUp(t *testing.T) {
 		far, trip := tc.followers(l)[0], 250*time.Millisecond
 		tc.net.SetDelay(l.id, far.id, trip/2, 0)
 		tc.net.SetDelay(far.id, l.id, trip/2, 0)
-		time.Sleep(3 * distancePeriod)
+		<-time.After(3 * distancePeriod)
 		const n = 5000
 		writeSteadily(t, l, n, minSpacing, func(i int) {
 			switch lag := l.c.LastIndex() - far.c.LastIndex(); {
@@ -224,7 +224,7 @@ func TestDeadConnectionIsFoundBeforeAWriteNeedsIt(t *testing.T) {
 		tc.sameEverywhere()
 		followers := tc.followers(l)
 		tc.net.Mute(l.id, followers[0].id)
-		time.Sleep(30 * time.Second)
+		<-time.After(30 * time.Second)
 		tc.net.Isolate(followers[1].id, tc.ids()...)
 		if _, _, err := l.c.Propose(tc.ctx(time.Second), make([]byte, 1<<20)); err != nil {
 			t.Error(err)

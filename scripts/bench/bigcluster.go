@@ -64,6 +64,7 @@ func measureBigCluster(ctx context.Context, o options) error {
 
 // runBigCluster prints a line for the creation of the pods, one for each period, and one for all periods, which it returns.
 func (o options) runBigCluster(ctx context.Context, s store) (whole bigPeriod, err error) {
+	s.profiled = !s.isEtcd
 	c, err := s.start(ctx, o.nodes)
 	if err != nil {
 		return whole, err

@@ -100,7 +100,7 @@ func (o *model) doNumbered(k numbered.Key, request [32]byte, decide func() Resul
 	was, known := q.outcomes[k.Number]
 	switch {
 	case k.Number < q.floor:
-		return o.reject(kv.ErrOutcomeUnknown)
+		return o.reject(forgotten)
 	case !known:
 		res := decide()
 		q.floor, q.ends = max(q.floor, k.Floor), o.clock-o.clock%10_000+10_000+results.Keep
@@ -109,7 +109,7 @@ func (o *model) doNumbered(k numbered.Key, request [32]byte, decide func() Resul
 	case was.request != request:
 		return o.reject(kv.ErrConflict)
 	case was.decided+results.Keep <= o.clock && len(EncodeResult(&was.res)) > 255:
-		return o.reject(kv.ErrOutcomeUnknown)
+		return o.reject(forgotten)
 	}
 	was.res.Txn.Replayed = true
 	return was.res
@@ -470,3 +470,6 @@ func (w *modelWork) op(op *kv.Op) (kv.OpResult, *kv.Error) {
 	}
 	return r, nil
 }
+
+// forgotten is the error of a numbered write whose result is gone.
+var forgotten = &kv.Error{Code: kv.CodeOutcomeUnknown, Reason: kv.ReasonForgotten}

@@ -70,8 +70,11 @@ func (c *conn) begin(first byte) {
 }
 
 // deadline returns when the request must be complete, given its bytes so far.
-func (c *conn) deadline() time.Time {
-	return c.began.Add(c.ioTimeout + time.Duration(c.seen)*time.Second/minRate)
+func (c *conn) deadline() time.Time { return deadlineOf(c.began, c.ioTimeout, int64(c.seen)) }
+
+// deadlineOf returns when a message of so many bytes must be complete; see minRate.
+func deadlineOf(began time.Time, timeout time.Duration, bytes int64) time.Time {
+	return began.Add(timeout + time.Duration(bytes)*time.Second/minRate)
 }
 
 // Write sends bytes of a request (outbound) or of a response (inbound).

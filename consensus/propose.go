@@ -292,44 +292,26 @@ func (c *Consensus) Propose(ctx context.Context, cmd []byte) (result any, timing
 		c.metrics.proposed(err)
 		return nil, Timing{}, err
 	}
-	var o outcome
-	if len(cmd)+perCommandBytes > maxBatchBytes {
-		// A later use of cmd, even of its length, would keep the command in memory while it is applied.
-		defer c.queue.inflight.Add(-int64(len(cmd)))
-		o = c.proposeChunks(ctx, cmd, start)
-	} else {
-		o = c.proposeShared(ctx, cmd, start)
+	if !needsChunks(cmd) {
+		s := c.staged(cmd, start)
+		s.Propose()
+		return s.Result(ctx)
 	}
+	// A later use of cmd, even of its length, would keep the command in memory while it is applied.
+	defer c.queue.inflight.Add(-int64(len(cmd)))
+	return c.report(c.proposeChunks(ctx, cmd, start), start)
+}
+
+// needsChunks reports whether cmd is too large for one entry.
+func needsChunks(cmd []byte) bool { return len(cmd)+perCommandBytes > maxBatchBytes }
+
+// report counts a proposal that began at start in the metrics, and returns the results of Propose.
+func (c *Consensus) report(o outcome, start time.Time) (result any, timing Timing, err error) {
 	c.metrics.proposed(o.err)
 	if o.err == nil {
 		c.metrics.proposeSeconds.Observe(time.Since(start).Seconds())
 	}
 	return o.result, o.timing, o.err
-}
-
-// proposeShared proposes a command in an entry that it shares with others.
-func (c *Consensus) proposeShared(ctx context.Context, cmd []byte, start time.Time) outcome {
-	p := &proposal{cmd: cmd, queued: start, done: make(chan outcome, 1)}
-	c.queue.push(p)
-	select {
-	case o := <-p.done:
-		return o
-	case <-ctx.Done():
-	case <-c.stopped:
-	}
-	if c.queue.abandon(p) {
-		return outcome{
-			timing: Timing{Queue: time.Since(start)},
-			err:    noLeader(context.Cause(ctx), "the request timed out before the leader could propose the write"),
-		}
-	}
-	select {
-	case o := <-p.done:
-		return o
-	default:
-		return outcome{err: kv.Unknown(context.Cause(ctx),
-			"the write was proposed, but not confirmed in time; read before trying again, or retry it with its idempotency key")}
-	}
 }
 
 // runProposer takes waiting commands from the queue, proposes them as one entry and delivers the results.

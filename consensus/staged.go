@@ -16,10 +16,15 @@ type Staged struct {
 
 // Stage admits cmd, which must never be modified. It returns nil if only Consensus.Propose can take cmd, or say why not.
 func (c *Consensus) Stage(cmd []byte) *Staged {
-	if _, ready := c.Ready(); !ready || len(cmd)+perCommandBytes > maxBatchBytes || !c.queue.admit(int64(len(cmd))) {
+	if _, ready := c.Ready(); !ready || needsChunks(cmd) || !c.queue.admit(int64(len(cmd))) {
 		return nil
 	}
-	return &Staged{c: c, p: proposal{cmd: cmd, queued: time.Now(), done: make(chan outcome, 1)}}
+	return c.staged(cmd, time.Now())
+}
+
+// staged returns the proposal of an admitted command, for an entry that it shares with others.
+func (c *Consensus) staged(cmd []byte, start time.Time) *Staged {
+	return &Staged{c: c, p: proposal{cmd: cmd, queued: start, done: make(chan outcome, 1)}}
 }
 
 // Propose queues the command for an entry. It never waits.
@@ -48,7 +53,7 @@ func (s *Staged) wait(ctx context.Context) (o outcome, ok bool) {
 	return o, false
 }
 
-// Result returns what Consensus.Propose would have returned with ctx.
+// Result waits for the outcome until ctx ends. Its results are those of Consensus.Propose.
 func (s *Staged) Result(ctx context.Context) (result any, timing Timing, err error) {
 	o, ok := s.wait(ctx)
 	switch {
@@ -62,9 +67,5 @@ func (s *Staged) Result(ctx context.Context) (result any, timing Timing, err err
 		o.err = kv.Unknown(context.Cause(ctx),
 			"the write was proposed, but not confirmed in time; read before trying again, or retry it with its idempotency key")
 	}
-	s.c.metrics.proposed(o.err)
-	if o.err == nil {
-		s.c.metrics.proposeSeconds.Observe(time.Since(s.p.queued).Seconds())
-	}
-	return o.result, o.timing, o.err
+	return s.c.report(o, s.p.queued)
 }

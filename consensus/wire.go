@@ -70,9 +70,6 @@ func (w *wire) try(step func() error) error {
 // carry writes args as the message m and reads its response, each after those of the message before it, which may be nil. The
 // time for the response counts from the response before it.
 func (w *wire) carry(before, m *message, args *raft.AppendEntriesRequest, timeout time.Duration) error {
-	deadline := func(from time.Time, bytes int64) time.Time {
-		return from.Add(timeout + time.Duration(bytes)*time.Second/minRate)
-	}
 	if before != nil {
 		<-before.written
 	}
@@ -80,7 +77,7 @@ func (w *wire) carry(before, m *message, args *raft.AppendEntriesRequest, timeou
 	defer w.unanswered.Add(-m.bytes)
 	unanswered := w.unanswered.Add(m.bytes)
 	err := w.try(func() error {
-		_ = w.conn.SetWriteDeadline(deadline(m.began, unanswered))
+		_ = w.conn.SetWriteDeadline(deadlineOf(m.began, timeout, unanswered))
 		return errors.Join(w.out.WriteByte(rpcAppendEntries), w.enc.Encode(args), w.out.Flush())
 	})
 	close(m.written)
@@ -94,7 +91,7 @@ func (w *wire) carry(before, m *message, args *raft.AppendEntriesRequest, timeou
 	}
 	var refusal string
 	err = w.try(func() error {
-		_ = w.conn.SetReadDeadline(deadline(m.turn, m.bytes))
+		_ = w.conn.SetReadDeadline(deadlineOf(m.turn, timeout, m.bytes))
 		if err := w.dec.Decode(&refusal); err != nil {
 			return err
 		}

@@ -338,11 +338,8 @@ func (t *txn) extend(s *slot, r mvcc.Record, more []byte) error {
 
 // store adds data to r in new pieces, after its complete ones. h has the hashes of the resulting value, or is nil.
 func (t *txn) store(r *mvcc.Record, data []byte, h *mvcc.Hashes) {
-	if h == nil {
-		h = new(r.Chain.With(data))
-	}
 	t.values++
-	t.v.image.Fresh.StoreHashed(r, data, *h, t.rev, t.values)
+	t.v.image.Fresh.Store(r, data, h, t.rev, t.values)
 }
 
 func (t *txn) tooBig(size uint64) error {

@@ -307,7 +307,7 @@ func (b *batch) loadRecord(r *restoring, key string, old, rec *mvcc.Record) {
 		pieces, data := mvcc.Fresh{}, rec.Value
 		rec.Value, rec.Size = nil, 0
 		r.values++
-		pieces.Store(rec, data, 0, r.values)
+		pieces.Store(rec, data, nil, 0, r.values)
 		r.live += r.set.WritePieces(b.w, pieces, rec, 0)
 	}
 	if rec != nil {

@@ -98,10 +98,10 @@ type Hashes struct {
 }
 
 // HashesOf returns the hashes of v.
-func HashesOf(v []byte) Hashes { return Chain{}.With(v) }
+func HashesOf(v []byte) Hashes { return Chain{}.with(v) }
 
-// With returns the hashes of a value that has the complete pieces of c, and then more.
-func (c Chain) With(more []byte) Hashes {
+// with returns the hashes of a value that has the complete pieces of c, and then more.
+func (c Chain) with(more []byte) Hashes {
 	c, rest := c.take(more)
 	return Hashes{c, c.add(rest)}
 }
@@ -113,13 +113,11 @@ func HashValue(v []byte) [sha256.Size]byte { return HashesOf(v).Hash }
 type Fresh map[PieceName][]byte
 
 // Store appends data to r in new pieces. r must have complete pieces only. n numbers the values in pieces that revision
-// rev writes.
-func (f Fresh) Store(r *Record, data []byte, rev kv.Revision, n uint32) {
-	f.StoreHashed(r, data, r.Chain.With(data), rev, n)
-}
-
-// StoreHashed is Store for a caller that knows the hashes of the resulting value.
-func (f Fresh) StoreHashed(r *Record, data []byte, h Hashes, rev kv.Revision, n uint32) {
+// rev writes. h has the hashes of the resulting value, or is nil.
+func (f Fresh) Store(r *Record, data []byte, h *Hashes, rev kv.Revision, n uint32) {
+	if h == nil {
+		h = new(r.Chain.with(data))
+	}
 	first := uint32(r.Size / PieceBytes)
 	added := Run{Rev: rev, N: n, First: first, Count: PiecesOf(uint64(len(data)))}
 	for i := range added.Count {

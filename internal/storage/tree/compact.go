@@ -76,8 +76,8 @@ func (in *opened) fullest(first, end int) (level int, full bool) {
 type job struct {
 	level  int
 	newest uint64 // below level 0, tables with a higher id are left alone
-	// mayMove allows a table that overlaps no table of the next level to be moved there without a rewrite. It then
-	// keeps its garbage.
+	// mayMove allows a table that overlaps no table of the next level to be moved there without a rewrite, even if it
+	// is not tidy. It then keeps its garbage.
 	mayMove bool
 	// mayYield allows the job to compact level 0 instead, if level 0 fills up while the job waits for a busy level. A
 	// step of a merge can hold a deep level for minutes, and writes must not wait that long.
@@ -156,11 +156,11 @@ func (t *Tree) compact(j job, b *table.Builder) (err error) {
 		return nil
 	}
 	in.options.Logger.Debugf(CompactionMessage, len(c.upper), j.level, len(c.lower))
-	if j.mayMove && len(c.lower) == 0 && c.upper[0].CompressionType() == out.compression() {
-		out.tables = c.upper
+	if tidy := in.isTidy(c.upper[0]); (j.mayMove || tidy) && len(c.lower) == 0 && c.upper[0].CompressionType() == out.compression() {
+		out.tables, out.tidy = c.upper, []bool{tidy}
 		c.upper[0].IncrRef()
 	} else {
-		err = out.merge(c, b)
+		err = out.merge(&c, b)
 	}
 	if err == nil {
 		err = out.replace(c)
@@ -172,8 +172,8 @@ func (t *Tree) compact(j job, b *table.Builder) (err error) {
 	return nil
 }
 
-// merge writes the entries of c.
-func (o *output) merge(c compaction, b *table.Builder) (err error) {
+// merge writes the entries of c, except those of the tables that it spares and removes from c.
+func (o *output) merge(c *compaction, b *table.Builder) (err error) {
 	defer dbdir.CatchPanic(&err)
 	// Check whether a deeper level has keys in the range of c. It can't gain any later, because keys only move down and
 	// the levels of c are held. Checking from the top down also finds keys that another compaction is moving.
@@ -182,6 +182,7 @@ func (o *output) merge(c compaction, b *table.Builder) (err error) {
 	})
 	// The scan doesn't report its error to the Tree. compact does that, after the files are no longer written.
 	scan := &table.Scan{Reader: o.in.reader}
+	o.spared = o.in.spare(c, scan)
 	from := c.entries(scan)
 	defer from.Close()
 	from.Seek(y.KeyWithTs([]byte{0}, math.MaxUint64))

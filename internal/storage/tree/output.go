@@ -21,8 +21,15 @@ type output struct {
 	level int // that gets the tables
 	// lowest says that no deeper level has these keys, so that deletions can be left out too.
 	lowest bool
+	// spared has the tables of the level that stay, and that the output has not passed yet.
+	spared []*sst.Table
 
 	tables []*sst.Table
+	tidy   []bool // for each table
+
+	// The table that is being written has so many bytes of keys and values, and perhaps garbage.
+	bytes   int64
+	garbage bool
 }
 
 // write copies the entries of from, which is at its first one, and makes the tables durable. Level 0 gets one table, so
@@ -41,9 +48,10 @@ func (o *output) write(from y.Iterator, b *table.Builder) (err error) {
 	var last []byte
 	for hidden := false; from.Valid(); from.Next() {
 		key, v := from.Key(), from.Value()
-		if !y.SameKey(key, last) {
+		older := y.SameKey(key, last)
+		if !older {
 			last, hidden = append(last[:0], key...), false
-			if o.level > 0 && b.Begun() && b.Size() >= o.in.options.MaxTableSize {
+			if (o.passes(key) || o.level > 0 && b.Size() >= o.in.options.MaxTableSize) && b.Begun() {
 				if err := o.endTable(b); err != nil {
 					return err
 				}
@@ -56,6 +64,8 @@ func (o *output) write(from y.Iterator, b *table.Builder) (err error) {
 		if drop {
 			continue
 		}
+		o.bytes += int64(len(key) + len(v.Value))
+		o.garbage = o.garbage || older || v.Meta&badgerhook.DeletedBit != 0
 		if err := o.add(b, key, v); err != nil {
 			return err
 		}
@@ -94,7 +104,9 @@ func (o *output) endTable(b *table.Builder) error {
 	t, err := b.End()
 	if err == nil {
 		o.tables = append(o.tables, t)
+		o.tidy = append(o.tidy, o.level > 0 && !o.garbage && o.bytes >= o.in.options.MaxTableSize/2)
 	}
+	o.bytes, o.garbage = 0, false
 	return err
 }
 
@@ -127,6 +139,12 @@ func (o *output) commit(replaced []*sst.Table) error {
 	}
 	o.in.changing.Lock()
 	defer o.in.changing.Unlock()
+	for _, t := range replaced {
+		delete(o.in.tidy, t.ID())
+	}
+	for i, t := range o.tables {
+		o.in.tidy[t.ID()] = o.tidy[i]
+	}
 	if o.in.manifestErr == nil {
 		o.in.options.Logger.Debugf(CommitMessage, len(o.tables), o.level, len(replaced))
 		o.in.manifestErr = o.in.db.ChangeManifest(changes)

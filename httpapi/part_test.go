@@ -4,9 +4,13 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"log/slog"
 	"net/http"
+	"net/http/httptest"
 	"reflect"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -97,15 +101,14 @@ func (h heldTxn) Result(ctx context.Context) (kv.TxnResult, error) {
 	return kv.TxnResult{Succeeded: true, Ops: []kv.OpResult{{}}}, nil
 }
 
-func TestSlowWriteHoldsNeitherResultsNorTimeoutsOfItsBatch(t *testing.T) {
-	t.Parallel()
-	held, release := context.WithCancel(t.Context())
-	defer release()
+// holdWrites returns a fixture in which writes of the key "quick" succeed at once, and all others once held has ended.
+func holdWrites(held context.Context, t *testing.T, audit *slog.Logger) *fixture {
+	t.Helper()
 	now := make(chan struct{})
 	close(now)
 	f := sharedFixture(t, func(c *Config) {
 		c.Gate = gate.New(gate.Config{
-			Store: c.Store, Login: func(ctx context.Context, token string) (gate.Backend, error) { return c.Login(ctx, token) },
+			Audit: audit, Store: c.Store, Login: func(ctx context.Context, token string) (gate.Backend, error) { return c.Login(ctx, token) },
 			Stage: func(_ context.Context, _ gate.Backend, txn kv.Txn, _ *kv.Trace) staged.Txn {
 				if txn.Then[0].Key == "quick" {
 					return heldTxn{now}
@@ -120,6 +123,14 @@ func TestSlowWriteHoldsNeitherResultsNorTimeoutsOfItsBatch(t *testing.T) {
 		}
 		return heldTxn{held.Done()}.Result(ctx)
 	}
+	return f
+}
+
+func TestSlowWriteHoldsNeitherResultsNorTimeoutsOfItsBatch(t *testing.T) {
+	t.Parallel()
+	held, release := context.WithCancel(t.Context())
+	defer release()
+	f := holdWrites(held, t, nil)
 	f.store.onGet = func(context.Context, string, kv.ReadOptions) (kv.Item, kv.Revision, error) { return kv.Item{}, 1, nil }
 	body := `{"method":"PUT","path":"/v1/kv/slow?timeout=10m"}
 		{"method":"PUT","path":"/v1/kv/quick?timeout=10m"}
@@ -148,4 +159,35 @@ func TestSlowWriteHoldsNeitherResultsNorTimeoutsOfItsBatch(t *testing.T) {
 	}
 	wantStatuses(t, results, 204, 204, 504, 504, 200)
 	eventually(t, "all calls have ended", func() bool { return f.srv.Requests().Used() == 0 })
+}
+
+// hookedWriter calls a function in place of each write.
+type hookedWriter struct {
+	http.ResponseWriter
+	hook func()
+}
+
+func (w hookedWriter) Write(p []byte) (int, error) {
+	w.hook()
+	return len(p), nil
+}
+
+func (hookedWriter) Flush() {}
+
+func TestWritesOfUnreadBatchAreAudited(t *testing.T) {
+	t.Parallel()
+	held, release := context.WithCancel(t.Context())
+	defer release()
+	var audited atomic.Int64
+	f := holdWrites(held, t, slog.New(slog.NewTextHandler(hookedWriter{hook: func() { audited.Add(1) }}, nil)))
+	body := `{"method":"PUT","path":"/v1/kv/quick"}` + strings.Repeat("\n"+`{"method":"PUT","path":"/v1/kv/slow"}`, 4)
+	// The client reads nothing. The slow writes succeed once the first result waits for it.
+	w := hookedWriter{httptest.NewRecorder(), func() {
+		release()
+		<-t.Context().Done()
+	}}
+	var served sync.WaitGroup
+	t.Cleanup(served.Wait)
+	served.Go(func() { f.srv.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/v1/batch", strings.NewReader(body))) })
+	eventually(t, "the audit log has all five writes", func() bool { return audited.Load() == 5 })
 }

@@ -21,52 +21,65 @@ type turns struct {
 	// end is when writesInTurn is over.
 	end time.Time
 
-	mu     sync.Mutex
-	lines  []*line // have not begun
-	staged []*part // have not been proposed
+	lines  queue[line] // have not begun
+	staged queue[part] // have not been proposed
+}
+
+// queue gives each of its items to one goroutine.
+type queue[T any] struct {
+	mu    sync.Mutex
+	items []*T
+}
+
+func (q *queue[T]) add(item *T) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.items = append(q.items, item)
+}
+
+// take removes the first item, or returns nil.
+func (q *queue[T]) take() (item *T) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.items) > 0 {
+		item, q.items = q.items[0], q.items[1:]
+	}
+	return item
+}
+
+func (q *queue[T]) takeAll() (items []*T) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	items, q.items = q.items, nil
+	return items
 }
 
 // serveInTurn serves lines. Some may still run when it returns.
 func (b *envelope) serveInTurn(lines []*line) {
-	t := &turns{b: b, end: time.Now().Add(writesInTurn), lines: lines}
+	t := &turns{b: b, end: time.Now().Add(writesInTurn), lines: queue[line]{items: lines}}
 	slow := time.AfterFunc(beginInTurn, func() {
-		for l := t.next(); l != nil; l = t.next() {
+		for l := t.lines.take(); l != nil; l = t.lines.take() {
 			go b.begin(l, false)
 		}
 		t.propose()
 	})
-	for l := t.next(); l != nil; l = t.next() {
+	for l := t.lines.take(); l != nil; l = t.lines.take() {
 		switch p := b.begin(l, true); {
 		case p == nil:
 		case p.staged == nil:
 			go p.resume()
 		default:
-			t.mu.Lock()
-			t.staged = append(t.staged, p)
-			t.mu.Unlock()
+			t.staged.add(p)
 		}
 	}
 	slow.Stop()
 	t.propose()
 }
 
-// next takes a line that has not begun, or returns nil.
-func (t *turns) next() (l *line) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if len(t.lines) > 0 {
-		l, t.lines = t.lines[0], t.lines[1:]
-	}
-	return l
-}
-
 // propose proposes the staged writes together, and responds to each. One that fails or takes long gets a goroutine, on which it
 // waits and is retried as if it had come alone.
 func (t *turns) propose() {
-	t.mu.Lock()
-	parts := t.staged
-	t.staged = nil
-	t.mu.Unlock()
+	parts := t.staged.takeAll()
 	if len(parts) == 0 {
 		return
 	}
@@ -75,7 +88,15 @@ func (t *turns) propose() {
 	}
 	ctx, cancel := context.WithDeadline(t.b.shared.Context(), t.end)
 	defer cancel()
-	for _, p := range parts {
+	// A response blocks while the client doesn't read. The other writes must end all the same, to reach the audit log.
+	left := &queue[part]{items: parts}
+	slow := time.AfterFunc(time.Until(t.end), func() {
+		for p := left.take(); p != nil; p = left.take() {
+			go p.resume()
+		}
+	})
+	defer slow.Stop()
+	for p := left.take(); p != nil; p = left.take() {
 		if p.staged.Await(ctx) {
 			p.resume()
 		} else {

@@ -25,6 +25,7 @@ func link(t *trial) {
 		t.clients = conns[leader:][:1]
 	}
 	t.advance() // the first write of a new cluster is slow
+	t.settle()
 	put := func(sizeBytes int) func(client, int) {
 		return func(c client, i int) { t.put(c, t.key("pods", i), sizeBytes) }
 	}
@@ -33,7 +34,7 @@ func link(t *trial) {
 			return
 		}
 		var times bench.Histogram
-		took := t.paced(t.few(3*perSecond), perSecond, func(c client, i int) {
+		took := t.paced(t.few(max(100, 3*perSecond)), perSecond, func(c client, i int) {
 			began := time.Now()
 			put(256)(c, i)
 			times.Add(time.Since(began))

@@ -21,19 +21,26 @@ var errUnconfirmed = errors.New("no quorum confirmed the leader in time")
 // Concurrent callers share a round of messages. The error is a *kv.Error with kv.CodeNoLeader, or with
 // kv.CodeTimeout if ctx ended first.
 func (c *Consensus) ReadIndex(ctx context.Context) (uint64, error) {
+	index, _, err := c.ReadIndexAfter(ctx, time.Now())
+	return index, err
+}
+
+// ReadIndexAfter is like ReadIndex for a read that came at the given time. The index covers the writes that were acknowledged
+// before asked, which is not earlier than came.
+func (c *Consensus) ReadIndexAfter(ctx context.Context, came time.Time) (index uint64, asked time.Time, err error) {
 	start := time.Now()
 	for {
 		if _, err := c.AwaitReady(ctx); err != nil {
 			e := kv.AsError(err)
-			return 0, readError(e.Code, e.Err, e.Msg)
+			return 0, time.Time{}, readError(e.Code, e.Err, e.Msg)
 		}
-		index, _, err := c.rounds.Join(ctx)
+		index, asked, err = c.rounds.JoinAfter(ctx, came)
 		switch {
 		case err == nil:
 			c.metrics.readSeconds.Observe(time.Since(start).Seconds())
-			return index, nil
+			return index, asked, nil
 		case !errors.Is(err, errUnconfirmed):
-			return 0, err
+			return 0, time.Time{}, err
 		}
 	}
 }

@@ -17,14 +17,15 @@ type Rounds struct {
 	wake  chan struct{} // holds a token while next waits for Run
 	ended chan struct{} // closed when Run returns
 
-	mu   sync.Mutex
-	next *round // the round that begins next; nil if no reader waits
+	mu      sync.Mutex
+	current *round // the round in flight, or nil
+	next    *round // the round that begins next; nil if no reader waits
 }
 
 type round struct {
 	readers int
+	asked   time.Time     // set when the round begins
 	done    chan struct{} // closed once the fields below are set
-	asked   time.Time
 	index   uint64
 	err     error
 }
@@ -37,14 +38,12 @@ func NewRounds() *Rounds {
 // Join returns the response to the next question, and when the question was sent. If ctx ends first, the error has the code
 // kv.CodeTimeout.
 func (s *Rounds) Join(ctx context.Context) (index uint64, asked time.Time, err error) {
-	s.mu.Lock()
-	if s.next == nil {
-		s.next = &round{done: make(chan struct{})}
-		s.wake <- struct{}{} // never blocks, because Run takes the token before the round
-	}
-	r := s.next
-	r.readers++
-	s.mu.Unlock()
+	return s.JoinAfter(ctx, time.Now())
+}
+
+// JoinAfter is like Join for a read that came at the given time. It shares the question in flight if that was sent later.
+func (s *Rounds) JoinAfter(ctx context.Context, came time.Time) (index uint64, asked time.Time, err error) {
+	r := s.roundAfter(came)
 	select {
 	case <-r.done:
 		return r.index, r.asked, r.err
@@ -53,6 +52,21 @@ func (s *Rounds) Join(ctx context.Context) (index uint64, asked time.Time, err e
 	case <-s.ended:
 		return 0, asked, readError(kv.CodeNoLeader, errStopping, "this node is shutting down")
 	}
+}
+
+// roundAfter returns the first unfinished round that begins after came.
+func (s *Rounds) roundAfter(came time.Time) *round {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.current != nil && came.Before(s.current.asked) {
+		return s.current
+	}
+	if s.next == nil {
+		s.next = &round{done: make(chan struct{})}
+		s.wake <- struct{}{} // never blocks, because Run takes the token before the round
+	}
+	s.next.readers++
+	return s.next
 }
 
 // Run sends the questions until ctx ends. It calls ask with the number of readers that share the question. It may be called
@@ -69,10 +83,12 @@ func (s *Rounds) Run(ctx context.Context, ask func(readers int) (index uint64, e
 		}
 		s.mu.Lock()
 		r := s.next
-		s.next = nil
+		s.current, s.next, r.asked = r, nil, time.Now()
 		s.mu.Unlock()
-		r.asked = time.Now()
 		r.index, r.err = ask(r.readers)
+		s.mu.Lock()
+		s.current = nil
+		s.mu.Unlock()
 		close(r.done)
 	}
 }

@@ -12,6 +12,26 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
+// TestReadSharesQuestionSentAfterItCame: the reads of a batch come together, and may ask one after the other.
+func TestReadSharesQuestionSentAfterItCame(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var sent atomic.Uint64
+		s := NewRounds()
+		go s.Run(t.Context(), func(int) (uint64, error) {
+			<-time.After(time.Second) // delays the response
+			return sent.Add(1), nil
+		})
+		came := time.Now()
+		<-time.After(time.Millisecond)
+		first := time.Now()
+		go func() { _, _, _ = s.JoinAfter(t.Context(), came) }()
+		<-time.After(100 * time.Millisecond)
+		if question, asked, err := s.JoinAfter(t.Context(), came); err != nil || question != 1 || !asked.Equal(first) {
+			t.Errorf("the read got question %d, sent %v after the first: %v", question, asked.Sub(first), err)
+		}
+	})
+}
+
 // TestReadersUseNoEarlierQuestion: the response to a question that was sent before a read came may miss writes
 // that the read must see.
 //

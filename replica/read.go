@@ -142,8 +142,8 @@ func (r *Replica) prepare(ctx context.Context, o kv.ReadOptions, w *kv.Trace) er
 	// Two kinds of read need not wait any longer. One is a stale read without further options. The other is a
 	// linearizable read, if this node has applied a read index that it requested after the read arrived: that index
 	// covers all writes that were acknowledged before.
-	asked := r.caughtUp.Load()
-	if asked != nil && (o == kv.ReadOptions{Consistency: kv.Stale} || o == kv.ReadOptions{} && arrival.Before(ctx, *asked)) {
+	came, asked := arrival.Time(ctx), r.caughtUp.Load()
+	if asked != nil && (o == kv.ReadOptions{Consistency: kv.Stale} || o == kv.ReadOptions{} && came.Before(*asked)) {
 		return r.serving()
 	}
 	defer record(&w.Queue, time.Now())
@@ -151,7 +151,7 @@ func (r *Replica) prepare(ctx context.Context, o kv.ReadOptions, w *kv.Trace) er
 		var err error
 		switch o.Consistency {
 		case kv.Linearizable:
-			err = r.catchUp(ctx)
+			err = r.catchUpWith(ctx, came)
 		case kv.Leader:
 			err = r.followRecent(ctx, w)
 		case kv.Stale:
@@ -175,8 +175,11 @@ func (r *Replica) prepare(ctx context.Context, o kv.ReadOptions, w *kv.Trace) er
 func record(d *time.Duration, start time.Time) { *d = time.Since(start) }
 
 // catchUp waits until this node has applied every write that the cluster had acknowledged when the call began.
-func (r *Replica) catchUp(ctx context.Context) error {
-	index, asked, err := r.readIndex(ctx)
+func (r *Replica) catchUp(ctx context.Context) error { return r.catchUpWith(ctx, time.Now()) }
+
+// catchUpWith waits until this node has applied every write that the cluster had acknowledged at the time came.
+func (r *Replica) catchUpWith(ctx context.Context, came time.Time) error {
+	index, asked, err := r.readIndex(ctx, came)
 	if err != nil {
 		return err
 	}
@@ -189,15 +192,14 @@ func (r *Replica) catchUp(ctx context.Context) error {
 }
 
 // readIndex returns a log index that covers every write that the cluster had acknowledged at the time asked. If err is
-// nil, asked is later than the start of the call.
-func (r *Replica) readIndex(ctx context.Context) (index uint64, asked time.Time, err error) {
+// nil, asked is not earlier than came.
+func (r *Replica) readIndex(ctx context.Context, came time.Time) (index uint64, asked time.Time, err error) {
 	err = r.onLeader(ctx, harmless, func(ctx context.Context, leader kv.LeaderInfo) (err error) {
 		if r.leads(leader) {
-			asked = time.Now()
-			index, err = r.consensus.ReadIndex(ctx)
+			index, asked, err = r.consensus.ReadIndexAfter(ctx, came)
 			return err
 		}
-		index, asked, err = r.rounds.Join(ctx)
+		index, asked, err = r.rounds.JoinAfter(ctx, came)
 		return err
 	})
 	if err != nil {

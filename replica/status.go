@@ -108,7 +108,7 @@ func (r *Replica) Now(ctx context.Context) (time.Time, error) {
 // learnTime waits until this node knows the cluster time. The leader sends the time with a read index. A leader that
 // was just elected doesn't; learnTime then waits until this node has applied the log, which contains the time too.
 func (r *Replica) learnTime(ctx context.Context) error {
-	index, _, err := r.readIndex(ctx)
+	index, _, err := r.readIndex(ctx, time.Now())
 	if _, known := r.fsm.ClusterTime(); known || err != nil {
 		return err
 	}
@@ -140,7 +140,7 @@ func (r *Replica) Health(ctx context.Context) kv.ClusterHealth {
 // confirmQuorum asks the leader for a read index, which it gives only after a quorum has responded to it.
 func (r *Replica) confirmQuorum(ctx context.Context) (ok bool, reason string) {
 	if _, known := r.Leader(); known {
-		if _, _, err := r.readIndex(ctx); err == nil {
+		if _, _, err := r.readIndex(ctx, time.Now()); err == nil {
 			return true, ""
 		}
 	} else {

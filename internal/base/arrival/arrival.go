@@ -11,8 +11,10 @@ type key struct{}
 // Now returns a context for requests that have arrived completely by now.
 func Now(ctx context.Context) context.Context { return context.WithValue(ctx, key{}, time.Now()) }
 
-// Before reports whether the request of ctx is known to have arrived before t.
-func Before(ctx context.Context, t time.Time) bool {
-	at, ok := ctx.Value(key{}).(time.Time)
-	return ok && at.Before(t)
+// Time returns when the request of ctx had arrived. If that is unknown, it returns the present.
+func Time(ctx context.Context) time.Time {
+	if at, ok := ctx.Value(key{}).(time.Time); ok {
+		return at
+	}
+	return time.Now()
 }

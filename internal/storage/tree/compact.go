@@ -82,15 +82,23 @@ type job struct {
 	// mayYield allows the job to compact level 0 instead, if level 0 fills up while the job waits for a busy level. A
 	// step of a merge can hold a deep level for minutes, and writes must not wait that long.
 	mayYield bool
+	// inPlace makes the job rewrite a table of the next level that is not tidy, and take nothing from its own level.
+	inPlace bool
 }
 
 // compaction merges the upper tables with the lower ones, which are those of the next level with the same keys.
 type compaction struct{ upper, lower []*sst.Table }
 
-// choose returns the compaction for j: all of level 0, or the table that overlaps the fewest of the next level. It has no upper
+// choose returns the compaction for j: all of level 0, or the table that overlaps the fewest of the next level. It has no
 // tables if there is nothing to do. It stays valid while the caller holds the levels.
 func (in *opened) choose(j job) (c compaction) {
 	upper, lower := in.levels[j.level].List(), in.levels[j.level+1].List()
+	if j.inPlace {
+		if i := slices.IndexFunc(lower, func(t *sst.Table) bool { return t.ID() <= j.newest && !in.isTidy(t) }); i >= 0 {
+			c.lower = lower[i : i+1]
+		}
+		return c
+	}
 	if j.level == 0 {
 		return compaction{upper, overlapping(lower, upper)}
 	}
@@ -152,12 +160,12 @@ func (t *Tree) compact(j job, b *table.Builder) (err error) {
 	j.level = in.hold(j)
 	defer in.release(j.level)
 	c, out := in.choose(j), output{tree: t, in: in, level: j.level + 1}
-	if len(c.upper) == 0 {
+	if len(c.upper)+len(c.lower) == 0 {
 		return nil
 	}
 	in.options.Logger.Debugf(CompactionMessage, len(c.upper), j.level, len(c.lower))
-	if tidy := in.isTidy(c.upper[0]); (j.mayMove || tidy) && len(c.lower) == 0 && c.upper[0].CompressionType() == out.compression() {
-		out.tables, out.tidy = c.upper, []bool{tidy}
+	if len(c.lower) == 0 && (j.mayMove || in.isTidy(c.upper[0])) && c.upper[0].CompressionType() == out.compression() {
+		out.tables, out.tidy = c.upper, []bool{in.isTidy(c.upper[0])}
 		c.upper[0].IncrRef()
 	} else {
 		err = out.merge(&c, b)

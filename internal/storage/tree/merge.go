@@ -10,7 +10,7 @@ import (
 )
 
 // MergeStep describes a step of Merge. The step rewrites level 0, or one table of another level, together with the
-// overlapping tables of the next level.
+// overlapping tables of the next level. The last steps rewrite single tables of the last level.
 type MergeStep struct {
 	Level int    // of the tree, 0 is the newest
 	Bytes uint64 // read, and at most written
@@ -24,27 +24,52 @@ type MergeStep struct {
 // keys. The deletions would then stay in the upper levels, and the deleted values in the last one.
 func (t *Tree) Merge(next func(MergeStep) bool) (done bool, err error) {
 	in := t.open.Load()
-	var b table.Builder
+	level, old := 0, newestID(in.levels)
 	// Tables of level 0 can overlap each other, so they are always compacted.
-	for level := 0; level == 0 || slices.ContainsFunc(in.levels[level+1:], func(l *treeLevel) bool { return l.Count() > 0 }); level++ {
-		var newest uint64 // tables that reach the level later are left to the next merge
-		for _, tb := range in.levels[level].List() {
-			newest = max(newest, tb.ID())
-		}
-		for slices.ContainsFunc(in.levels[level].List(), func(tb *sst.Table) bool { return tb.ID() <= newest }) {
-			step, c := MergeStep{Level: level}, in.choose(job{level: level, newest: newest})
-			for _, tb := range slices.Concat(c.upper, c.lower) {
-				step.Bytes += tb.EstimatedSize()
-			}
-			if !next(step) {
-				return false, nil
-			}
-			if err := t.compact(job{level: level, newest: newest}, &b); err != nil {
-				return false, err
-			}
+	for ; level == 0 || newestID(in.levels[level+1:]) > 0; level++ {
+		// Tables that reach the level later are left to the next merge.
+		if done, err := t.steps(job{level: level, newest: newestID(in.levels[level:][:1])}, next); !done {
+			return false, err
 		}
 	}
-	return true, nil
+	// A table of the last level may lie between those that came down, and still have its garbage.
+	return t.steps(job{level: level - 1, newest: old, inPlace: true}, next)
+}
+
+// steps repeats j until no table is left for it, or next returns false.
+func (t *Tree) steps(j job, next func(MergeStep) bool) (done bool, err error) {
+	in := t.open.Load()
+	var b table.Builder
+	for {
+		c := in.choose(j)
+		own := c.upper
+		if j.inPlace {
+			own = c.lower
+		}
+		if !slices.ContainsFunc(own, func(tb *sst.Table) bool { return tb.ID() <= j.newest }) {
+			return true, nil
+		}
+		step := MergeStep{Level: j.level}
+		for _, tb := range slices.Concat(c.upper, c.lower) {
+			step.Bytes += tb.EstimatedSize()
+		}
+		if !next(step) {
+			return false, nil
+		}
+		if err := t.compact(j, &b); err != nil {
+			return false, err
+		}
+	}
+}
+
+// newestID returns the highest id of a table in the levels, or 0 if they are empty.
+func newestID(levels []*treeLevel) (id uint64) {
+	for _, l := range levels {
+		for _, tb := range l.List() {
+			id = max(id, tb.ID())
+		}
+	}
+	return id
 }
 
 // FlushAtNextWrite makes the next write begin a new memtable, however small the current one is. Badger flushes after a

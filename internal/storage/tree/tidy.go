@@ -26,6 +26,9 @@ func (in *opened) isTidy(t *sst.Table) bool {
 
 // spare removes the tables from c.lower that are tidy and have no key of c.upper in their range, and returns them.
 func (in *opened) spare(c *compaction, scan *table.Scan) (spared []*sst.Table) {
+	if len(c.upper) == 0 {
+		return nil
+	}
 	upper := compaction{upper: c.upper}.entries(scan)
 	defer upper.Close()
 	c.lower = slices.DeleteFunc(slices.Clone(c.lower), func(t *sst.Table) bool {

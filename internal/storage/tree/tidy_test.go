@@ -124,3 +124,22 @@ func TestSparedTablesHideNothing(t *testing.T) {
 		t.Errorf("%d keys take %d tables", len(g.values), tables)
 	}
 }
+
+func TestMergeFreesTablesThatNoNewTableOverlaps(t *testing.T) {
+	t.Parallel()
+	g := newGrowing(t)
+	g.grow(300)
+	for k := 100; k < 200; k++ {
+		g.set(k, nil)
+	}
+	g.merge() // keeps the deleted values for a reader
+	if g.verify() == 0 {
+		t.Fatal("the first merge has left no garbage")
+	}
+	g.db.SetDiscardTs(math.MaxUint64)
+	_, err := g.tree.Merge(func(MergeStep) bool { return true })
+	check.Must(t, err)
+	if garbage := g.verify(); garbage != 0 {
+		t.Errorf("%d entries of garbage are left", garbage)
+	}
+}

@@ -69,7 +69,7 @@ func (s *Rounds) roundAfter(came time.Time) *round {
 	return s.next
 }
 
-// Run sends the questions until ctx ends. It calls ask with the number of readers that share the question. It may be called
+// Run sends the questions until ctx ends. It calls ask with the number of readers that have waited for the question. It may be called
 // once.
 func (s *Rounds) Run(ctx context.Context, ask func(readers int) (index uint64, err error)) {
 	defer close(s.ended)

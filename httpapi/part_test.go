@@ -188,6 +188,8 @@ func TestWritesOfUnreadBatchAreAudited(t *testing.T) {
 	}}
 	var served sync.WaitGroup
 	t.Cleanup(served.Wait)
-	served.Go(func() { f.srv.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/v1/batch", strings.NewReader(body))) })
+	served.Go(func() {
+		f.srv.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/v1/batch", strings.NewReader(body)))
+	})
 	eventually(t, "the audit log has all five writes", func() bool { return audited.Load() == 5 })
 }

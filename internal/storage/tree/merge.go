@@ -32,8 +32,14 @@ func (t *Tree) Merge(next func(MergeStep) bool) (done bool, err error) {
 			return false, err
 		}
 	}
-	// A table of the last level may lie between those that came down, and still have its garbage.
-	return t.steps(job{level: level - 1, newest: old, inPlace: true}, next)
+	// A table of the last level may lie between those that came down, and still have its garbage. A compactor may
+	// meanwhile move it further down.
+	for ; level < len(in.levels); level++ {
+		if done, err := t.steps(job{level: level - 1, newest: old, inPlace: true}, next); !done {
+			return false, err
+		}
+	}
+	return true, nil
 }
 
 // steps repeats j until no table is left for it, or next returns false.

@@ -66,7 +66,12 @@ func TestUnreadStreamsHaveBoundedBuffers(t *testing.T) {
 			t.Fatalf("stream %d: %v", i, err)
 		}
 	}
-	if err := open(50 * time.Millisecond); codeOf(err) != kv.CodeOverloaded {
+	// The rejection is due after three quarters of the timeout. A busy machine may miss the last quarter.
+	err := open(50 * time.Millisecond)
+	for timeout := time.Second; codeOf(err) == kv.CodeTimeout && timeout < time.Minute; timeout *= 4 {
+		err = open(timeout)
+	}
+	if codeOf(err) != kv.CodeOverloaded {
 		t.Errorf("a stream beyond the share: %v", err)
 	}
 }

@@ -79,7 +79,7 @@ func TestScanWaitsForAPendingCommit(t *testing.T) {
 
 func TestNextCommitWaitsForAPendingOne(t *testing.T) {
 	t.Parallel()
-	proceed, failure := make(chan struct{}), errors.New("the disk has failed")
+	held, proceed, failure := make(chan struct{}), make(chan struct{}), errors.New("the disk has failed")
 	var first uint64
 	e := open(t, freshDir(t), func(c *Config) {
 		c.OnFatal = func(error) {}
@@ -87,6 +87,7 @@ func TestNextCommitWaitsForAPendingOne(t *testing.T) {
 			if seq != first {
 				return nil
 			}
+			close(held)
 			<-proceed
 			return failure
 		}
@@ -97,6 +98,7 @@ func TestNextCommitWaitsForAPendingOne(t *testing.T) {
 	r, err := w.Continue([]byte("first"))
 	must(t, err)
 	r.Close()
+	<-held
 	write(w, put("b", "2"))
 	done := make(chan struct{})
 	go func() { defer close(done); err = w.Commit([]byte("second")) }()

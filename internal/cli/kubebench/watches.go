@@ -11,9 +11,8 @@ import (
 
 // catchUp measures watches that begin at an old revision, as they do after the restart of a node or a client.
 func catchUp(t *trial) {
-	const instances = 5
-	services, all := t.few(1000), t.Prefix+"services/"
-	perService := max(1, t.size(20_000)/services)
+	const instances, perService = 5, 20
+	services, all := t.size(1000), t.Prefix+"services/"
 	n := services * perService
 	service := func(i int) string { return fmt.Sprintf("%sapp-%04d/", all, i%services) }
 	from := t.revision() + 1

@@ -66,7 +66,7 @@ func (s *Server) getKey(ctx context.Context, x *exchange) error {
 		return nil
 	}
 	contentType := cmp.Or(item.ContentType, "application/octet-stream")
-	if prefers(x.r.Header.Values("Accept"), "application/json", contentType) {
+	if !x.params.flag("raw") && prefers(x.r.Header.Values("Accept"), "application/json", contentType) {
 		return x.writeItem(&item)
 	}
 	x.setHeader("Accept-Ranges", "bytes")

@@ -194,6 +194,25 @@ func TestBinaryJSONForm(t *testing.T) {
 	}
 }
 
+func TestRawOverridesAccept(t *testing.T) {
+	t.Parallel()
+	const axios, document = "Accept: application/json, text/plain, */*", `{"retries":4}`
+	f := newFixture(t)
+	f.do(t, "PUT", "/v1/kv/config", document, "Content-Type: application/json")
+	for target, raw := range map[string]bool{
+		"/v1/kv/config?raw": true, "/v1/kv?key=config&raw=true": true, "/v1/kv/config?raw=false": false, "/v1/kv/config": false,
+	} {
+		if w := f.do(t, "GET", target, "", axios); w.Code != http.StatusOK || (w.Body.String() == document) != raw {
+			t.Errorf("%s: %d %s", target, w.Code, w.Body)
+		}
+	}
+	for _, target := range []string{"/v1/kv/config?raw=perhaps", "/v1/kv?prefix=c&raw"} {
+		if w := f.do(t, "GET", target, ""); w.Code != http.StatusBadRequest {
+			t.Errorf("%s: %d %s", target, w.Code, w.Body)
+		}
+	}
+}
+
 func TestRange(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

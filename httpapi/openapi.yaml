@@ -44,6 +44,7 @@ paths:
         - {$ref: "#/components/parameters/max_staleness"}
         - {$ref: "#/components/parameters/min_revision"}
         - {$ref: "#/components/parameters/revision"}
+        - {$ref: "#/components/parameters/raw"}
         - {$ref: "#/components/parameters/if-match"}
         - {$ref: "#/components/parameters/if-none-match"}
         - {name: Range, in: header, description: One range of bytes, schema: {type: string}, example: bytes=0-99}
@@ -208,6 +209,7 @@ paths:
         - {$ref: "#/components/parameters/max_staleness"}
         - {$ref: "#/components/parameters/min_revision"}
         - {$ref: "#/components/parameters/revision"}
+        - {$ref: "#/components/parameters/raw"}
         - {name: Accept, in: header, schema: {type: string}}
       responses:
         "200":
@@ -1713,6 +1715,7 @@ components:
     max_staleness: {name: max_staleness, in: query, description: with stale, schema: {type: string}, example: 5s}
     min_revision: {name: min_revision, in: query, description: waits until the node has reached it, schema: {type: integer, format: int64, minimum: 0}}
     revision: {name: revision, in: query, description: reads the past, schema: {type: integer, format: int64, minimum: 1}}
+    raw: {name: raw, in: query, description: "the stored bytes of one key, whatever Accept says", schema: {$ref: "#/components/schemas/Switch"}}
     request-id: {name: Sett-Request-Id, in: header, description: is echoed in the response and in the node's log, schema: {type: string, maxLength: 128}}
     if-match: {name: If-Match, in: header, description: "a revision in quotes, also as a weak tag or with a proxy's suffix such as -gzip, or *", schema: {type: string}, example: '"42"'}
     if-none-match: {name: If-None-Match, in: header, description: "revisions in quotes, or *", schema: {type: string}}

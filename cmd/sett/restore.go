@@ -61,8 +61,7 @@ would be added, changed and deleted.`,
 		}
 		return conn.stream(func(ctx context.Context, cl *client.Client) error {
 			if dryRun || prefix != "" {
-				o := backups.RangeOptions{Keys: kv.PrefixRange(prefix), DryRun: dryRun}
-				return conn.restoreRange(ctx, cl, chain, o)
+				return conn.restorePrefix(ctx, cl, chain, prefix, dryRun)
 			}
 			return conn.restoreAll(ctx, cl, chain, options)
 		})
@@ -106,22 +105,19 @@ func (c *changeCounts) count(k diff.Kind) {
 	}
 }
 
-// restoreRange compares the chain with the live data, undoes the differences unless it is a dry run, and prints them.
-func (c *connection) restoreRange(
-	ctx context.Context, cl *client.Client, chain *backups.Chain, o backups.RangeOptions,
-) error {
+// restorePrefix compares the chain with the live data, undoes the differences unless it is a dry run, and prints them.
+func (c *connection) restorePrefix(ctx context.Context, cl *client.Client, chain *backups.Chain, prefix string, dryRun bool) error {
 	var total changeCounts
 	byPrefix := map[string]*changeCounts{}
-	o.Found = func(key string, kind diff.Kind) {
+	live, err := chain.RestoreRange(ctx, cl, backups.RangeOptions{Keys: kv.PrefixRange(prefix), DryRun: dryRun, Found: func(key string, kind diff.Kind) {
 		total.count(kind)
 		group(byPrefix, key).count(kind)
-	}
-	if err := chain.RestoreRange(ctx, cl, o); err != nil {
+	}})
+	if err != nil {
 		return err
 	}
-	verb := "restored"
-	if o.DryRun {
-		verb = "would restore"
+	if live+total.Added == 0 {
+		c.app.warnPrefix(prefix)
 	}
 	if c.output != outputDefault && c.output != outputTable {
 		return c.printResult(struct {
@@ -140,7 +136,10 @@ func (c *connection) restoreRange(
 	if err := c.printTable(nil, table); err != nil {
 		return err
 	}
-	return c.app.printf("%s %d keys\n", verb, total.Added+total.Changed+total.Deleted)
+	if dryRun {
+		return c.app.printf("would add %d, change %d and delete %d keys\n", total.Added, total.Changed, total.Deleted)
+	}
+	return c.app.printf("added %d, changed %d and deleted %d keys\n", total.Added, total.Changed, total.Deleted)
 }
 
 // otherPrefixes stands for the prefixes beyond maxPrefixes. No other name lacks a slash at its end.

@@ -69,36 +69,36 @@ type RangeOptions struct {
 }
 
 // RestoreRange compares the chain with the live data in a range, and undoes the differences in ordinary transactions.
-// Unless it is a dry run, it reads the chain twice, so call [Chain.Spool] first.
-func (c *Chain) RestoreRange(ctx context.Context, cl *client.Client, o RangeOptions) error {
+// It returns the number of live keys that the range had. Unless it is a dry run, it reads the chain twice, so call [Chain.Spool] first.
+func (c *Chain) RestoreRange(ctx context.Context, cl *client.Client, o RangeOptions) (live uint64, err error) {
 	var index *diff.Index
 	if err := c.WithContent(ctx, func(b kv.BackupFiles) (err error) {
 		index, err = diff.Open(b, o.Keys, time.Now())
 		return err
 	}); err != nil {
-		return err
+		return 0, err
 	}
 	defer index.Close()
 	s, err := cl.Scan(ctx, o.Keys, client.ScanOptions{})
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer s.Close()
 	err = index.Compare(func() (*kv.Item, error) {
 		if !s.Next(ctx) {
 			return nil, s.Err()
 		}
-		it := s.Item()
-		return &it, nil
+		live++
+		return new(s.Item()), nil
 	}, o.Found)
 	if err != nil || o.DryRun {
-		return err
+		return live, err
 	}
 	err = c.WithContent(ctx, func(b kv.BackupFiles) error { return load(ctx, cl, index, b) })
 	if errors.As(err, new(*fileError)) {
-		return fmt.Errorf("%w; some keys may be restored already, so run the command again", err)
+		err = fmt.Errorf("%w; some keys may be restored already, so run the command again", err)
 	}
-	return err
+	return live, err
 }
 
 // load applies the changes that make the live data equal to the backup.

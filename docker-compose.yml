@@ -39,6 +39,8 @@ x-environment: &environment
   SETT_JOIN: node1:7946,node2:7946,node3:7946
   SETT_CLUSTER_SECRET_FILE: /secret/cluster
   SETT_LOG_FORMAT: text
+  # For commands in the container, such as a restore from a pipe. Its files may be bigger than the memory.
+  TMPDIR: /data
   # For the health check and Prometheus. The port is not published.
   SETT_PROBE_ADDR: 0.0.0.0:8090
 

@@ -230,7 +230,8 @@ wait "$load_pid" || { cat "$work/steady.log" >&2; exit 1; }
 load_pid=
 cat "$work/restore.log" "$work/steady.log"
 smoke -n 4 -timeout 30s voters "${urls[@]}"
-differences=$("${sett[@]}" snapshot restore --dry-run "$(ls "$work"/backups/node1-*)")
+# Through a pipe into a container, whose root file system is read-only.
+differences=$(docker exec -i -e SETT_TOKEN "$(id_of node1)" sett snapshot restore --dry-run - <"$(ls "$work"/backups/node1-*)")
 if grep '"smoke/"' <<<"$differences"; then
   echo "the restored keys differ from the backup" >&2
   exit 1

@@ -35,7 +35,9 @@ type Loaded struct {
 	// and settings that Load raised to a safe minimum.
 	Warnings []string
 
-	sources map[string]string // by name of setting
+	sources   map[string]string // by name of setting
+	file      string            // the path of the YAML file, or ""
+	dirInFile string            // the source of the file's data-dir, or ""
 }
 
 // The sources of a setting that has its default value.
@@ -55,6 +57,29 @@ type given struct {
 // file of --config (or SETT_CONFIG), which overrides the SETT_DEFAULT_ variables and the defaults.
 // Load reads no other file. Its error is one line that names the setting and its source.
 func Load(src Sources) (*Loaded, error) {
+	l, err := readSources(src)
+	if err != nil {
+		return nil, err
+	}
+	l.Config.IDIsDefault = l.Config.ID == ""
+	if err := l.derive(machineAddrs); err != nil {
+		return nil, err
+	}
+	stranded := l.checkStranded(environment(src.Environ).get(defaultPrefix + "DATA_DIR"))
+	return l, cmp.Or(l.check(), l.checkTLS(), l.checkStdin(), stranded)
+}
+
+// DataDir returns the data directory that Load would return. It does not check whether a node could run with the settings.
+func DataDir(src Sources) (string, error) {
+	l, err := readSources(src)
+	if err != nil {
+		return "", err
+	}
+	return l.Config.DataDir, nil
+}
+
+// readSources gives each setting the value of its highest source.
+func readSources(src Sources) (*Loaded, error) {
 	settings, env := table(), environment(src.Environ)
 	if err := env.check(settings); err != nil {
 		return nil, err
@@ -68,7 +93,7 @@ func Load(src Sources) (*Loaded, error) {
 		return nil, err
 	}
 
-	l := &Loaded{sources: make(map[string]string, len(settings))}
+	l := &Loaded{sources: make(map[string]string, len(settings)), file: file, dirInFile: yaml["data-dir"].source}
 	for i := range settings {
 		s := &settings[i]
 		l.sources[s.name] = defaultSource
@@ -85,12 +110,7 @@ func Load(src Sources) (*Loaded, error) {
 			l.sources[s.name] = g.source
 		}
 	}
-	l.Config.IDIsDefault = l.Config.ID == ""
-	if err := l.derive(machineAddrs); err != nil {
-		return nil, err
-	}
-	stranded := l.checkStranded(env.get(defaultPrefix+"DATA_DIR"), yaml["data-dir"])
-	return l, cmp.Or(l.check(), l.checkTLS(), l.checkStdin(file), stranded)
+	return l, nil
 }
 
 func badValue(s *setting, g given, err error) error {
@@ -120,10 +140,10 @@ func configFile(fs *pflag.FlagSet, env environment) (string, error) {
 }
 
 // checkStdin rejects two files that are both standard input. A certificate and its key may share a file.
-func (l *Loaded) checkStdin(file string) error {
+func (l *Loaded) checkStdin() error {
 	c, first := &l.Config, ""
 	for _, f := range []struct{ name, path string }{
-		{"--config", file}, {"cluster-secret-file", c.ClusterSecretFile}, {"badger.encryption_key_file", c.Badger.EncryptionKeyFile},
+		{"--config", l.file}, {"cluster-secret-file", c.ClusterSecretFile}, {"badger.encryption_key_file", c.Badger.EncryptionKeyFile},
 		{"tls-client-crl", c.TLS.CRL}, {"tls-client-ca", c.TLS.ClientCA}, {"tls-cert", c.TLS.Cert}, {"tls-key", c.TLS.Key},
 	} {
 		if f.path != input.Stdin {
@@ -139,12 +159,12 @@ func (l *Loaded) checkStdin(file string) error {
 
 // checkStranded rejects an empty data-dir of the configuration file while dir, the image's default, holds data. Older images
 // override the file, so their nodes have the data in dir. Such a node must not start empty.
-func (l *Loaded) checkStranded(dir string, inFile given) error {
+func (l *Loaded) checkStranded(dir string) error {
 	holdsNode := func(dir string) bool {
 		_, err := os.Stat(filepath.Join(dir, "raft"))
 		return err == nil
 	}
-	if dir == "" || l.sources["data-dir"] != inFile.source || !holdsNode(dir) || holdsNode(l.Config.DataDir) {
+	if dir == "" || l.sources["data-dir"] != l.dirInFile || !holdsNode(dir) || holdsNode(l.Config.DataDir) {
 		return nil
 	}
 	return l.conflict("data-dir", "is %s, which holds no node, but the default %s holds one: remove data-dir from the file to keep that node, "+

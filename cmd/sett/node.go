@@ -36,11 +36,27 @@ func (a *app) offlineConfig(cmd *cobra.Command, keyFile string) (config.Config, 
 	return cfg, o, nil
 }
 
+// addDataDirFlags adds --data-dir and --config. The result returns the directory that sett serve would use.
+func (a *app) addDataDirFlags(cmd *cobra.Command) func() (string, error) {
+	var dir string
+	cmd.Flags().Var((*nonEmpty)(&dir), "data-dir", "the data directory (default that of sett serve: from SETT_DATA_DIR or --config, or ./sett-data)")
+	cmd.Flags().String("config", "", "YAML `file` of the node's settings, for its data-dir (environment: SETT_CONFIG)")
+	return func() (string, error) {
+		if dir != "" {
+			return dir, nil
+		}
+		dir, err := config.DataDir(config.Sources{Flags: cmd.Flags(), Environ: a.environ})
+		if err != nil {
+			return "", asUsage(err)
+		}
+		return dir, nil
+	}
+}
+
 func (a *app) nodeInspectCommand(keyFile *string) *cobra.Command {
-	dir := "./sett-data"
 	var what node.Inspection
 	cmd := &cobra.Command{
-		Use:   "inspect --data-dir DIR",
+		Use:   "inspect [--data-dir DIR]",
 		Short: "Print the content of a stopped node's data directory",
 		Long: `Print the content of a stopped node's data directory: identity, cluster, votes, the
 bounds of the Raft log, the newest snapshot, counters and settings. Nothing in the
@@ -49,14 +65,18 @@ directory is changed, so it may be mounted read-only.
 After a crash the write-ahead logs are replayed in a temporary directory (TMPDIR), which
 needs space for a copy of them and of the Raft log.`,
 		Args: cobra.NoArgs,
-		RunE: func(*cobra.Command, []string) (err error) {
-			if what.EncryptionKeys, err = config.ReadKeyFile(*keyFile); err != nil {
-				return err
-			}
-			return node.Inspect(a.out, dir, what)
-		},
 	}
-	cmd.Flags().Var((*nonEmpty)(&dir), "data-dir", "the data directory")
+	dataDir := a.addDataDirFlags(cmd)
+	cmd.RunE = func(*cobra.Command, []string) error {
+		dir, err := dataDir()
+		if err != nil {
+			return err
+		}
+		if what.EncryptionKeys, err = config.ReadKeyFile(*keyFile); err != nil {
+			return err
+		}
+		return node.Inspect(a.out, dir, what)
+	}
 	cmd.Flags().BoolVar(&what.Keys, "keys", false, "print every key of the data store too: records, history, changes, outcomes")
 	cmd.Flags().BoolVar(&what.Log, "log", false, "print every entry of the Raft log too")
 	cmd.Flags().BoolVar(&what.Recover, "recover", false, "run crash recovery in the directory itself, which changes it; this needs no temporary space")
@@ -67,10 +87,9 @@ needs space for a copy of them and of the Raft log.`,
 const neverOldData = "Never start another node with its old data: a majority of them would accept writes as a second cluster."
 
 func (a *app) nodeRecoverCommand(keyFile *string) *cobra.Command {
-	dir := "./sett-data"
 	var yes bool
 	cmd := &cobra.Command{
-		Use:   "recover --data-dir DIR [--yes]",
+		Use:   "recover [--data-dir DIR] [--yes]",
 		Short: "Recover from quorum loss by making this node a one-node cluster",
 		Long: `Make a stopped node a cluster of one with all its data. This is for a cluster that
 has lost a majority of its voters for good.
@@ -82,36 +101,40 @@ the newest entry. Writes that only the lost nodes had are lost.
 The recovered cluster has a new id, so it rejects nodes with data of the old one.
 ` + neverOldData,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			keys, err := config.ReadKeyFile(*keyFile)
-			if err != nil {
-				return err
-			}
-			if yes {
-				err := node.Recover(cmd.Context(), dir, keys)
-				if err == nil {
-					fmt.Fprintln(a.out, "This node is a cluster of one: start it. Then start the others with empty data directories "+
-						"and without bootstrap-expect, and they join it.\n"+neverOldData)
-				}
-				return err
-			}
-			term, index, err := node.LastEntry(dir, keys)
+	}
+	dataDir := a.addDataDirFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		dir, err := dataDir()
+		if err != nil {
+			return err
+		}
+		keys, err := config.ReadKeyFile(*keyFile)
+		if err != nil {
+			return err
+		}
+		if yes {
+			err := node.Recover(cmd.Context(), dir, keys)
 			if err == nil {
-				fmt.Fprintf(a.out, "The last log entry has term %d and index %d.\nCompare all nodes that are left: the newest entry has "+
-					"the highest term, and of equal terms the highest index. Run this again with --yes on that node only.\n"+
-					"Writes that only the lost nodes had are lost then. If a majority of the voters can still be started, do that instead.\n", term, index)
+				fmt.Fprintln(a.out, "This node is a cluster of one: start it. Then start the others with empty data directories "+
+					"and without bootstrap-expect, and they join it.\n"+neverOldData)
 			}
 			return err
-		},
+		}
+		term, index, err := node.LastEntry(dir, keys)
+		if err == nil {
+			fmt.Fprintf(a.out, "The last log entry has term %d and index %d.\nCompare all nodes that are left: the newest entry has "+
+				"the highest term, and of equal terms the highest index. Run this again with --yes on that node only.\n"+
+				"Writes that only the lost nodes had are lost then. If a majority of the voters can still be started, do that instead.\n", term, index)
+		}
+		return err
 	}
-	cmd.Flags().Var((*nonEmpty)(&dir), "data-dir", "the data directory")
 	cmd.Flags().BoolVar(&yes, "yes", false, "make this node a cluster of one")
 	return cmd
 }
 
 func (a *app) nodeRestoreCommand(keyFile *string) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "restore --data-dir DIR FILE [INCREMENT...]",
+		Use:   "restore [--data-dir DIR] FILE [INCREMENT...]",
 		Short: "Fill the empty data directory of a stopped node from a backup",
 		Long: `Fill the empty data directory of a stopped node from a full backup and those that continue
 it. Then start the node: it is a cluster of one with that data. Others join it with empty
@@ -146,7 +169,7 @@ Give the node's --id too: it is kept in the directory.`,
 func (a *app) nodeUpgradeCommand(keyFile *string) *cobra.Command {
 	var opts node.UpgradeOptions
 	cmd := &cobra.Command{
-		Use:   "upgrade --data-dir DIR",
+		Use:   "upgrade [--data-dir DIR]",
 		Short: "Convert a data directory of format 1 into that of a cluster of one",
 		Long: `Convert a data directory of format 1, which versions up to commit 7fe84ff wrote.
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -142,14 +143,29 @@ func TestTransferPassesOverSilentServers(t *testing.T) {
 	})
 }
 
+// slowLogs is a log that, once slow is set, stores entries more slowly than a lone client writes them.
+type slowLogs struct {
+	raft.LogStore
+	slow atomic.Bool
+}
+
+func (s *slowLogs) StoreLogs(logs []*raft.Log) error {
+	if s.slow.Load() {
+		<-time.After(time.Duration(len(logs)) * 2 * time.Millisecond)
+	}
+	return s.LogStore.StoreLogs(logs)
+}
+
 // TestTransferToALaggingServer: writes go on while the next leader is still far behind. Two failed transfers to the
 // same server would block raft.
 func TestTransferToALaggingServer(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	simulate(t, func(t *testing.T) {
-		tc := newCluster(t, 3, func(_ string, cfg *Config) {
-			cfg.OnFatal = func(err error) { t.Errorf("the leader must restart: %v", err) }
+		disks := map[string]*slowLogs{}
+		tc := newCluster(t, 3, func(id string, cfg *Config) {
+			disks[id] = &slowLogs{LogStore: cfg.Logs}
+			cfg.Logs, cfg.OnFatal = disks[id], func(err error) { t.Errorf("the leader must restart: %v", err) }
 		})
 		l := tc.leader()
 		f := tc.followers(l)[0]
@@ -159,25 +175,22 @@ func TestTransferToALaggingServer(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+		disks[f.id].slow.Store(true)
+		defer disks[f.id].slow.Store(false)
 		tc.net.Heal()
-		tc.net.SetDelay(l.id, f.id, 50*time.Millisecond, 0) // so that f needs some seconds
-		tc.until("f catches up", func() bool {
+		tc.until("f begins to catch up", func() bool {
 			match, _ := l.c.Match(f.id)
-			return match > 1000 || !l.c.IsLeader()
+			return match > 200
 		})
-		// How fast f catches up varies. Once it has, the transfer may begin.
-		behind := func() bool { return f.c.raft.LastIndex()+2*minTrailing < l.c.raft.LastIndex() }
 		for range 2 {
 			transferred := make(chan error, 1)
 			go func() { transferred <- l.c.Transfer(tc.ctx(testPatience), f.id) }()
-			for len(transferred) == 0 && behind() {
-				if _, _, err := l.c.Propose(tc.ctx(testPatience), []byte("y")); err != nil && behind() {
+			for len(transferred) == 0 {
+				if _, _, err := l.c.Propose(tc.ctx(testPatience), []byte("y")); err != nil {
 					t.Fatalf("a write while the server catches up: %v", err)
 				}
 			}
-			if err := <-transferred; !behind() {
-				return
-			} else if !errors.Is(err, kv.ErrConflict) {
+			if err := <-transferred; !errors.Is(err, kv.ErrConflict) || !strings.Contains(err.Error(), "has caught up") {
 				t.Errorf("transfer: %v", err)
 			}
 		}

@@ -169,6 +169,7 @@ func (f history) readEvents(from kv.Revision, r *watch.Reading) error {
 	if from > im.State.Rev {
 		return mvcc.ErrMissing(from)
 	}
+	im.Replayed = true
 	for part, err := range im.Changes(from) {
 		if err != nil {
 			return err

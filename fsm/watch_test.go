@@ -554,6 +554,30 @@ func TestEventsDontHoldEntries(t *testing.T) {
 	}
 }
 
+func TestWatchersThatAreBehindShareValues(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	one, two := strings.Repeat("1", 10_000), strings.Repeat("2", 10_000)
+	m.mustTxn(put("k", one))
+	m.mustTxn(put("k", two))
+	var events [2]*kv.Event
+	for i := range events {
+		w, err := m.Watch(kv.Watch{From: m.Info().Revision, Previous: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer w.Close()
+		b, err := w.Next(t.Context())
+		if err != nil || len(b.Events) != 1 || string(b.Events[0].Item.Value) != two || string(b.Events[0].Previous.Value) != one {
+			t.Fatalf("watcher %d has %d events, or wrong values: %v", i, len(b.Events), err)
+		}
+		events[i] = b.Events[0]
+	}
+	if a, b := events[0], events[1]; &a.Item.Value[0] != &b.Item.Value[0] || &a.Previous.Value[0] != &b.Previous.Value[0] {
+		t.Error("each watcher has read its own copy")
+	}
+}
+
 // A watch for previous values may be rejected at the oldest revision, because the values that it replaced took too much
 // space and were trimmed. The error names a revision at which the watch works.
 func TestWatchGoesOnAtTheReportedRevision(t *testing.T) {

@@ -23,6 +23,8 @@ type Image struct {
 	// Shared and Index are set for reads of clients, and nil otherwise.
 	Shared *SharedValues
 	Index  *ChangeIndex
+	// Replayed is set if other readers are likely to read the same values at about the same time.
+	Replayed bool
 	// Skipped, if not nil, is called for each key that a scan passes because it was absent at Rev. exists reports whether the
 	// key is in the commit. An error ends the scan.
 	Skipped func(key string, exists bool) error
@@ -144,8 +146,10 @@ func (im *Image) current(rec *Record, err error) (*Record, error) {
 }
 
 // Changed returns the record that revision rev wrote for the key of c, from the current records or the history.
-func (im *Image) Changed(c *KeyChange, rev kv.Revision) (*Record, error) {
-	rec, err := im.Get(im.State.Set.CurrentKey(c.Key))
+func (im *Image) Changed(c *KeyChange, rev kv.Revision) (rec *Record, err error) {
+	if rev == c.Rev { // else c has replaced the record
+		rec, err = im.Get(im.State.Set.CurrentKey(c.Key))
+	}
 	if err == nil && (rec == nil || rec.Mod != rev) {
 		rec, err = im.Get(im.State.Set.HistoryKey(c.Key, rev))
 	}

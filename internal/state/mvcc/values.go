@@ -168,7 +168,7 @@ func (im *Image) Value(r *Record) ([]byte, error) {
 	switch {
 	case !r.InPieces():
 		return r.Value, nil
-	case im.Shared != nil && r.Size >= sharedBytes:
+	case im.Shared != nil && (r.Size >= sharedBytes || im.Replayed && r.Size >= replayedBytes):
 		return im.Shared.load(r, im.join)
 	}
 	return im.join(r)
@@ -219,8 +219,13 @@ func (im *Image) Piece(p PieceName) ([]byte, error) {
 	return b, err
 }
 
-// sharedBytes is the size from which concurrent readers of a value share its memory.
-const sharedBytes = 256 << 10
+const (
+	// sharedBytes is the size from which concurrent readers of a value share its memory.
+	sharedBytes = 256 << 10
+	// replayedBytes is that size for watchers that read the history. They share it to save time: after a stall they are all
+	// at the same revision, and must read faster than clients write.
+	replayedBytes = 4 << 10
+)
 
 // SharedValues holds the big values that are being read, by their hash. Hundreds of slow clients can read or watch
 // the same key. The garbage collector frees a value when its last reader has finished.

@@ -205,9 +205,10 @@ type Cluster struct {
 	tokens     atomic.Bool                 // see AnnounceTokens
 	tokensSeen atomic.Bool                 // see TokensAnnounced
 
-	report    atomic.Pointer[func() Report] // see ReportWith
-	diagnosis atomic.Pointer[diagnosis]     // nil while a leader is known
-	joins     sync.Map                      // by gossip address: why the last attempt to reach it failed
+	report    atomic.Pointer[func() Report]          // see ReportWith
+	top       atomic.Pointer[func(depth int) kv.Top] // see TopWith
+	diagnosis atomic.Pointer[diagnosis]              // nil while a leader is known
+	joins     sync.Map                               // by gossip address: why the last attempt to reach it failed
 }
 
 type rejection struct {

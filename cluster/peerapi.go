@@ -28,6 +28,7 @@ const (
 	pathClock      = "/clock"
 	pathStatus     = "/status"
 	pathReport     = "/report"
+	pathTop        = "/top"
 
 	maxPeerBody = 1 << 20
 	maxReason   = 1024
@@ -105,6 +106,7 @@ func (c *Cluster) handler() http.Handler {
 	})
 	handle(mux, "GET "+pathStatus, members, func(context.Context, empty) (Status, error) { return c.ownStatus(), nil })
 	handle(mux, "GET "+pathReport, members, c.onReport)
+	handle(mux, "POST "+pathTop, members, c.onTop)
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
 		writePeerError(w, kv.Errorf(kv.CodeNotFound, "no such peer call"))
 	})

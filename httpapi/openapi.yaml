@@ -1039,6 +1039,41 @@ paths:
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/Timeout"}
 
+  /v1/top:
+    parameters: *common
+    get:
+      tags: [cluster]
+      operationId: getTop
+      summary: The busiest prefixes, keys and clients of the cluster
+      description: Needs the permission debug, and names only prefixes and keys that the token may read. A first request takes a second.
+      parameters:
+        - {name: by, in: query, schema: {enum: [requests, bytes], default: requests}}
+        - {name: depth, in: query, description: levels of a prefix, schema: {type: integer, minimum: 1, maximum: 3, default: 2}}
+        - {name: limit, in: query, description: rows of each list, schema: {type: integer, minimum: 1, maximum: 100, default: 10}}
+      responses:
+        "200":
+          description: Rates per second; each list begins with its busiest row
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [seconds, total, prefixes, keys, clients]
+                additionalProperties: false
+                properties:
+                  seconds: {type: number, description: the longest time over which a node has measured}
+                  total: {$ref: "#/components/schemas/TopRow"}
+                  prefixes: {type: array, items: {$ref: "#/components/schemas/TopRow"}}
+                  keys: {type: array, items: {$ref: "#/components/schemas/TopRow"}}
+                  clients: {type: array, items: {$ref: "#/components/schemas/TopRow"}}
+                  missing: {type: array, description: members that did not respond or have an older version, items: {type: string}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/Timeout"}
+
   /v1/quotas:
     parameters: *common
     get:
@@ -1964,6 +1999,16 @@ components:
         bytes: {type: integer, minimum: 0}
         prefix: {type: string, description: a directory, example: app/}
         prefix_base64: {type: string, format: byte}
+    TopRow:
+      type: object
+      required: [reads, writes, bytes]
+      additionalProperties: false
+      properties:
+        name: {type: string, description: cut off after 256 bytes; the total has none}
+        name_base64: {type: string, contentEncoding: base64}
+        reads: {type: number}
+        writes: {type: number}
+        bytes: {type: number}
     Directory:
       type: object
       required: [keys, bytes]

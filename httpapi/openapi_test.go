@@ -262,6 +262,7 @@ func (d *description) seeSuccess(t *testing.T) {
 		{req: "PUT /v1/auth/policies/p", headers: []string{"Content-Type: application/json"}, body: `{"prefixes":[{"prefix":"a/","rights":["read"]},{"prefix_base64":"/w==","rights":[]}],"cluster":["debug"]}`, status: 204},
 		{req: "PUT /v1/auth/tokens/t", headers: []string{"Content-Type: application/json"}, body: `{"expires_at":"2031-01-02T03:04:05Z","policy":"p",` + aHash, status: 204},
 		{req: "PUT /v1/quotas", headers: []string{"Content-Type: application/json"}, body: `{"prefix":"a/","keys":5}`, status: 204}, {req: "PUT /v1/quotas", headers: []string{"Content-Type: application/json"}, body: `{"prefix_base64":"/y8=","bytes":5}`, status: 204},
+		{req: "GET /v1/top?by=bytes&depth=3&limit=5", status: 200}, {req: "GET /v1/top?by=size", status: 400},
 		{req: "GET /v1/quotas", status: 200}, {req: "GET /v1/usage", status: 200}, {req: "GET /v1/usage?prefix=a/&depth=2&limit=5&after=YS9iLw&consistency=stale&max_staleness=5s&min_revision=1", status: 200},
 		{req: "GET /v1/auth/policies", status: 200}, {req: "GET /v1/auth/tokens", status: 200}, {req: "GET /v1/auth/state", status: 200}, {req: "GET /v1/auth/policies/p", status: 200}, {req: "GET /v1/auth/tokens/t", status: 200},
 		{req: "GET /v1/auth/policies/none", status: 404}, {req: "GET /v1/auth/tokens/none", status: 404}, {req: "DELETE /v1/auth/tokens/t", status: 204}, {req: "DELETE /v1/auth/policies/p", status: 204},
@@ -399,7 +400,7 @@ func theRequests(backupFile string) []step {
 		{req: "GET /v1/leases?"}, {req: "POST /v1/leases?", body: `{"ttl":"1h"}`, headers: js}, {req: "GET /v1/leases/a?"}, {req: "DELETE /v1/leases/a?"}, {req: "POST /v1/leases/a/renew?"},
 		{req: "GET /v1/locks?"}, {req: "GET /v1/locks/l?"}, {req: "POST /v1/locks/l?lease=a&"}, {req: "DELETE /v1/locks/l?lease=a&"}, {req: "GET /v1/elections/l?"}, {req: "POST /v1/elections/l?lease=a&"},
 		{req: "PUT /v1/elections/l?lease=a&"}, {req: "DELETE /v1/elections/l?lease=a&"}, {req: "POST /v1/elections/l/resign?lease=a&"}, {req: "GET /v1/elections/l/observe?"},
-		{req: "GET /v1/usage?"}, {req: "GET /v1/quotas?"}, {req: "PUT /v1/quotas?", body: `{"prefix":"a/","keys":5}`, headers: js},
+		{req: "GET /v1/top?"}, {req: "GET /v1/usage?"}, {req: "GET /v1/quotas?"}, {req: "PUT /v1/quotas?", body: `{"prefix":"a/","keys":5}`, headers: js},
 		{req: "GET /v1/auth/policies?"}, {req: "GET /v1/auth/policies/p?"}, {req: "GET /v1/auth/tokens/t?"}, {req: "PUT /v1/auth/policies/p?", body: `{}`, headers: js}, {req: "DELETE /v1/auth/policies/p?"},
 		{req: "GET /v1/auth/tokens?"}, {req: "GET /v1/auth/state?"}, {req: "PUT /v1/auth/tokens/t?", body: aToken, headers: js}, {req: "DELETE /v1/auth/tokens/t?"}, {req: "POST /v1/auth/enable?", body: anAdmin, headers: js},
 	}
@@ -478,7 +479,7 @@ func (d *description) seeBadRequests(t *testing.T) {
 		}
 		f.store.lead("n2", "127.0.0.1:1")
 		switch s.req {
-		case "GET /v1/watch?", "GET /v1/snapshot/etcd?", "GET /v1/auth/whoami?", "GET /v1/auth/policies?", "GET /v1/auth/tokens?", "GET /v1/auth/state?", "GET /v1/auth/policies/p?", "GET /v1/auth/tokens/t?", "GET /v1/quotas?", "GET /v1/cluster?", "GET /v1/status?", "GET /badger/stats?", "POST /v1/snapshot?": // these concern only the node that is asked
+		case "GET /v1/watch?", "GET /v1/snapshot/etcd?", "GET /v1/auth/whoami?", "GET /v1/auth/policies?", "GET /v1/auth/tokens?", "GET /v1/auth/state?", "GET /v1/auth/policies/p?", "GET /v1/auth/tokens/t?", "GET /v1/quotas?", "GET /v1/top?", "GET /v1/cluster?", "GET /v1/status?", "GET /badger/stats?", "POST /v1/snapshot?": // these concern only the node that is asked
 		default:
 			if !isCoordination(s) || !strings.HasPrefix(s.req, "GET ") {
 				d.see(t, f, redirect)

@@ -223,8 +223,9 @@ func (n *Node) serveClients(ports listeners, conns int, memory *budget.Budget) {
 		Limits:           gate.Limits{Requests: int64(n.cfg.LimitRequests), Bytes: n.cfg.LimitBytes, Watches: n.cfg.LimitWatches, Connections: n.cfg.LimitConnections},
 		MaxInflightBytes: n.cfg.MaxInflightBytes, Budget: memory, Logger: httpLog, SlowRequest: n.cfg.SlowRequest,
 		Audit: n.auditLog, HashAuditKeys: n.cfg.AuditKeys == config.AuditHash, TrustedProxies: n.cfg.TrustedProxies, Conns: listener.Config{MaxConns: conns},
-		Tracer: n.tracer(), MemoryBytes: nodeMemoryBytes(), Scratch: disk{n}.scratch(),
+		Tracer: n.tracer(), MemoryBytes: nodeMemoryBytes(), Scratch: disk{n}.scratch(), Tops: n.cluster.Tops,
 	})
+	n.cluster.TopWith(shared.OwnTop)
 	n.cluster.ReportWith(func() cluster.Report {
 		return cluster.Report{Status: store.Status(), Checks: store.Ready(), Activity: shared.Activity(), Backups: n.backupStatus()}
 	})

@@ -116,7 +116,7 @@ failed, 5 cluster unavailable, 6 outcome unknown.`,
 	group("Coordination", a.leaseCommand(), a.lockCommand(), a.electCommand())
 	group("History and space", a.historyCommand(), a.compactCommand(), a.pinCommand(), a.pinsCommand(), a.unpinCommand(), a.usageCommand(), a.quotaCommand())
 	group("Backup and recovery", a.exportCommand(), a.importCommand(), a.snapshotCommand(), a.backupCommand(), a.restoreCommand(), a.nodeCommand())
-	group("Cluster", a.membersCommand(), a.statusCommand(), a.healthCommand(), a.benchCommand(),
+	group("Cluster", a.membersCommand(), a.statusCommand(), a.healthCommand(), a.topCommand(), a.benchCommand(),
 		a.joinCommand(), a.leaveCommand(), a.removeCommand(), a.scaleCommand(), a.promoteCommand(), a.demoteCommand(), a.transferLeaderCommand(), a.settingsCommand(), a.contextCommand())
 	group("Security", a.secretCommand(), a.certCommand(), a.authCommand(), a.whoamiCommand(), a.tokenCommand(), a.policyCommand(), a.auditCommand())
 	root.AddCommand(a.versionCommand(), a.manCommand())

@@ -206,6 +206,14 @@ func isTerminal(stream any) bool {
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
+// screenLines returns the height of a terminal, or 0 if w is none.
+func screenLines(w io.Writer) (lines int) {
+	if f, ok := w.(*os.File); ok {
+		_, lines, _ = term.GetSize(int(f.Fd()))
+	}
+	return lines
+}
+
 // warnOf prints each warning that is not empty to standard error.
 func (a *app) warnOf(warnings ...string) {
 	for _, w := range warnings {

@@ -64,7 +64,7 @@ func TestStatusWarnsOfDifferentData(t *testing.T) {
 func TestByteCount(t *testing.T) {
 	t.Parallel()
 	for n, want := range map[uint64]string{0: "0B", 1023: "1023B", 1024: "1.0KiB", 1536 << 10: "1.5MiB", 5 << 40: "5.0TiB"} {
-		if got := byteCount(n); got != want {
+		if got := ByteCount(n); got != want {
 			t.Errorf("%d: %s, want %s", n, got, want)
 		}
 	}

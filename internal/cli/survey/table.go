@@ -67,14 +67,14 @@ func (n Node) row() []string {
 	}
 	return []string{
 		s.ID, n.Health, s.Role, fmt.Sprint(s.Term), s.Leader, fmt.Sprint(s.Revision), fmt.Sprint(s.Keys), fmt.Sprint(s.AppliedIndex),
-		fmt.Sprint(s.CommitIndex), fmt.Sprint(n.Lag), byteCount(s.Disk.LiveBytes), byteCount(s.Disk.HistoryBytes),
-		byteCount(s.Disk.DataBytes), byteCount(s.Disk.LogBytes), byteCount(s.Disk.OtherBytes), byteCount(s.Disk.FreeBytes),
+		fmt.Sprint(s.CommitIndex), fmt.Sprint(n.Lag), ByteCount(s.Disk.LiveBytes), ByteCount(s.Disk.HistoryBytes),
+		ByteCount(s.Disk.DataBytes), ByteCount(s.Disk.LogBytes), ByteCount(s.Disk.OtherBytes), ByteCount(s.Disk.FreeBytes),
 		(time.Duration(s.UptimeS) * time.Second).String(), s.Version, fmt.Sprint(s.FeatureLevel), n.Endpoint,
 	}
 }
 
-// byteCount formats a size for people, with units that are powers of 1024.
-func byteCount(n uint64) string {
+// ByteCount formats a size for people, with units that are powers of 1024.
+func ByteCount(n uint64) string {
 	if n < 1<<10 {
 		return fmt.Sprintf("%dB", n)
 	}
@@ -90,5 +90,5 @@ func Installed(i *kv.Install) string {
 	if i == nil {
 		return ""
 	}
-	return fmt.Sprintf("%d%% of %s", 100*i.ReceivedBytes/max(i.TotalBytes, 1), byteCount(i.TotalBytes))
+	return fmt.Sprintf("%d%% of %s", 100*i.ReceivedBytes/max(i.TotalBytes, 1), ByteCount(i.TotalBytes))
 }

@@ -23,7 +23,7 @@ type activity struct {
 // count counts a call that has ended. It leaves out calls whose duration says nothing about the store: those without a valid
 // token, those about the cluster, streams, and the envelopes of batches.
 func (a *activity) count(c *Call, took time.Duration) {
-	if c.slot.Account == nil || c.backend == nil || c.Reserved || c.Route == NoRoute || c.carries || c.in.paced || c.out.paced {
+	if c.slot.Account == nil || c.backend == nil || c.Reserved || c.Route == NoRoute || c.carries || c.record.waits || c.in.paced || c.out.paced {
 		return
 	}
 	buckets := &a.reads

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/settkv/sett/internal/front/top"
 	"github.com/settkv/sett/kv"
 )
 
@@ -36,6 +37,8 @@ type record struct {
 	parts   int       // that were applied, each with a record of its own
 	begun   bool      // the Session has begun an operation
 	written bool
+	waits   bool    // the operation takes its time on purpose, so the call is not slow
+	sent    top.Use // the range that the response is from, with the bytes that Top has not counted yet
 }
 
 // ListOps makes the audit record list the operations of t, or those that were executed once the Session has executed it. It is

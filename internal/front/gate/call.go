@@ -265,6 +265,7 @@ func (c *Call) Report(status int, failure *kv.Error) {
 // End writes the audit record unless Report has, returns all that the call holds, and logs it if it was slow.
 func (c *Call) End() {
 	c.audit()
+	c.noteSent(0, true)
 	for _, f := range c.cleanup {
 		f()
 	}
@@ -276,7 +277,7 @@ func (c *Call) End() {
 	}
 	took, limit := time.Since(c.Start), c.g.cfg.SlowRequest
 	c.g.activity.count(c, took)
-	if limit <= 0 || took <= limit || c.in.paced || c.out.paced { // streams take as long as their clients want
+	if limit <= 0 || took <= limit || c.record.waits || c.in.paced || c.out.paced { // streams take as long as their clients want
 		return
 	}
 	if ok, others := c.g.slow.Count(""); ok {

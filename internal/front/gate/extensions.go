@@ -43,6 +43,7 @@ func (s Session) History(ctx context.Context, q kv.HistoryQuery) (h kv.History, 
 	b, unsupported := s.c.extended()
 	invalid := cmp.Or(s.c.g.cfg.Store.Settings().CheckKey(q.Key), checkLimit(q.Limit), unsupported)
 	err = s.read(q.Key, invalid, func() error {
+		s.c.noteRange(kv.Range{Start: q.Key, End: q.Key + "\x00"})
 		h, err = b.History(s.c.bound(ctx), q, s.c.admitResponseMemory, &s.c.Trace)
 		s.c.Revision = h.Revision
 		return err

@@ -104,6 +104,7 @@ func (c *Call) Received(n int, pause func(), stop <-chan struct{}) {
 // Sending counts n bytes that the response is about to send, and slows a stream down. After an error, the response must end
 // incomplete. Short responses and progress marks always pass.
 func (c *Call) Sending(n int) error {
+	c.noteSent(n, c.slot.Account == c.g.Watches) // the next event may be hours away
 	for ; n > 0; n -= PieceBytes {
 		if !c.count(&c.out, min(n, PieceBytes)) {
 			continue

@@ -13,6 +13,7 @@ import (
 	"github.com/settkv/sett/internal/base/staged"
 	"github.com/settkv/sett/internal/front/etcdfile"
 	"github.com/settkv/sett/internal/front/listener"
+	"github.com/settkv/sett/internal/front/top"
 	"github.com/settkv/sett/kv"
 )
 
@@ -68,6 +69,8 @@ type Config struct {
 	Tracer Tracer
 	// Scratch is the place for the temporary files of EtcdSnapshot, which is not supported without it.
 	Scratch etcdfile.Disk
+	// Tops asks all nodes for their OwnTop. Without it, Session.Top covers only this node.
+	Tops top.Ask
 }
 
 // Gate admits the calls of all front ends of a node. It is safe for concurrent use.
@@ -96,6 +99,7 @@ type Gate struct {
 	omitted atomic.Int64   // records beyond the ration since the last one within it
 
 	activity      activity
+	top           top.Recorder
 	etcdSnapshots chan struct{} // has an element for each
 }
 

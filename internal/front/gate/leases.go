@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/settkv/sett/internal/front/top"
 	"github.com/settkv/sett/kv"
 )
 
@@ -13,6 +14,7 @@ func (s Session) Grant(ctx context.Context, id kv.LeaseID, ttl time.Duration, on
 	c := s.c
 	b, unsupported := c.extended()
 	err = s.write(id.String(), cmp.Or(kv.CheckLeaseTTL(ttl), CheckIdempotencyKey(once.Key), unsupported), func() error {
+		c.note(top.Use{Writes: 1})
 		if l, c.Revision, c.Replayed, err = b.Grant(c.bound(ctx), id, ttl, once, &c.Trace); err == nil {
 			c.record.target = l.ID.String()
 		}
@@ -26,6 +28,7 @@ func (s Session) Renew(ctx context.Context, id kv.LeaseID) (l kv.Lease, err erro
 	c := s.c
 	b, unsupported := c.extended()
 	err = s.do(false, id.String(), unsupported, func() error {
+		c.note(top.Use{Writes: 1})
 		l, c.Revision, err = b.Renew(c.bound(ctx), id, &c.Trace)
 		return err
 	})
@@ -37,6 +40,7 @@ func (s Session) Revoke(ctx context.Context, id kv.LeaseID, once kv.Idempotency)
 	c := s.c
 	b, unsupported := c.extended()
 	return s.write(id.String(), cmp.Or(CheckIdempotencyKey(once.Key), unsupported), func() (err error) {
+		c.note(top.Use{Writes: 1})
 		c.Revision, c.Replayed, err = b.Revoke(c.bound(ctx), id, once, &c.Trace)
 		return err
 	})

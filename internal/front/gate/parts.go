@@ -47,6 +47,7 @@ func (s Session) part(ctx context.Context, ops []kv.Op, once kv.Idempotency) (re
 		return res, err
 	}
 	res, err = c.backend.Txn(ctx, t, &c.Trace)
+	c.noteTxn(&t, &res, err != nil)
 	if once.Key == "" && errors.Is(err, kv.ErrOutcomeUnknown) { // the backend advises a retry with a key that the client doesn't know
 		return res, kv.Unknown(err, "the last batch may have been applied: the leader's response was lost")
 	}

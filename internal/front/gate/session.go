@@ -9,6 +9,7 @@ import (
 
 	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/internal/base/staged"
+	"github.com/settkv/sett/internal/front/top"
 	"github.com/settkv/sett/kv"
 )
 
@@ -21,6 +22,7 @@ func (s Session) do(write bool, target string, invalid error, f func() error) er
 	c := s.c
 	if c.record.begun {
 		c.audit()
+		c.noteSent(0, true)
 		c.record, c.Revision = record{}, 0
 	}
 	c.Write, c.record.begun, c.record.target = write, true, target
@@ -61,6 +63,7 @@ func (s Session) Get(ctx context.Context, key string, o kv.ReadOptions) (it kv.I
 			c.Revision = rev
 		}
 		s.charge(sizeOf(&it))
+		c.note(top.Use{Key: key, Scope: top.OneKey, Reads: 1, Bytes: sizeOf(&it)})
 		return err
 	})
 	return it, err
@@ -77,6 +80,7 @@ func (s Session) View(ctx context.Context, t kv.Txn, o kv.ReadOptions) (res kv.T
 			c.Revision = res.Revision
 			s.chargeResult(&res)
 		}
+		c.noteTxn(&t, &res, err != nil)
 		return err
 	})
 	return res, err
@@ -100,6 +104,7 @@ func (s Session) Txn(ctx context.Context, t kv.Txn) (res kv.TxnResult, err error
 			c.ListOps(executed(&t, &res))
 		}
 		s.chargeResult(&res)
+		c.noteTxn(&t, &res, err != nil)
 		return err
 	})
 	return res, err

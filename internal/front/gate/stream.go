@@ -20,6 +20,7 @@ const (
 func (s Session) Scan(ctx context.Context, q kv.Scan, o kv.ReadOptions) (sc kv.Scanner, err error) {
 	c := s.c
 	err = s.read(q.Range.Start, q.Range.Check(), func() error {
+		c.noteRange(q.Range)
 		if sc, err = c.backend.Scan(budget.With(c.bound(ctx), &c.Hold), q, o, &c.Trace); err == nil {
 			c.Revision = sc.Revision()
 		}
@@ -66,6 +67,7 @@ func (s Session) List(ctx context.Context, q kv.Scan, o kv.ReadOptions, stream b
 	}
 	b, unsupported := c.extended()
 	err = s.read(q.Range.Start, cmp.Or(invalid, unsupported), func() error {
+		c.noteRange(q.Range)
 		if l, err = b.List(budget.With(c.bound(ctx), &c.Hold), q, o, &c.Trace); err != nil {
 			return err
 		}
@@ -175,6 +177,7 @@ func (s Session) Watch(ctx context.Context, q kv.Watch) (w kv.Watcher, life cont
 			ctx, cancel = context.WithTimeout(ctx, c.Timeout)
 			defer cancel()
 		}
+		c.noteRange(q.Range)
 		if w, err = c.backend.Watch(budget.With(ctx, &c.Hold), q); err == nil {
 			c.Revision, life = w.Revision(), c.ctx
 			if q.Stream == 0 {

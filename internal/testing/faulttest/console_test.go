@@ -11,12 +11,14 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"os"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/long"
 )
@@ -49,7 +51,7 @@ func TestConsole(t *testing.T) {
 		{"odd keys", x.handlesOddKeys}, {"conflicts", x.keepsTheExpiryOfAConflict}, {"ended lease", x.createsAKeyWhoseLeaseHasEnded},
 		{"file", x.savesTheChosenFile}, {"compaction", x.editsAfterCompaction}, {"double click", x.takesADoubleClickAsOne}, {"back", x.leavesDialogs},
 		{"odd values", x.keepsOddValues}, {"keyboard", x.worksByKeyboard}, {"big directory", x.pagesBigDirectories},
-		{"locks", x.managesLocks}, {"usage", x.setsQuotas}, {"access", x.managesAccess}, {"few permissions", x.servesFewPermissions},
+		{"locks", x.managesLocks}, {"usage", x.setsQuotas}, {"top", x.showsTop}, {"access", x.managesAccess}, {"few permissions", x.servesFewPermissions},
 		{"proxy", x.worksBehindProxy}, {"cluster", x.showsCluster}, {"failures", x.survivesFailures},
 	} {
 		start := time.Now()
@@ -233,6 +235,28 @@ func (x *consoleTest) setsQuotas() {
 	x.inspect("usage-markup")
 }
 
+func (x *consoleTest) showsTop() {
+	ctx, stop := context.WithCancel(x.t.Context())
+	var load sync.WaitGroup
+	defer load.Wait()
+	defer stop()
+	x.put("jobs/"+markup, "v", "")
+	load.Go(func() {
+		for i := 0; sleep.For(ctx, 20*time.Millisecond); i++ {
+			x.api("GET", keyPath("sessions/eu/000"+strconv.Itoa(i%3)), "")
+			if i%5 == 0 {
+				x.api("GET", "kv?prefix=users/", "")
+				x.api("GET", keyPath("jobs/"+markup), "")
+			}
+		}
+	})
+	x.click("Top")
+	x.see("main", "sessions/eu/", "sessions/eu/0002", "users/", markup, "All nodes together")
+	x.inspect("top")
+	x.click("By bytes", "1 level")
+	x.await("all('[aria-label=Prefixes] td a').map(e => e.textContent).join(' ') === 'users/ sessions/ jobs/'")
+}
+
 func (x *consoleTest) managesAccess() {
 	x.click("Access", "New policy")
 	x.fill("Name", markup)
@@ -310,6 +334,8 @@ func (x *consoleTest) servesFewPermissions() {
 	x.click("Cluster")
 	x.see("main", "the permission “debug”")
 	x.await("all('td button').length > 0 && all('td button').every(e => e.ariaDisabled)")
+	x.click("Top")
+	x.see("main", "the permission “debug”", "Your token may not see this")
 	x.click("Usage", "users/")
 	x.see("main", "380 keys")
 

@@ -60,7 +60,9 @@ var ours = map[string][]string{
 	// Accepts the connections of all front ends.
 	"internal/front/listener": {"kv", "internal/base/seldom"},
 	// The limits, the rules and the audit log of all front ends.
-	"internal/front/gate": {"kv", "backup", "internal/base/staged", "internal/base/budget", "internal/front/listener", "internal/base/seldom", "internal/base/sleep", "internal/front/etcdauth", "internal/front/etcdfile"},
+	"internal/front/gate": {"kv", "backup", "internal/base/staged", "internal/base/budget", "internal/front/listener", "internal/base/seldom", "internal/base/sleep", "internal/front/etcdauth", "internal/front/etcdfile", "internal/front/top"},
+	// Counts the busiest prefixes, keys and clients.
+	"internal/front/top": {"kv", "internal/base/sleep"},
 	// The rules about proxies, tokens and browsers that both ports share.
 	"internal/front/httprules": {"kv", "internal/front/gate"},
 	// Exports the calls of the gate as traces.

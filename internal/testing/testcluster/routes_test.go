@@ -70,6 +70,7 @@ func routeCases(backup string) map[string]routeCase {
 		"POST /v1/pins":                         {need: members, body: `{"revision":5,"ttl":"1h"}`},
 		"DELETE /v1/pins/{id}":                  {need: members},
 		"GET /v1/usage":                         {need: need(kv.PermissionRead), query: "prefix=k/"},
+		"GET /v1/top":                           {need: need(kv.PermissionDebug)},
 		"GET /v1/quotas":                        {need: members},
 		"PUT /v1/quotas":                        {need: members, body: `{"prefix":"k/","keys":1}`},
 		"GET /v1/cluster":                       {},

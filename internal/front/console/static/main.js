@@ -14,6 +14,7 @@ import {setIdentity} from "./permissions.js";
 import {loaded, loading} from "./problem.js";
 import {current, link} from "./route.js";
 import {signInPage} from "./signin.js";
+import {topView} from "./top.js";
 import {button} from "./ui.js";
 import {usageView} from "./usage.js";
 
@@ -24,6 +25,7 @@ const views = new Map([
   ["leases", {title: "Leases and locks", symbol: "lock", open: leasesView}],
   ["usage", {title: "Usage", symbol: "usage", open: usageView}],
   ["access", {title: "Access", symbol: "shield", open: accessView}],
+  ["top", {title: "Top", symbol: "pulse", open: topView}],
 ]);
 
 let session = null; // null while the user is signed out

@@ -16,7 +16,7 @@ const (
 	window    = time.Second
 	idleAfter = 15 * time.Second
 	// Each time that a window has taken samplesPerStep samples, it takes half as many of the following uses.
-	samplesPerStep = 4096
+	samplesPerStep = 2048
 	maxSteps       = 20
 	// bigBytes is the size from which every use is counted. Such uses are rare, and a sample would misjudge their bytes.
 	bigBytes = 32 << 10

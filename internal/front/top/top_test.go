@@ -61,7 +61,7 @@ func TestRatesOfNodesAddUp(t *testing.T) {
 	}
 }
 
-// The tolerance is more than ten standard deviations of the samples.
+// The tolerance is more than eight standard deviations of the samples.
 func TestBusyKeysStandOutAmongAMillion(t *testing.T) {
 	t.Parallel()
 	const uses = 1_000_000

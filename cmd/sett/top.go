@@ -63,7 +63,7 @@ The token needs the permission debug, and sees only prefixes and keys that it ma
 				err = conn.printTop(top)
 			}
 			if live && (ctx.Err() != nil || err == nil && !sleep.For(ctx, topInterval)) {
-				return nil
+				return nil //nolint:nilerr // Ctrl-C is the usual end
 			}
 			if err != nil || !live {
 				return err

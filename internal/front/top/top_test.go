@@ -104,6 +104,7 @@ func TestRecorderCountsOnlyWhileItIsAsked(t *testing.T) {
 				t.Fatalf("the first question: %+v, %v", top, err)
 			}
 			sleep.For(t.Context(), idleAfter+time.Second)
+			synctest.Wait()
 		}
 	})
 }

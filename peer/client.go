@@ -223,13 +223,15 @@ func (c *Client) run(ctx context.Context, s *leaderStream) {
 	if err == nil {
 		err = s.use(conn)
 	}
+	if err != nil {
+		s.end(err) // before the callers wake up, or their next request would find this stream and get its error
+	}
 	s.opened = err
 	close(s.ready)
 	if err == nil {
 		s.endIfIdle()
-		err = s.receive(bufio.NewReaderSize(conn, bufferBytes))
+		s.end(s.receive(bufio.NewReaderSize(conn, bufferBytes)))
 	}
-	s.end(err)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.streams[s.lane] == s {

@@ -143,6 +143,18 @@ func TestUnsentRequestIsNotApplied(t *testing.T) {
 	}
 }
 
+// TestFailedDialAffectsNoLaterRequest repeats its steps, because the error and the next request race.
+func TestFailedDialAffectsNoLaterRequest(t *testing.T) {
+	g := newRig(t)
+	for i := range 5000 {
+		addr := fmt.Sprintf("absent%d:70", i)
+		_, err := g.Do(t.Context(), Request{To: Target{Server: "leader", Addr: addr}, Body: []byte("x")})
+		if err == nil || !strings.Contains(err.Error(), addr) {
+			t.Fatalf("the request to %s ended with: %v", addr, err)
+		}
+	}
+}
+
 // TestLostResponse: if a stream breaks, the outcome of its requests in flight is unknown. The next request opens
 // a new stream.
 func TestLostResponse(t *testing.T) {

@@ -56,7 +56,7 @@ type garbage struct {
 	// all open readers. No reader can see data that was garbage at that commit, so a merge can drop it.
 	settled, later int64
 	seq            uint64
-	overhead       int64     // bytes that the last complete merge kept beyond what was needed
+	overhead, of   int64     // the last complete merge kept overhead bytes beyond the of that were needed
 	ended          time.Time // end of the last merge; the next one waits for the longer of rest and backoff
 	rest, backoff  time.Duration
 }
@@ -75,7 +75,7 @@ func (e *Engine) freeTables(ctx context.Context) error {
 		if !e.shouldMerge() {
 			continue
 		}
-		if err := e.freeGarbage(ctx); err != nil {
+		if err := e.freeGarbage(ctx, e.hasSpace); err != nil {
 			return err
 		}
 		// The merge has written the memtable to disk, so log files can be deleted. Hold makes a collection begin.
@@ -102,19 +102,29 @@ func (e *Engine) shouldMerge() bool {
 	if g.needed.Load() < 0 || time.Since(g.ended) < max(g.rest, backoff) {
 		return false
 	}
-	if upper := e.tableBytes(2); e.Room() < mergeBelowBytes && upper > 0 && upper < e.tableBytes(allLevels) {
-		return true // Room grows when levels 0 and 1 are empty
+	upper := e.tableBytes(2)
+	if (e.Room() < mergeBelowBytes && upper > 0 || e.Full() && upper > e.cfg.MemTableBytes) && upper < e.tableBytes(allLevels) {
+		return true // the reserve shrinks when levels 0 and 1 are empty
 	}
-	return tables-g.keptLocked()-g.overhead >= least
+	return tables-g.keptLocked()-g.overheadLocked() >= least
 }
 
 // keptLocked estimates how many bytes a merge must keep.
 func (g *garbage) keptLocked() int64 { return max(g.settled, g.needed.Load(), 0) }
 
-// freeGarbage merges the tables and updates the estimates. It stops before a step that would fill the disk.
-func (e *Engine) freeGarbage(ctx context.Context) error {
-	began, written, before := time.Now(), e.counters.bytes.Load(), e.tree.DataBytes()
-	done, err := e.merge(ctx, e.hasSpace)
+// overheadLocked estimates how many bytes a merge keeps beyond those that are needed. They go with the data that they belong to.
+// Otherwise an emptied store would take its garbage for overhead, and never merge again.
+func (g *garbage) overheadLocked() int64 {
+	if kept := g.keptLocked(); kept < g.of {
+		return int64(float64(g.overhead) * float64(kept) / float64(g.of))
+	}
+	return g.overhead
+}
+
+// freeGarbage merges the tables and updates the estimates. may is as in merge.
+func (e *Engine) freeGarbage(ctx context.Context, may func(s tree.MergeStep, flush uint64) bool) error {
+	began, written, before, compactions := time.Now(), e.counters.bytes.Load(), e.tree.DataBytes(), e.tree.Compactions()
+	done, err := e.merge(ctx, may)
 	after, meanwhile := e.tree.DataBytes(), int64(e.counters.bytes.Load()-written)
 	g := &e.garbage
 	g.mu.Lock()
@@ -123,10 +133,10 @@ func (e *Engine) freeGarbage(ctx context.Context) error {
 	switch {
 	case !done:
 		g.backoff = min(max(2*g.backoff, e.cfg.GCInterval), maxBackoff)
-	case meanwhile <= 2*int64(e.flushBytes()):
-		g.overhead, g.backoff = max(0, after-g.keptLocked()), 0
+	case meanwhile <= 2*int64(e.flushBytes()) && e.tree.Compactions() == compactions:
+		g.overhead, g.of, g.backoff = max(0, after-g.keptLocked()), g.keptLocked(), 0
 	case before+meanwhile-after < after/8:
-		// The merge freed little. With many writes it cannot tell overhead from new garbage.
+		// The merge freed little. Beside writes or other compactions it cannot tell overhead from garbage.
 		g.backoff = min(2*max(g.backoff, g.rest), maxBackoff)
 	default:
 		g.backoff = 0
@@ -140,8 +150,8 @@ func (e *Engine) hasSpace(s tree.MergeStep, flush uint64) bool {
 	g := &e.garbage
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	kept := uint64(g.keptLocked()+g.overhead)*3/2 + mergeMinBytes // an estimate, with a margin
-	meanwhile := uint64(e.cfg.MemTableBytes)                      // concurrent commits
+	kept := uint64(g.keptLocked()+g.overheadLocked())*3/2 + mergeMinBytes // an estimate, with a margin
+	meanwhile := uint64(e.cfg.MemTableBytes)                              // concurrent commits
 	if s.Level > 0 {
 		meanwhile += e.upperBytes() // and their compaction
 	}

@@ -1,7 +1,10 @@
 package engine
 
 import (
+	"crypto/rand"
+	"fmt"
 	"testing"
+	"time"
 
 	"github.com/settkv/sett/internal/storage/tree"
 	"github.com/settkv/sett/internal/testing/long"
@@ -25,5 +28,66 @@ func TestIncompleteMergesUseNoSpace(t *testing.T) {
 	}
 	if after := size(); after > before+64<<10 {
 		t.Errorf("the files have grown from %d to %d KiB", before>>10, after>>10)
+	}
+}
+
+// filledEngine returns an engine that merges only on request, with enough data for a merge, and the keys of that data.
+func filledEngine(t *testing.T) (e *Engine, keys []string) {
+	t.Helper()
+	e = open(t, freshDir(t), func(c *Config) { c.pollInterval = time.Hour })
+	value := make([]byte, MaxValueBytes)
+	for i := range 2 * mergeMinBytes / MaxValueBytes {
+		_, _ = rand.Read(value) // it never fails
+		keys = append(keys, fmt.Sprintf("d%04d", i))
+		commitAll(t, e, "", put(keys[i], string(value)))
+	}
+	must(t, e.Compact(t.Context()))
+	return e, keys
+}
+
+// mergeIsDue reports whether e would merge after its pause.
+func mergeIsDue(e *Engine, needed uint64) bool {
+	e.SetNeeded(needed)
+	e.garbage.mu.Lock()
+	e.garbage.rest, e.garbage.backoff = 0, 0
+	e.garbage.mu.Unlock()
+	e.shouldMerge() // the estimate settles at the second call
+	return e.shouldMerge()
+}
+
+func TestOverheadGoesWithItsData(t *testing.T) {
+	long.NoRace(t)
+	t.Parallel()
+	e, _ := filledEngine(t)
+	for merges := 0; mergeIsDue(e, mergeMinBytes/4); merges++ {
+		if merges == 10 {
+			t.Fatal("merges that free nothing don't end")
+		}
+		must(t, e.freeGarbage(t.Context(), e.hasSpace))
+	}
+	if !mergeIsDue(e, 0) {
+		t.Errorf("nothing of %d MiB is needed, and no merge is due", e.tree.DataBytes()>>20)
+	}
+}
+
+func TestGarbageThatAMergeMissesIsNoOverhead(t *testing.T) {
+	long.NoRace(t)
+	t.Parallel()
+	e, keys := filledEngine(t)
+	for _, key := range keys {
+		commitAll(t, e, "", del(key))
+	}
+	e.SetNeeded(0)
+	must(t, e.freeGarbage(t.Context(), func(s tree.MergeStep, _ uint64) bool {
+		// A compaction of level 0 rewrites the deletions just before the merge takes them down.
+		for before := e.tree.Compactions(); s.Level == 1 && e.tree.Compactions() == before; {
+			if e.flushMemtable(t.Context()) != nil {
+				return false
+			}
+		}
+		return true
+	}))
+	if left := e.tree.DataBytes(); left >= mergeMinBytes && !mergeIsDue(e, 0) {
+		t.Errorf("%d MiB of garbage are left, and no merge is due", left>>20)
 	}
 }

@@ -362,7 +362,7 @@ func TestMergesLeaveTheLastSpace(t *testing.T) {
 	mergeWith := func(space int64) {
 		disk.Store(int64(size) + space)
 		must(t, e.supervisor.AwaitSpace(0)) // measures the new free space
-		must(t, e.freeGarbage(t.Context()))
+		must(t, e.freeGarbage(t.Context(), e.hasSpace))
 	}
 	tight := max(stop, stop/2+int64(e.firstStepBytes())+2*e.cfg.MemTableBytes) + 1<<20
 	mergeWith(tight)

@@ -36,7 +36,7 @@ func (t *Tree) startCompactors(in *opened) {
 				if !full {
 					continue
 				}
-				j := job{level: level, newest: math.MaxUint64, mayMove: level >= deepLevel, mayYield: level < deepLevel}
+				j := job{level: level, newest: anyTable, mayMove: level >= deepLevel, mayYield: level < deepLevel}
 				if err := t.compact(j, &b); err != nil {
 					return err
 				}
@@ -71,6 +71,9 @@ func (in *opened) fullest(first, end int) (level int, full bool) {
 	}
 	return level, full
 }
+
+// anyTable is job.newest in the compaction of a full level.
+const anyTable = math.MaxUint64
 
 // job asks for a compaction.
 type job struct {
@@ -169,6 +172,9 @@ func (t *Tree) compact(j job, b *table.Builder) (err error) {
 		c.upper[0].IncrRef()
 	} else {
 		err = out.merge(&c, b)
+	}
+	if j.newest == anyTable {
+		t.compactions.Add(1) // before a merge can see the result
 	}
 	if err == nil {
 		err = out.replace(c)

@@ -42,6 +42,10 @@ func (t *Tree) Merge(next func(MergeStep) bool) (done bool, err error) {
 	return true, nil
 }
 
+// Compactions counts the compactions of full levels. One that runs beside a merge can put garbage into new tables, which that
+// merge leaves alone.
+func (t *Tree) Compactions() uint64 { return t.compactions.Load() }
+
 // steps repeats j until no table is left for it, or next returns false.
 func (t *Tree) steps(j job, next func(MergeStep) bool) (done bool, err error) {
 	in := t.open.Load()

@@ -47,6 +47,8 @@ type Tree struct {
 	fail     func(error) // set by Options, like compacts
 	compacts bool
 
+	compactions atomic.Uint64 // see Compactions
+
 	// fullSync makes a file durable after a write with O_DSYNC; nil if the system needs none. Tests set it before Options.
 	fullSync func(path string) error
 }

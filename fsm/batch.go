@@ -5,7 +5,9 @@ import (
 	"sync"
 
 	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/base/author"
 	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
@@ -38,10 +40,11 @@ type batch struct {
 	metadata map[string][]byte
 	records  mvcc.RecordWriter
 	blocks   mvcc.BlockWriter
-	changed  bool   // commit the state even if nothing else has changed
-	switched bool   // a restore has replaced the data set, so the view is out of date
-	once     bool   // the current command has an idempotency key
-	owner    string // of its result
+	changed  bool          // commit the state even if nothing else has changed
+	switched bool          // a restore has replaced the data set, so the view is out of date
+	once     bool          // the current command has an idempotency key
+	owner    string        // of its result
+	author   author.Author // of the current command
 }
 
 // dirtyBytes estimates what a changed key adds to a commit besides key and value.
@@ -140,6 +143,9 @@ func (b *batch) settle(t *txn) (changed bool, err error) {
 		return false, nil
 	}
 	b.f.state.Rev = t.rev
+	if b.f.state.Level >= command.ThirdLevel {
+		b.blocks.Author = &b.author
+	}
 	if b.f.hub.Watched() {
 		b.f.hub.Add(b.f.events(t))
 	}

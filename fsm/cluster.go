@@ -21,7 +21,11 @@ func (b *batch) initCluster(c command.Init) Result {
 		b.storeCluster()
 		b.set(metaSettings, codec.EncodeJSON(c.Settings))
 	case m.settings.MaxRevisionKeys == 0 && c.Settings.MaxRevisionKeys != 0:
-		b.changeSettings(kv.SettingsChange{MaxRevisionKeys: &c.Settings.MaxRevisionKeys})
+		b.changeSettings(kv.SettingsChange{
+			MaxRevisionKeys: &c.Settings.MaxRevisionKeys,
+			UndoWindow:      new(cmp.Or(m.settings.UndoWindow, c.Settings.UndoWindow)),
+			UndoWindowBytes: new(cmp.Or(m.settings.UndoWindowBytes, c.Settings.UndoWindowBytes)),
+		})
 	}
 	return Result{}
 }

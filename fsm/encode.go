@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"time"
 
+	"github.com/settkv/sett/internal/base/author"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/kv"
@@ -16,7 +17,22 @@ const MaxCommandBytes = command.MaxBytes
 
 // EncodeTxn encodes the command of a client's transaction, or rejects one that could never be applied.
 // With a numbered idempotency key, the command needs the third feature level.
-func EncodeTxn(t kv.Txn, receivedAt uint64) ([]byte, error) { return command.EncodeTxn(t, receivedAt) }
+func EncodeTxn(t kv.Txn, receivedAt uint64) ([]byte, error) {
+	return EncodeTxnBy(t, receivedAt, author.Author{})
+}
+
+// EncodeTxnBy is EncodeTxn with an author, for this module. Unless that is zero, the command needs the third feature level.
+func EncodeTxnBy(t kv.Txn, receivedAt uint64, by author.Author) ([]byte, error) {
+	return command.EncodeTxn(t, receivedAt, by)
+}
+
+// EncodeBy adds an author, as in EncodeTxnBy, to a command that has no idempotency key yet.
+func EncodeBy(by author.Author, cmd []byte) []byte {
+	return append(command.AppendAuthor(nil, by), cmd...)
+}
+
+// RecordsAuthors reports whether the cluster's feature level allows commands with an author.
+func (f *FSM) RecordsAuthors() bool { return f.pub.Load().Level >= command.ThirdLevel }
 
 // EncodeOnce adds an idempotency key to a command.
 func EncodeOnce(o kv.Idempotency, receivedAt uint64, cmd []byte) []byte {
@@ -27,8 +43,8 @@ func EncodeOnce(o kv.Idempotency, receivedAt uint64, cmd []byte) []byte {
 func EncodeAlias(key string, cmd []byte) []byte { return command.EncodeAlias(key, cmd) }
 
 // EncodeInit encodes the command that gives a new cluster its identity and settings. If the cluster has them already,
-// the command only sets MaxRevisionKeys, and only if that is unset. A cluster forms at the first feature level, which
-// lacks this setting.
+// the command only sets MaxRevisionKeys and the undo window, and only if they are unset. A cluster forms at the first feature
+// level, which lacks these settings.
 func EncodeInit(clusterID, clusterName string, s kv.ClusterSettings) []byte {
 	return command.OfJSON(command.KindInit, command.Init{ClusterID: clusterID, ClusterName: clusterName, Settings: s})
 }
@@ -78,7 +94,8 @@ func EncodeCompact(rev kv.Revision) []byte {
 }
 
 // EncodeCompactOnce is like EncodeCompact, but the command is rejected unless rev is higher than in every earlier
-// EncodeCompactOnce command. Afterwards queries can't read revisions before rev, even pinned ones.
+// EncodeCompactOnce command. Afterwards queries can't read revisions before rev, even pinned ones. With an undo
+// window, the command removes no history.
 func EncodeCompactOnce(rev kv.Revision) []byte {
 	return command.OfNumbers(command.KindCompactOnce, uint64(rev))
 }

@@ -44,6 +44,7 @@ func (b *batch) expire(d *codec.Decoder) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+	b.author.Cause = kv.CauseExpiry
 	if _, err := b.settle(t); err != nil {
 		return Result{}, err
 	}

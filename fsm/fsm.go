@@ -96,6 +96,7 @@ type FSM struct {
 	// then.
 	covered   kv.Revision
 	uncovered int
+	hidden    hidden
 	trimming  bool             // a trim is running, or the next one has a data set to remove
 	scrub     *integrity.Scrub // nil between two passes
 	// responseBytes is the memory of the current delivery's results, in bytes.
@@ -126,6 +127,7 @@ type published struct {
 	passed     []kv.Digest
 	generation uint64
 	switching  bool
+	hidden     hidden
 	changed    chan struct{}
 }
 
@@ -203,7 +205,7 @@ func (f *FSM) load() error {
 func (f *FSM) publish() {
 	p := &published{
 		State: f.state, metadata: *f.metadata, digest: *f.digest, passed: f.passed,
-		generation: f.generation, switching: f.switching, changed: make(chan struct{}),
+		generation: f.generation, switching: f.switching, hidden: f.hiddenLocked(), changed: make(chan struct{}),
 	}
 	if old := f.pub.Swap(p); old != nil {
 		close(old.changed)
@@ -291,6 +293,9 @@ type Info struct {
 	ClusterID, ClusterName  string
 	// EtcdID is the id of the cluster of etcd that this cluster continues, or 0.
 	EtcdID uint64
+	// Floor is the oldest revision that etcd's clients can read, and UndoBytes the part of HistoryBytes up to it.
+	Floor     kv.Revision
+	UndoBytes uint64
 }
 
 // Info returns the published state.
@@ -300,6 +305,7 @@ func (f *FSM) Info() Info {
 		Revision: p.Rev, Oldest: p.Compact, Applied: p.Whole(), Term: p.Term, Keys: p.Keys,
 		LiveBytes: p.Live, HistoryBytes: p.History, Clock: codec.TimeOf(p.State.Clock),
 		Level: p.Level, Settings: p.settings, ClusterID: p.clusterID, ClusterName: p.clusterName, EtcdID: p.etcdID,
+		Floor: max(p.floor, p.Compact), UndoBytes: min(p.hidden.bytes, p.History),
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/base/author"
 	"github.com/settkv/sett/internal/base/numbered"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/command"
@@ -98,6 +99,11 @@ func TestAdditionsOfTheThirdLevelAreGolden(t *testing.T) {
 		EncodeMember(kv.MemberRecord{ServerID: "s-1", Learner: true}),
 		EncodeMember(kv.MemberRecord{ServerID: "s-1", EtcdURL: "http://h:4"}),
 		mustEncode(t, numberedIncr("a", 300, 200)),
+		EncodeOnce(kv.Idempotency{Key: "key"}, 5, EncodeBy(author.Author{Name: "ann", Cause: kv.CauseUndo}, EncodeRevoke(7))),
+		EncodeInit("c-1", "sett", kv.ClusterSettings{UndoWindow: time.Hour}),
+		EncodeSettings(kv.SettingsChange{UndoWindow: new(time.Hour)}),
+		EncodeSettings(kv.SettingsChange{UndoWindowBytes: new(uint64(1 << 20))}),
+		EncodeAccess(kv.AccessChange{SetPolicy: &kv.Policy{Name: "p", Cluster: []kv.Permission{kv.PermissionAudit}}}),
 	} {
 		if level := CommandLevel(cmd); level != command.ThirdLevel {
 			t.Errorf("%s needs level %d", command.Describe(cmd), level)

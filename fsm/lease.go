@@ -103,6 +103,7 @@ func (b *batch) endLease(id kv.LeaseID, s *mvcc.LeaseSlot, expired bool) error {
 	for _, o := range t.slots {
 		o.next, o.touched, o.expired = nil, true, expired
 	}
+	b.author.Cause = kv.CauseLeaseEnd
 	if _, err := b.settle(t); err != nil {
 		return err
 	}

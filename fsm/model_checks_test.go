@@ -197,7 +197,11 @@ func (m *machine) dump() string {
 			}
 			for _, c := range b.Changes {
 				if c.Rev >= im.State.Compact {
-					fmt.Fprintf(&out, "%+v\n", c)
+					by := b.Attribution(c.Rev)
+					if by.Approximate { // the time of its block, which differs from node to node
+						by = kv.Attribution{}
+					}
+					fmt.Fprintf(&out, "%+v %+v\n", c, by)
 				}
 			}
 		case string(k) != string(mvcc.MetadataKey(metaDigest)):

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/base/author"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/mvcc"
@@ -225,6 +226,7 @@ func runModel(t *testing.T, seed uint64) {
 		}
 		r.deliver(r.m)
 		r.event(r.m)
+		r.compareTimeline()
 	}
 	r.m.checkDigest()
 	r.m.checkSpace()
@@ -298,9 +300,10 @@ func (r *modelRun) entry() {
 			retention, limit := time.Duration(r.rng.IntN(100))*time.Minute, uint64(8<<20)
 			c := kv.SettingsChange{HistoryRetention: &retention}
 			if r.rng.IntN(2) == 0 {
-				c = kv.SettingsChange{MaxValueBytes: &limit}
+				c = kv.SettingsChange{MaxValueBytes: &limit, UndoWindow: new(time.Duration(r.rng.IntN(3)) * time.Hour)}
 			}
 			r.settings = c.Apply(r.settings)
+			o.window = r.settings.UndoWindow > 0
 			cmd, res = EncodeSettings(c), Result{Txn: kv.TxnResult{Succeeded: true, Revision: o.rev}, Settings: r.settings}
 		case 0, 1, 2:
 			limit := 1 + r.rng.IntN(3)
@@ -322,12 +325,12 @@ func (r *modelRun) entry() {
 			tx := randomTxn(r.rng, o, r.before)
 			r.before = append(r.before, tx)
 			var err error
-			if cmd, err = EncodeTxn(tx, o.clock); err != nil {
+			if cmd, err = EncodeTxnBy(tx, o.clock, r.author()); err != nil {
 				r.t.Fatal(err)
 			}
 			res = o.txn(tx)
 		}
-		cmds, want = append(cmds, cmd), append(want, res)
+		cmds, want, o.author = append(cmds, cmd), append(want, res), ""
 		if r.rng.IntN(2) == 0 {
 			cmds[len(cmds)-1] = EncodePermitted(PermitAlways, cmd)
 		}
@@ -336,6 +339,12 @@ func (r *modelRun) entry() {
 		}
 	}
 	r.log(command.EncodeBatch(o.clock, testOrigin, cmds), want)
+}
+
+// author chooses the author of the next command.
+func (r *modelRun) author() author.Author {
+	r.o.author = modelAuthors[r.rng.IntN(len(modelAuthors))]
+	return author.Author{Name: r.o.author}
 }
 
 func (r *modelRun) log(data []byte, want []Result) {
@@ -387,7 +396,7 @@ func (r *modelRun) lease(at codec.Position) ([]byte, Result) {
 	}
 	switch n := r.rng.IntN(8); {
 	case n == 0:
-		cmd, once := EncodeRevoke(id), kv.Idempotency{}
+		cmd, once := EncodeBy(r.author(), EncodeRevoke(id)), kv.Idempotency{}
 		if r.rng.IntN(2) == 0 {
 			once = kv.Idempotency{Key: "revoke " + strconv.Itoa(r.rng.IntN(30))}
 			cmd = EncodeOnce(once, o.clock, cmd)
@@ -449,7 +458,7 @@ func (r *modelRun) restore() ([]byte, Result) {
 		return NewRestoreLoad(p.id, p.next-1, 0).Command(), ok(kv.Restored{})
 	case r.rng.IntN(5) == 0:
 		rev, sum := o.rev-min(o.rev, 5)+kv.Revision(r.rng.IntN(10)), [32]byte{byte(r.rng.IntN(2))}
-		cmd := EncodeRestoreSwitch(p.id, p.next, rev, sum)
+		cmd := EncodeBy(r.author(), EncodeRestoreSwitch(p.id, p.next, rev, sum))
 		return cmd, ok(o.switchTo(rev, sum))
 	default:
 		l := NewRestoreLoad(p.id, p.next, 100)

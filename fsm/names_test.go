@@ -18,7 +18,7 @@ import (
 // loggedAsJSON returns a value of each type that is stored as JSON in the log or the data store, with all fields set.
 func loggedAsJSON() []any {
 	settings := kv.ClusterSettings{HistoryRetention: time.Hour, HistoryRetentionBytes: 1, MaxKeyBytes: 2, MaxValueBytes: 3, MaxRequestBytes: 4}
-	settings.MaxRevisionKeys = 5
+	settings.MaxRevisionKeys, settings.UndoWindow, settings.UndoWindowBytes = 5, 6, 7
 	policy := kv.Policy{Name: "shop", Rules: []kv.Rule{{Prefix: "a/\xff", Rights: []kv.Permission{kv.PermissionRead, kv.PermissionWrite, kv.PermissionDelete, kv.PermissionWatch}}},
 		Cluster: []kv.Permission{kv.PermissionMembers, kv.PermissionSnapshots, kv.PermissionAuth, kv.PermissionDebug}}
 	rule := kv.RangeRule{Range: kv.Range{Start: "b", End: "c\xff"}, Rights: []kv.Permission{kv.PermissionRead}}
@@ -32,7 +32,7 @@ func loggedAsJSON() []any {
 		kv.SettingsChange{
 			HistoryRetention: &settings.HistoryRetention, HistoryRetentionBytes: &settings.HistoryRetentionBytes,
 			MaxKeyBytes: &settings.MaxKeyBytes, MaxValueBytes: &settings.MaxValueBytes, MaxRequestBytes: &settings.MaxRequestBytes,
-			MaxRevisionKeys: &settings.MaxRevisionKeys,
+			MaxRevisionKeys: &settings.MaxRevisionKeys, UndoWindow: &settings.UndoWindow, UndoWindowBytes: &settings.UndoWindowBytes,
 		},
 		kv.AccessChange{SetPolicy: &policy, DropPolicy: "p", SetToken: &token, DropToken: "t", Enable: true, KeepSecret: true, Edit: &edit},
 		kv.MemberRecord{
@@ -43,7 +43,7 @@ func loggedAsJSON() []any {
 		accessJSON{Enabled: true, EnabledAt: 1, Changes: 2},
 		clusterJSON{ID: "c-1", Name: "sett", EtcdID: 8},
 		pin{ID: "pin-7-1", Revision: 3, Expires: 4, Made: [2]uint64{7, 1}},
-		restored{ID: 1, Revision: 2, Keys: 3, SHA256: [32]byte{4}, Repeated: true},
+		restored{ID: 1, Revision: 2, Keys: 3, SHA256: [32]byte{4}, Repeated: true, Clock: 5, Author: "ann"},
 		integrity.TermStart{Term: 1, Index: 2, Clock: 3},
 	}
 }

@@ -93,8 +93,15 @@ func (b *batch) compactOnce(rev kv.Revision) Result {
 		e.OldestRevision = max(m.floor, b.f.state.Compact)
 		return Result{Err: e}
 	}
-	r := b.compact(rev)
+	to := rev
+	if m.settings.UndoWindow > 0 && rev <= b.f.state.Rev { // the leader removes the history once it leaves the window
+		to = b.f.state.Compact
+	}
+	r := b.compact(to)
 	if r.Err == nil {
+		if to < rev {
+			r.Compaction.To = rev
+		}
 		m.floor, m.hasFloor = rev, true
 		b.set(metaCompacted, codec.EncodeJSON(rev))
 	}

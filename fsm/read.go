@@ -180,5 +180,5 @@ func (f *FSM) Usage(q kv.UsageQuery) (list []kv.Usage, next string, rev kv.Revis
 // ms and all later changes, but at most maxBytes of changed keys and values (0: no limit). The revisions of one change
 // block are kept or compacted together.
 func (f *FSM) Retained(ms, maxBytes uint64) (rev kv.Revision, err error) {
-	return readOne(f, func(im *mvcc.Image) (kv.Revision, error) { return im.Retained(ms, maxBytes) })
+	return readOne(f, func(im *mvcc.Image) (kv.Revision, error) { return im.Retained(ms, maxBytes, 0) })
 }

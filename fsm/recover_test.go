@@ -18,7 +18,7 @@ func TestRecoverKeepsDataAndSettings(t *testing.T) {
 	for _, when := range []string{"applied", "restarted"} {
 		got := m.Info()
 		want.ClusterID, want.Applied = "new", got.Applied
-		want.Revision, want.Oldest = got.Revision, got.Oldest // see TestRecoverSkipsLostRevisions
+		want.Revision, want.Oldest, want.Floor = got.Revision, got.Oldest, got.Oldest // see TestRecoverSkipsLostRevisions
 		if got != want {
 			t.Errorf("%s: %+v, want %+v", when, got, want)
 		}

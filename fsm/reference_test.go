@@ -40,6 +40,10 @@ type model struct {
 	policies map[string]bool
 	tokens   map[string]string
 
+	window bool   // there is an undo window
+	author string // of the current command
+	made   map[kv.Revision]kv.Attribution
+
 	restore  *modelRestore // in progress
 	restored *modelRestore // the last complete one
 }
@@ -61,7 +65,7 @@ func newModel() *model {
 	return &model{
 		rev: mvcc.FirstRevision, oldest: mvcc.FirstRevision, clock: 1_000_000, keys: map[string]kv.Item{},
 		past: map[kv.Revision]map[string]kv.Item{mvcc.FirstRevision: {}}, once: map[string]modelOutcome{}, quotas: map[string]kv.Quota{}, policies: map[string]bool{}, tokens: map[string]string{},
-		leases: map[kv.LeaseID]codec.Position{}, sequences: map[string]*modelSequence{},
+		leases: map[kv.LeaseID]codec.Position{}, sequences: map[string]*modelSequence{}, made: map[kv.Revision]kv.Attribution{},
 	}
 }
 
@@ -173,7 +177,7 @@ func (o *model) decide(tx kv.Txn) Result {
 			return o.reject(kv.ErrQuotaExceeded)
 		}
 	}
-	o.commit(w)
+	o.commit(w, kv.CauseRequest)
 	res.Revision = o.rev
 	// If there is no next revision, the results name the last one.
 	for r := range res.Results {
@@ -194,7 +198,7 @@ func (o *model) endLease(id kv.LeaseID) {
 			w.touched[key] = true
 		}
 	}
-	o.commit(w)
+	o.commit(w, kv.CauseLeaseEnd)
 	delete(o.leases, id)
 }
 
@@ -209,13 +213,19 @@ func usageOf(keys map[string]kv.Item, dir string) kv.Usage {
 	return u
 }
 
-func (o *model) commit(w *modelWork) {
+// sign notes who has made the newest revision.
+func (o *model) sign(cause kv.Cause) {
+	o.made[o.rev] = kv.Attribution{Time: codec.TimeOf(o.clock), Author: o.author, Cause: cause}
+}
+
+func (o *model) commit(w *modelWork, cause kv.Cause) {
 	for k := range w.touched {
 		_, before := o.keys[k]
 		if _, after := w.next[k]; before || after {
 			o.rev++
 			o.keys = w.next
 			o.past[o.rev] = w.next
+			o.sign(cause)
 			return
 		}
 	}
@@ -241,7 +251,7 @@ func (o *model) expire(limit int) int {
 		delete(w.next, it.Key)
 		w.touched[it.Key] = true
 	}
-	o.commit(w)
+	o.commit(w, kv.CauseExpiry)
 	return len(due)
 }
 
@@ -272,6 +282,7 @@ func (o *model) switchTo(rev kv.Revision, sum [32]byte) kv.Restored {
 		o.keys[k] = it
 	}
 	o.past[o.rev], o.oldest, o.pins = o.keys, o.rev, nil
+	o.sign(kv.CauseRestore)
 	r.sum, r.res = sum, kv.Restored{Revision: o.rev, Keys: uint64(len(r.keys)), SHA256: sum}
 	o.restored = r
 	return r.res
@@ -301,7 +312,9 @@ func (o *model) compactOnce(rev kv.Revision) Result {
 	case rev > o.rev:
 		return o.reject(errModelFuture)
 	}
-	o.floor, o.floored = rev, true
+	if o.floor, o.floored = rev, true; o.window {
+		rev = o.oldest
+	}
 	return o.compact(rev)
 }
 

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/settkv/sett/internal/state/codec"
@@ -63,6 +64,9 @@ type restored struct {
 	Keys     uint64            `json:"keys"`
 	SHA256   [sha256.Size]byte `json:"sha256"`
 	Repeated bool              `json:"repeated,omitzero"`
+	// Clock, in cluster milliseconds, and Author need the third feature level.
+	Clock  uint64 `json:"clock,omitzero"`
+	Author string `json:"author,omitzero"`
 }
 
 func (r *restored) report() kv.Restored {
@@ -148,6 +152,9 @@ func (b *batch) switchTo(r *restoring, rev kv.Revision, next restored, exact boo
 		next.Revision = rev
 	} else if rev = min(rev, kv.MaxRestoredCount); rev > s.Rev { // this cluster replaces the one that made the backup
 		next.Revision = rev + lostRevisions
+	}
+	if s.Level >= command.ThirdLevel {
+		next.Clock, next.Author = s.Clock, strings.Clone(b.author.Name)
 	}
 	s.Rev, s.Set, s.Base, s.Compact, s.Trimmed = next.Revision, r.set, next.Revision, next.Revision, next.Revision
 	s.Keys, s.Live, s.History = r.keys, r.live, 0

@@ -33,6 +33,9 @@ var errNoSpace = errors.New("the disk is too full even for a commit that frees s
 func (f *FSM) Trim(ctx context.Context) (int, error) {
 	f.oneTrim.Lock()
 	defer f.oneTrim.Unlock()
+	if err := f.countHidden(ctx); err != nil && ctx.Err() == nil {
+		return 0, fmt.Errorf("measure the undo window: %w", err)
+	}
 	t := trimmer{f: f}
 	defer t.end()
 	for ctx.Err() == nil {
@@ -157,6 +160,7 @@ func (t *trimmer) commit(keys [][]byte, freed uint64, trimmed kv.Revision) error
 	f.trimming = true
 	f.state.Trimmed = trimmed
 	f.state.History -= min(freed, f.state.History)
+	f.hidden.bytes -= min(freed, f.hidden.bytes)
 	if f.covered < t.limited {
 		// A start updates the digest from its checkpoint with the history since then. Store a new checkpoint before
 		// that history is removed.

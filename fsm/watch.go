@@ -163,8 +163,14 @@ func (f history) readEvents(from kv.Revision, r *watch.Reading) error {
 		return err
 	}
 	defer im.Close()
-	if from < im.State.Compact {
-		return im.State.Compacted(from)
+	oldest := im.State.Compact
+	if r.Unpinned() {
+		oldest = max(oldest, f.pub.Load().floor)
+	}
+	if from < oldest {
+		s := im.State
+		s.Compact = oldest
+		return s.Compacted(from)
 	}
 	if from > im.State.Rev {
 		return mvcc.ErrMissing(from)
@@ -176,7 +182,7 @@ func (f history) readEvents(from kv.Revision, r *watch.Reading) error {
 		}
 		for c := range part.In(r.Range()) {
 			if r.Offer(c.Rev, c.Key) {
-				err = addEvent(im, r, c)
+				err = addEvent(im, r, c, oldest)
 			}
 			if err != nil || r.Done() {
 				return err
@@ -189,13 +195,13 @@ func (f history) readEvents(from kv.Revision, r *watch.Reading) error {
 	return nil
 }
 
-// addEvent adds the event of a change to r, if r admits it.
-func addEvent(im *mvcc.Image, r *watch.Reading, c *mvcc.KeyChange) (err error) {
+// addEvent adds the event of a change to r, if r admits it. oldest is the oldest revision that r may read.
+func addEvent(im *mvcc.Image, r *watch.Reading, c *mvcc.KeyChange, oldest kv.Revision) (err error) {
 	var after, before *mvcc.Record
 	if c.Kind == kv.EventPut {
 		after, err = im.Changed(c, c.Rev)
 	}
-	if err == nil && r.Previous(c.Rev <= im.State.Compact) && c.Replaced != 0 {
+	if err == nil && r.Previous(c.Rev <= oldest) && c.Replaced != 0 {
 		before, err = im.Changed(c, c.Replaced)
 	}
 	if err != nil || !r.Admit(c.Key, inEvent(after), inEvent(before)) {

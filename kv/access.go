@@ -39,6 +39,8 @@ const (
 	PermissionAuth Permission = "auth"
 	// PermissionDebug allows reading metrics, storage statistics and the hashes of the digest. Every token may read the status.
 	PermissionDebug Permission = "debug"
+	// PermissionAudit allows seeing who has made the changes that the token may read.
+	PermissionAudit Permission = "audit"
 )
 
 // Other names of the permissions.
@@ -57,7 +59,7 @@ const (
 
 var (
 	keyPermissions     = []Permission{PermissionRead, PermissionWrite, PermissionDelete, PermissionWatch}
-	clusterPermissions = []Permission{PermissionMembers, PermissionSnapshots, PermissionAuth, PermissionDebug, PermissionCompact}
+	clusterPermissions = []Permission{PermissionMembers, PermissionSnapshots, PermissionAuth, PermissionDebug, PermissionCompact, PermissionAudit}
 )
 
 const (

@@ -152,8 +152,11 @@ func RoundTTL(d time.Duration) time.Duration {
 
 // Check rejects a change that puts a setting out of its bounds.
 func (c SettingsChange) Check() error {
-	if d := c.HistoryRetention; d != nil && (*d < 0 || *d > HistoryRetentionBound) {
-		return Errorf(CodeInvalidArgument, "history_retention must be 0s to %s, not %s", FormatDuration(HistoryRetentionBound), FormatDuration(*d))
+	checkTime := func(name string, d *time.Duration) error {
+		if d != nil && (*d < 0 || *d > HistoryRetentionBound) {
+			return Errorf(CodeInvalidArgument, "%s must be 0s to %s, not %s", name, FormatDuration(HistoryRetentionBound), FormatDuration(*d))
+		}
+		return nil
 	}
 	check := func(name string, n *uint64, low, high uint64) error {
 		if n != nil && (*n < low || *n > high) {
@@ -162,6 +165,9 @@ func (c SettingsChange) Check() error {
 		return nil
 	}
 	return cmp.Or(
+		checkTime("history_retention", c.HistoryRetention),
+		checkTime("undo_window", c.UndoWindow),
+		check("undo_window_bytes", c.UndoWindowBytes, UndoWindowBytesFloor, HistoryBytesBound),
 		check("history_retention_bytes", c.HistoryRetentionBytes, 0, HistoryBytesBound),
 		check("max_key_bytes", c.MaxKeyBytes, MaxKeyBytesFloor, MaxKeyBytesBound),
 		check("max_value_bytes", c.MaxValueBytes, MaxValueBytesFloor, MaxValueBytesBound),

@@ -1,6 +1,9 @@
 package kv
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // Roles of a server, as the HTTP API spells them.
 const (
@@ -69,7 +72,22 @@ type ClusterSettings struct {
 	// MaxRevisionKeys is the number of keys that the delete of a range may remove. Other writes and a lease may have a
 	// tenth of it, and at least MaxTouchedKeys. It is 0 until the cluster has feature level 3; see RevisionKeys.
 	MaxRevisionKeys uint64 `json:"MaxRevisionKeys,omitempty"`
+	// UndoWindow is how long the history outlasts HistoryRetention and the compactions of etcd's clients, counted from each change.
+	// UndoWindowBytes bounds the keys and values that were written within it. Both are 0 until the cluster has feature level 3.
+	UndoWindow      time.Duration `json:"UndoWindow,omitempty"`
+	UndoWindowBytes uint64        `json:"UndoWindowBytes,omitempty"`
 }
+
+// UndoBudget returns the bytes that the undo window may have, or 0 if there is none. HistoryRetentionBytes bounds it too.
+func (s ClusterSettings) UndoBudget() uint64 {
+	if s.UndoWindow == 0 {
+		return 0
+	}
+	return min(cmp.Or(s.UndoWindowBytes, DefaultUndoWindowBytes), cmp.Or(s.HistoryRetentionBytes, HistoryBytesBound))
+}
+
+// DefaultUndoWindowBytes is the default of ClusterSettings.UndoWindowBytes.
+const DefaultUndoWindowBytes = 1 << 30
 
 // RevisionKeys returns the limit that MaxRevisionKeys sets.
 func (s ClusterSettings) RevisionKeys() int {
@@ -84,17 +102,26 @@ type SettingsChange struct {
 	MaxValueBytes         *uint64        `json:"max_value_bytes,omitempty"`
 	MaxRequestBytes       *uint64        `json:"max_request_bytes,omitempty"`
 	MaxRevisionKeys       *uint64        `json:"max_revision_keys,omitempty"`
+	UndoWindow            *time.Duration `json:"undo_window,omitempty"`
+	UndoWindowBytes       *uint64        `json:"undo_window_bytes,omitempty"`
 }
 
-// Apply returns s with the change applied.
+// Apply returns s with the change applied. A change that lowers HistoryRetention lowers UndoWindow to the same, unless it sets that
+// too: its sender wants the older history to go.
 func (c SettingsChange) Apply(s ClusterSettings) ClusterSettings {
 	if c.HistoryRetention != nil {
+		if *c.HistoryRetention < s.HistoryRetention {
+			s.UndoWindow = min(s.UndoWindow, *c.HistoryRetention)
+		}
 		s.HistoryRetention = *c.HistoryRetention
+	}
+	if c.UndoWindow != nil {
+		s.UndoWindow = *c.UndoWindow
 	}
 	for _, f := range []struct{ to, from *uint64 }{
 		{&s.HistoryRetentionBytes, c.HistoryRetentionBytes}, {&s.MaxKeyBytes, c.MaxKeyBytes},
 		{&s.MaxValueBytes, c.MaxValueBytes}, {&s.MaxRequestBytes, c.MaxRequestBytes},
-		{&s.MaxRevisionKeys, c.MaxRevisionKeys},
+		{&s.MaxRevisionKeys, c.MaxRevisionKeys}, {&s.UndoWindowBytes, c.UndoWindowBytes},
 	} {
 		if f.from != nil {
 			*f.to = *f.from
@@ -123,6 +150,7 @@ const (
 	MaxValueBytesFloor   = 64
 	MaxRequestBytesFloor = 1 << 20
 	MaxRevisionKeysFloor = MaxTouchedKeys
+	UndoWindowBytesFloor = 1 << 20
 )
 
 // LeaderInfo describes the current leader, as one node knows it. HTTPAddr is host:port, or a URL without a path. ID and
@@ -160,6 +188,8 @@ type DiskStatus struct {
 	HistoryBytes uint64 `json:"history_bytes"`
 	FreeBytes    uint64 `json:"free_bytes"`
 	Full         bool   `json:"full"`
+	// UndoBytes is the part of HistoryBytes that is compacted for etcd's clients. The undo window or a pin keeps it.
+	UndoBytes uint64 `json:"undo_bytes,omitzero"`
 }
 
 // Status is the response to GET /v1/status. It describes the node that responds.
@@ -182,6 +212,8 @@ type Status struct {
 	// FeatureLevel is the cluster's feature level at this node's applied index.
 	FeatureLevel uint64 `json:"feature_level"`
 	UptimeS      int64  `json:"uptime_s"`
+	// OldestTime is the time of OldestRevision. An undo reaches back to it. It is zero if nothing is compacted.
+	OldestTime time.Time `json:"oldest_time,omitzero"`
 }
 
 // DatabaseStats has the sizes of a database's files in bytes, and its counters since it was opened. The data store is

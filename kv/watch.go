@@ -30,6 +30,8 @@ type Event struct {
 	// Previous is the item before the change, nil if the key was absent. Watchers that did not
 	// request it must ignore it, because another watcher may have requested it for the shared event.
 	Previous *Item
+	// Attribution is set in the history of a key and with Watch.Attributed, unless the revision is compacted.
+	Attribution *Attribution
 
 	memos [EventMemos]atomic.Pointer[[]byte]
 }
@@ -57,12 +59,14 @@ type Watch struct {
 	From Revision
 	// Previous requests the item before each change.
 	Previous bool
+	// Attributed requests the time and the author of each change.
+	Attributed bool
 	// Progress is the interval of empty batches that report the watch's revision while there are
 	// no events; 0 means none.
 	Progress time.Duration
 	// Future allows a From that the store has not reached. The watch waits for it.
 	Future bool
-	// Unpinned rejects a From before the revision of etcd's last compaction, even if a pin still holds that history.
+	// Unpinned rejects a From before the revision of etcd's last compaction, even if a pin or the undo window holds that history.
 	Unpinned bool
 	// OptionalPrevious leaves out the previous items that are older than the oldest revision, instead of ending the watch.
 	OptionalPrevious bool

@@ -92,7 +92,11 @@ func (s *Session) History(ctx context.Context, q kv.HistoryQuery, admit kv.Admit
 		return kv.History{}, err
 	}
 	defer record(&w.Read, time.Now())
-	return s.r.fsm.History(q, admit)
+	h, err := s.r.fsm.History(q, admit)
+	if err == nil {
+		err = s.attribute(h.Changes)
+	}
+	return h, err
 }
 
 // Pins returns the pins that hold history, in the order of their creation.

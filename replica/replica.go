@@ -123,7 +123,7 @@ func Open(cfg Config) *Replica {
 	r.disks.own, r.costs = cfg.Disk.Room, cfg.FSM
 	r.memory, r.turn = semaphore.NewWeighted(txnMemoryBytes), semaphore.NewWeighted(1)
 	r.jobs = maintenance.Start(r.life, jobStore{r}, maintenance.Config{
-		ServerID: cfg.ServerID, ClusterName: cfg.ClusterName, ScrubInterval: cfg.ScrubInterval,
+		ServerID: cfg.ServerID, ClusterName: cfg.ClusterName, Settings: cfg.Settings, ScrubInterval: cfg.ScrubInterval,
 		FSM: cfg.FSM, Cluster: cfg.Cluster, OnFatal: cfg.OnFatal, WallClock: cfg.WallClock, Logger: cfg.Logger,
 	})
 	cfg.Cluster.ReportWith(func() cluster.Report { return cluster.Report{Status: r.Status(), Checks: r.Ready()} })

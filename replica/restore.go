@@ -72,7 +72,7 @@ func (s *Session) restore(ctx context.Context, b kv.BackupFiles, exact bool, w *
 		_, _ = s.restoreAbort(id) // the state machine ends the restore after a while
 		return kv.Restored{}, unchanged(err)
 	}
-	res, err := s.restoreStep(ctx, encodeSwitch(id, loads, rev, b.SHA256()), w)
+	res, err := s.restoreStep(ctx, fsm.EncodeBy(s.author(ctx), encodeSwitch(id, loads, rev, b.SHA256())), w)
 	if err != nil {
 		// After the abort, the restore is either complete or will never be.
 		var aborted error

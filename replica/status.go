@@ -19,11 +19,12 @@ func (r *Replica) Status() kv.Status {
 	if _, verified := r.fsm.ScrubProgress(); !verified.IsZero() {
 		digest.VerifiedAt = verified.UTC().Format(time.RFC3339)
 	}
+	oldest, _ := r.fsm.OldestTime() // the status of a node that can't read its data lacks it
 	return kv.Status{
 		ID: r.cfg.ID, ServerID: r.cfg.ServerID, Role: r.consensus.Role(), Term: r.consensus.Term(), Leader: leader.ID,
 		CommitIndex: r.consensus.CommitIndex(), AppliedIndex: i.Applied, LastLogIndex: r.consensus.LastIndex(),
 		SnapshotIndex: r.consensus.SnapshotIndex(), Revision: i.Revision, OldestRevision: i.Oldest, Keys: i.Keys,
-		Digest: digest, Disk: r.cfg.Disk.Status(),
+		Digest: digest, Disk: r.cfg.Disk.Status(), OldestTime: oldest,
 		Version: r.cfg.Version, FeatureLevel: i.Level, UptimeS: int64(time.Since(r.started) / time.Second),
 	}
 }

@@ -61,7 +61,7 @@ func (s *Session) Watch(ctx context.Context, w kv.Watch) (kv.Watcher, error) {
 		return nil, err
 	}
 	watcher.Admit(budget.From(ctx))
-	return &guardedWatcher{Watcher: watcher, guard: guard{session: s, allowed: allowed}, cancel: func(error) {}}, nil
+	return &guardedWatcher{Watcher: watcher, guard: guard{session: s, allowed: allowed}, cancel: func(error) {}, attributed: w.Attributed}, nil
 }
 
 // guardedWatcher ends a watch when this node may no longer receive changes. Otherwise the client would wait for
@@ -75,6 +75,7 @@ type guardedWatcher struct {
 	done       <-chan struct{}
 	cancel     context.CancelCauseFunc
 	dozes      bool // Next waits for no change, so it needs no wait
+	attributed bool
 }
 
 func (g *guardedWatcher) renew(ctx, life context.Context) {
@@ -108,6 +109,14 @@ func (g *guardedWatcher) tokenLeft() time.Duration {
 
 // Next implements kv.Watcher.
 func (g *guardedWatcher) Next(ctx context.Context) (kv.WatchBatch, error) {
+	batch, err := g.next(ctx)
+	if err == nil && g.attributed && len(batch.Events) > 0 {
+		err = g.session.attribute(batch.Events)
+	}
+	return batch, err
+}
+
+func (g *guardedWatcher) next(ctx context.Context) (kv.WatchBatch, error) {
 	r := g.session.r
 	for {
 		life := r.watchLife()

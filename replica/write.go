@@ -36,8 +36,9 @@ func (s *Session) txnCommand(ctx context.Context, t kv.Txn) (c command, err erro
 	} else if t.Once, err = s.once(ctx, t.Once); err != nil {
 		return c, err
 	}
+	by := s.author(ctx)
 	c = command{txn: t, big: readsValues(&t), encode: func() ([]byte, error) {
-		cmd, err := fsm.EncodeTxn(t, received)
+		cmd, err := fsm.EncodeTxnBy(t, received, by)
 		return s.alias(key, cmd), err
 	}}
 	c.body, err = c.encode()

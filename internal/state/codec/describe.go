@@ -74,7 +74,7 @@ func plainValue(d *json.Decoder, name string) string {
 		}
 		return fmt.Sprintf("%q", v)
 	case json.Number:
-		if n, err := v.Int64(); err == nil && name == "history retention" {
+		if n, err := v.Int64(); err == nil && (name == "history retention" || name == "undo window") {
 			return kv.FormatDuration(time.Duration(n))
 		}
 	case nil:

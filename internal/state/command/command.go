@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/settkv/sett/internal/base/author"
 	"github.com/settkv/sett/internal/base/numbered"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/kv"
@@ -41,6 +42,7 @@ const (
 
 	KindAlias    = 23 // a KindOnce with a second idempotency key
 	KindNumbered = 24 // a KindOnce whose key names a sequence, with a number in it
+	KindAuthor   = 25 // another command with the author of its revision
 )
 
 // MaxBytes bounds one command, staged or not. Invariant (bounded apply): it is a constant of the format, equal
@@ -63,7 +65,7 @@ type kindInfo struct {
 	keyless bool
 }
 
-// kinds has a row for each kind except KindOnce, KindPermit, KindAlias and KindNumbered, which only wrap another command.
+// kinds has a row for each kind except KindOnce, KindPermit, KindAlias, KindNumbered and KindAuthor, which only wrap another command.
 var kinds = [...]kindInfo{
 	KindTxn:      {Name: "txn", level: 1, check: checkTxn, describe: describeTxn, contentLevel: txnLevel, inParts: true},
 	KindLead:     {Name: "lead", level: 1, describe: codec.DescribeNumbers},
@@ -97,7 +99,8 @@ func checking[T any](decode func(*codec.Decoder) T) func([]byte) (kv.Txn, error)
 	}
 }
 
-// Parsed is a parsed command: an optional permit, an optional idempotency key with an alias or a number, the kind and the body.
+// Parsed is a parsed command: an optional permit, an optional idempotency key with an alias or a number, an optional author,
+// the kind and the body.
 type Parsed struct {
 	*kindInfo
 	Kind                                byte
@@ -106,6 +109,7 @@ type Parsed struct {
 	Once                                OnceHead
 	Alias                               Hash
 	Number, Floor                       uint32
+	Author                              author.Author // its name shares the memory of the command
 	Body                                []byte
 }
 
@@ -127,6 +131,10 @@ func Parse(cmd []byte) (c Parsed, err error) {
 	if kind == KindOnce {
 		c.Once = OnceHead{Hash: DecodeHash(&d), Request: DecodeHash(&d), ReceivedAt: d.Uvarint()}
 		c.Keyed, kind = true, d.Byte()
+	}
+	if kind == KindAuthor {
+		c.Author, kind = author.Author{Cause: kv.Cause(d.Byte()), Name: d.SharedText()}, d.Byte()
+		d.FailIf(c.Author == author.Author{} || c.Author.Cause > kv.CauseUndo || len(c.Author.Name) > maxAuthorBytes)
 	}
 	d.FailIf(c.Aliased && (!c.Keyed || c.Alias == c.Once.Hash))
 	if d.Err != nil || int(kind) >= len(kinds) || kinds[kind].Name == "" {
@@ -212,6 +220,19 @@ func encodeOnceHead(e *codec.Encoder, o kv.Idempotency, receivedAt uint64) {
 	e.Buf = append(e.Buf, h[:]...)
 	e.Buf = append(e.Buf, o.Request[:HashBytes]...)
 	e.Uvarint(receivedAt)
+}
+
+// maxAuthorBytes is the length of the longest name of a user. A longer name of an author is truncated.
+const maxAuthorBytes = 512
+
+// AppendAuthor appends the author of the command that follows, unless a is zero. An idempotency key goes before it.
+func AppendAuthor(b []byte, a author.Author) []byte {
+	if a == (author.Author{}) {
+		return b
+	}
+	e := codec.Encoder{Buf: append(b, KindAuthor, byte(a.Cause))}
+	e.Text(a.Name[:min(len(a.Name), maxAuthorBytes)])
+	return e.Buf
 }
 
 // DecodeHash reads a Hash.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/settkv/sett/internal/base/author"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/kv"
 )
@@ -25,6 +26,9 @@ func Describe(cmd []byte) (text string) {
 	}
 	if c.Keyed {
 		text += fmt.Sprintf("once %x ", c.Once.Hash)
+	}
+	if c.Author != (author.Author{}) {
+		text += fmt.Sprintf("%v by %q ", c.Author.Cause, c.Author.Name)
 	}
 	return text + c.Name + " " + c.describe(&codec.Decoder{Buf: c.Body})
 }

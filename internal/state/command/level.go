@@ -3,6 +3,7 @@ package command
 import (
 	"slices"
 
+	"github.com/settkv/sett/internal/base/author"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/kv"
 )
@@ -14,7 +15,8 @@ const (
 	// SecondLevel adds leases, nested transactions, queries, and conditions over ranges (ADR 0039).
 	SecondLevel = 2
 	// ThirdLevel adds the setting of the keys in a revision, aliases of idempotency keys, and the list of terms
-	// (ADR 0044). It also adds users, several policies for a token, ranges in policies, and numbered writes (ADR 0046).
+	// (ADR 0044). It also adds users, several policies for a token, ranges in policies, numbered writes (ADR 0046), and
+	// authors and the undo window (ADR 0049).
 	ThirdLevel = 3
 	// MaxLevel is the highest level that this version knows.
 	MaxLevel = ThirdLevel
@@ -37,7 +39,7 @@ func Level(cmd []byte) uint64 {
 	switch {
 	case err != nil:
 		return FirstLevel
-	case c.Aliased || c.Numbered:
+	case c.Aliased || c.Numbered || c.Author != author.Author{}:
 		return ThirdLevel
 	case c.contentLevel != nil:
 		return max(c.level, c.contentLevel(c.Body))
@@ -71,7 +73,7 @@ func accessLevel(body []byte) uint64 {
 	p, t := c.SetPolicy, c.SetToken
 	switch {
 	case c.Edit != nil || c.KeepSecret,
-		p != nil && (len(p.Ranges) > 0 || !kv.ValidName(p.Name)),
+		p != nil && (len(p.Ranges) > 0 || !kv.ValidName(p.Name) || slices.Contains(p.Cluster, kv.PermissionAudit)),
 		t != nil && (t.User || t.MorePolicies != "" || t.Since != 0 || !kv.ValidName(t.Name) || !kv.ValidName(t.Policy)):
 		return ThirdLevel
 	case p != nil && slices.Contains(p.Cluster, kv.PermissionCompact):
@@ -81,14 +83,15 @@ func accessLevel(body []byte) uint64 {
 }
 
 func initLevel(body []byte) uint64 {
-	if c := codec.FromJSON[Init](&codec.Decoder{Buf: body}); c.Settings.MaxRevisionKeys != 0 || c.EtcdID != 0 {
+	c := codec.FromJSON[Init](&codec.Decoder{Buf: body})
+	if s := c.Settings; s.MaxRevisionKeys != 0 || s.UndoWindow != 0 || s.UndoWindowBytes != 0 || c.EtcdID != 0 {
 		return ThirdLevel
 	}
 	return FirstLevel
 }
 
 func settingsLevel(body []byte) uint64 {
-	if codec.FromJSON[kv.SettingsChange](&codec.Decoder{Buf: body}).MaxRevisionKeys != nil {
+	if c := codec.FromJSON[kv.SettingsChange](&codec.Decoder{Buf: body}); c.MaxRevisionKeys != nil || c.UndoWindow != nil || c.UndoWindowBytes != nil {
 		return ThirdLevel
 	}
 	return FirstLevel

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/base/author"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/kv"
 )
@@ -30,7 +31,7 @@ func TestCommandLevel(t *testing.T) {
 
 func TestCommandLevelSeesInsideTransactions(t *testing.T) {
 	put, del := kv.Op{Kind: kv.OpPut, Key: "a"}, kv.Op{Kind: kv.OpDelete, Key: "b"}
-	plain, err := EncodeTxn(kv.Txn{Then: []kv.Op{put}}, 0)
+	plain, err := EncodeTxn(kv.Txn{Then: []kv.Op{put}}, 0, author.Author{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,7 +45,7 @@ func TestCommandLevelSeesInsideTransactions(t *testing.T) {
 		"target":       {&condTargetLevels[kv.CondVersion], kv.Txn{If: []kv.Cond{{Key: "a", Target: kv.CondVersion, Op: kv.CmpEqual}}}},
 		"comparison":   {&condOpLevels[kv.CmpLess], kv.Txn{If: []kv.Cond{{Key: "a", Target: kv.CondVersion, Op: kv.CmpLess}}}},
 	} {
-		cmd, err := EncodeTxn(c.txn, 0)
+		cmd, err := EncodeTxn(c.txn, 0, author.Author{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/settkv/sett/internal/base/author"
 	"github.com/settkv/sett/internal/base/numbered"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/kv"
@@ -13,14 +14,14 @@ import (
 // EncodeTxn encodes the command of a client's transaction. receivedAt is the cluster time in milliseconds at which a
 // node received the request, 0 if unknown; it is used only with an idempotency key. EncodeTxn returns invalid-argument
 // or too-large if the transaction could never be applied.
-func EncodeTxn(t kv.Txn, receivedAt uint64) ([]byte, error) {
+func EncodeTxn(t kv.Txn, receivedAt uint64, by author.Author) ([]byte, error) {
 	if n := len(t.If) + max(len(t.Then), len(t.Else)); n > kv.MaxTouchedKeys {
 		return nil, kv.NotApplied(kv.CodeTooLarge, "a transaction may have %d conditions and operations at most, this one has %d; split it", kv.MaxTouchedKeys, n)
 	}
 	if err := ValidateTxn(t); err != nil {
 		return nil, err
 	}
-	size, kind := 64, byte(KindTxn)
+	size, kind := 64+len(by.Name), byte(KindTxn)
 	for c, op := range t.Parts {
 		size += PartBytes(c, op)
 		if op != nil && readsPast(op) {
@@ -36,7 +37,7 @@ func EncodeTxn(t kv.Txn, receivedAt uint64) ([]byte, error) {
 	if t.Once.Key != "" {
 		encodeOnceHead(&e, t.Once, receivedAt)
 	}
-	e.Byte(kind)
+	e.Buf = append(AppendAuthor(e.Buf, by), kind)
 	EncodeTxnBody(&e, &t)
 	if len(e.Buf) > MaxBytes {
 		return nil, kv.NotApplied(kv.CodeTooLarge, "the transaction takes %d bytes, more than %d; split it", len(e.Buf), MaxBytes)

@@ -32,6 +32,7 @@ type Store interface {
 // Config holds the settings of Start. replica.Config documents them.
 type Config struct {
 	ServerID, ClusterName string
+	Settings              kv.ClusterSettings
 	ScrubInterval         time.Duration
 	FSM                   *fsm.FSM
 	Cluster               *cluster.Cluster
@@ -45,8 +46,10 @@ type Jobs struct {
 	cfg        Config
 	store      Store
 	life       context.Context
-	differ     atomic.Int64 // see DifferentDigests
-	handedOver atomic.Int64 // when this node last tried to transfer leadership, in UnixNano
+	differ     atomic.Int64  // see DifferentDigests
+	handedOver atomic.Int64  // when this node last tried to transfer leadership, in UnixNano
+	founder    atomic.Bool   // this process has proposed the identity of its cluster
+	windowRoom atomic.Uint64 // at the last Survey
 	// restart is the time in the last LeaderCommand, if that came from the wall clocks.
 	restart atomic.Pointer[clockReading]
 
@@ -59,6 +62,7 @@ type Jobs struct {
 // Start starts the jobs of every node. All jobs end when life ends.
 func Start(life context.Context, store Store, cfg Config) *Jobs {
 	j := &Jobs{cfg: cfg, store: store, life: life, endTerm: func() {}}
+	j.windowRoom.Store(windowRoom(nil))
 	for _, run := range []func(){j.trim, j.scrub, j.compareDigests} {
 		j.wg.Go(run)
 	}

@@ -95,6 +95,7 @@ func (j *Jobs) watchVoters(ctx context.Context) {
 	disks := newDiskWatch(j.cfg.ServerID)
 	for {
 		servers := j.store.Survey(func() []cluster.ServerStatus { return j.cfg.Cluster.Statuses(ctx) })
+		j.windowRoom.Store(windowRoom(servers))
 		j.logFailure("raise the feature level", j.raiseLevel(ctx, servers))
 		if next := successorWithSpace(j.cfg.ServerID, servers); next != nil {
 			j.handOver(next, fullPause, "this leader's disk is nearly full; transferring leadership to a node with free space; free up space on this disk")
@@ -121,7 +122,10 @@ func (j *Jobs) initCluster(ctx context.Context) error {
 	if j.cfg.FSM.Info().ClusterID != "" {
 		return nil
 	}
-	if _, err := j.propose(ctx, fsm.EncodeInit(j.cfg.Cluster.ClusterID(), j.cfg.ClusterName, j.store.Settings())); err != nil {
+	s := j.cfg.Settings
+	s.UndoWindow, s.UndoWindowBytes = 0, 0 // see initSettings
+	j.founder.Store(true)
+	if _, err := j.propose(ctx, fsm.EncodeInit(j.cfg.Cluster.ClusterID(), j.cfg.ClusterName, s)); err != nil {
 		return err
 	}
 	return j.raiseLevel(ctx, j.cfg.Cluster.Statuses(ctx))
@@ -140,17 +144,21 @@ func (j *Jobs) raiseLevel(ctx context.Context, servers []cluster.ServerStatus) e
 		}
 		j.cfg.Logger.Info("the cluster's feature level has risen, because all members support the new one", "feature_level", level)
 	}
-	return j.initRevisionKeys(ctx, servers)
+	return j.initSettings(ctx, servers)
 }
 
-// initRevisionKeys gives the setting MaxRevisionKeys its first value, once the feature level allows it. Every server
-// applies every delete, so the lowest value that they report counts.
-func (j *Jobs) initRevisionKeys(ctx context.Context, servers []cluster.ServerStatus) error {
+// initSettings gives the settings of the third feature level their first values, once the cluster has it. Every server
+// applies every delete, so the lowest MaxRevisionKeys that they report counts. Only a new cluster gets an undo window:
+// an upgrade must not keep deleted data for longer than the operator has set.
+func (j *Jobs) initSettings(ctx context.Context, servers []cluster.ServerStatus) error {
 	info := j.cfg.FSM.Info()
 	if info.ClusterID == "" || info.Settings.MaxRevisionKeys != 0 || len(servers) == 0 {
 		return nil
 	}
-	first := kv.ClusterSettings{MaxRevisionKeys: kv.MaxRevisionKeysBound}
+	first := kv.ClusterSettings{MaxRevisionKeys: kv.MaxRevisionKeysBound, UndoWindowBytes: j.cfg.Settings.UndoWindowBytes}
+	if j.founder.Load() || info.Revision == 1 {
+		first.UndoWindow = j.cfg.Settings.UndoWindow
+	}
 	for _, s := range servers {
 		first.MaxRevisionKeys = min(first.MaxRevisionKeys, s.MaxRevisionKeys)
 	}
@@ -212,38 +220,6 @@ func (j *Jobs) expire(ctx context.Context, behind *backlog) error {
 	return nil
 }
 
-// compact removes the history that is older than the retention. While no quorum of voters has free space, it
-// removes all history. If that does not help, it also removes the pins that hold history, so that the cluster
-// recovers without an administrator. A full disk of the leader alone costs no history: another voter takes over.
-func (j *Jobs) compact(ctx context.Context, full *int) error {
-	info := j.cfg.FSM.Info()
-	rev := info.Revision
-	if j.store.QuorumFull() {
-		*full++
-	} else {
-		*full = 0
-		s := j.store.Settings()
-		now, keep := j.cfg.FSM.Stamp(), uint64(s.HistoryRetention/time.Millisecond)
-		var err error
-		if rev, err = j.cfg.FSM.Retained(now-min(now, keep), s.HistoryRetentionBytes); err != nil {
-			return err
-		}
-	}
-	if *full > pinsAfter {
-		for _, p := range j.cfg.FSM.Pins() {
-			j.cfg.Logger.Warn("a disk is nearly full: removing a pin that holds history", "pin", p.ID, "revision", p.Revision)
-			if _, err := j.propose(ctx, fsm.EncodeUnpin(p.ID)); err != nil && !errors.Is(err, kv.ErrNotFound) {
-				return err
-			}
-		}
-	}
-	if rev <= info.Oldest {
-		return nil
-	}
-	_, err := j.propose(ctx, fsm.EncodeCompact(rev))
-	return err
-}
-
 // LogSettings logs which cluster settings have changed since the last call. Only the leader calls it. Operators rely on the
 // name of the event and of the settings.
 func (j *Jobs) LogSettings() {
@@ -265,6 +241,8 @@ func (j *Jobs) LogSettings() {
 		{"max_value_bytes", old.MaxValueBytes, now.MaxValueBytes},
 		{"max_request_bytes", old.MaxRequestBytes, now.MaxRequestBytes},
 		{"max_revision_keys", old.RevisionKeys(), now.RevisionKeys()},
+		{"undo_window", kv.FormatDuration(old.UndoWindow), kv.FormatDuration(now.UndoWindow)},
+		{"undo_window_bytes", old.UndoWindowBytes, now.UndoWindowBytes},
 	} {
 		if s.from != s.to {
 			attrs = append(attrs, slog.Group(s.name, "from", s.from, "to", s.to))

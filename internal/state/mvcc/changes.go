@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/base/author"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/kv"
 )
@@ -46,7 +47,8 @@ const (
 	changeKind     = 3
 	changeReplaced = 1 << 2
 	changePieces   = 1 << 3
-	changeFlags    = 1<<4 - 1
+	changeSigned   = 1 << 4 // needs the third feature level; see attribution.go
+	changeFlags    = 1<<5 - 1
 )
 
 // The flags of a block, for a revision that spans several blocks. blockContinued is set if the block's first revision
@@ -67,6 +69,7 @@ type Block struct {
 	Clock      uint64
 	Written    uint64
 	Changes    []Change
+	signatures []signature
 }
 
 // BlockKey returns the key of one of the blocks that end with revision last.
@@ -77,6 +80,10 @@ func (d DataSet) BlockKey(last kv.Revision, part uint32) []byte {
 
 // BlockWriter collects changes into blocks.
 type BlockWriter struct {
+	// Author makes the changes that are added next. It is nil below the third feature level.
+	Author *author.Author
+
+	signer     signer
 	body       codec.Encoder
 	n          uint64
 	from, last kv.Revision
@@ -94,9 +101,12 @@ func (bw *BlockWriter) Add(w *engine.Writer, c *Change, s *State) {
 		bw.End(w, s.Set, c.Rev == bw.last)
 	}
 	if bw.n == 0 {
-		bw.from, bw.began = c.Rev, s.Clock
+		bw.from, bw.began, bw.signer.names = c.Rev, s.Clock, bw.signer.names[:0]
 	}
-	encodeChange(&bw.body, c, bw.from)
+	signed := bw.signer.differs(bw.Author, s.Clock)
+	if encodeChange(&bw.body, c, bw.from, signed); signed {
+		bw.signer.encode(&bw.body, bw.Author, s.Clock)
+	}
 	bw.last, bw.clock, bw.written = c.Rev, s.Clock, s.Written
 	bw.n++
 }
@@ -144,8 +154,12 @@ func DecodeBlock(k, v []byte, changes bool) (*Block, error) {
 	n := d.Count(3)
 	if changes && d.Err == nil {
 		b.Changes = make([]Change, 0, n)
+		var s signer
 		for range n {
-			b.Changes = append(b.Changes, decodeChange(&d, b.From))
+			c, signed := decodeChange(&d, b.From)
+			if b.Changes = append(b.Changes, c); signed {
+				b.signatures = append(b.signatures, s.decode(&d, c.Rev))
+			}
 		}
 		return b, d.End()
 	}
@@ -206,7 +220,8 @@ func (s *Blocks) Next() (*Block, error) {
 func (s *Blocks) Close() { s.it.Close() }
 
 // Retained returns the oldest revision after which all changes are from cluster time ms on, and take at most maxBytes.
-func (im *Image) Retained(ms, maxBytes uint64) (kv.Revision, error) {
+// Each revision counts for its keys and values, and for revisionBytes.
+func (im *Image) Retained(ms, maxBytes, revisionBytes uint64) (kv.Revision, error) {
 	s := &im.State
 	// Clocks and totals never decrease from block to block, so binary search works. lo may be the result, and
 	// everything after hi is kept.
@@ -219,7 +234,7 @@ func (im *Image) Retained(ms, maxBytes uint64) (kv.Revision, error) {
 		if err != nil {
 			return 0, err
 		}
-		if b.Clock < ms || maxBytes > 0 && s.Written-b.Written > maxBytes {
+		if b.Clock < ms || maxBytes > 0 && s.Written-b.Written+uint64(s.Rev-b.Last)*revisionBytes > maxBytes {
 			lo = min(hi, max(b.Last, lo+1))
 		} else {
 			hi = max(lo, b.From-1)
@@ -228,8 +243,11 @@ func (im *Image) Retained(ms, maxBytes uint64) (kv.Revision, error) {
 	return lo, nil
 }
 
-func encodeChange(e *codec.Encoder, c *Change, from kv.Revision) {
+func encodeChange(e *codec.Encoder, c *Change, from kv.Revision, signed bool) {
 	flags := byte(c.Kind)
+	if signed {
+		flags |= changeSigned
+	}
 	if c.Replaced != 0 {
 		flags |= changeReplaced
 	}
@@ -250,9 +268,9 @@ func encodeChange(e *codec.Encoder, c *Change, from kv.Revision) {
 	}
 }
 
-func decodeChange(d *codec.Decoder, from kv.Revision) Change {
+func decodeChange(d *codec.Decoder, from kv.Revision) (c Change, signed bool) {
 	flags := d.Byte()
-	c := Change{KeyChange: KeyChange{Kind: kv.EventType(flags & changeKind), Rev: from + d.Revision(), Key: d.Text()}}
+	c = Change{KeyChange: KeyChange{Kind: kv.EventType(flags & changeKind), Rev: from + d.Revision(), Key: d.Text()}}
 	d.FailIf(flags&^changeFlags != 0 || c.Kind == 0)
 	if flags&changeReplaced != 0 {
 		c.Replaced, c.ReplacedBytes = c.Rev-d.Revision(), d.Uvarint()
@@ -262,7 +280,7 @@ func decodeChange(d *codec.Decoder, from kv.Revision) Change {
 			c.Ended = append(c.Ended, Run{c.Rev - d.Revision(), uint32(d.Uvarint()), uint32(d.Uvarint()), uint32(d.Uvarint())})
 		}
 	}
-	return c
+	return c, flags&changeSigned != 0
 }
 
 // WrittenAt estimates how many bytes were written up to revision rev.

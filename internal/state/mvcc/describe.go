@@ -52,6 +52,9 @@ func Describe(k, v []byte) (string, error) {
 		for _, c := range b.Changes {
 			text += fmt.Sprintf(" %d %v %q,", c.Rev, c.Kind, c.Key)
 		}
+		for _, s := range b.signatures {
+			text += fmt.Sprintf(" from %d at %d %v by %q,", s.rev, codec.Millis(b.Attribution(s.rev).Time), s.Cause, s.Name)
+		}
 		return text, nil
 	case k[0] == spaceExpiry:
 		ms, key, err := SplitTime(rest)

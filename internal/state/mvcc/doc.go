@@ -2,7 +2,7 @@
 // revision, and the indexes beside them (layout.go). It knows nothing of commands or Raft.
 //
 // An Image reads one revision from one commit. RecordWriter, BlockWriter, LeaseTable and Directories add changes to a
-// commit, and GarbageFinder finds what a compaction has made removable.
+// commit, and GarbageFinder finds what a compaction has made removable. Attributions and UndoPlanner read the history for an undo.
 //
 // Invariants:
 //

@@ -3,6 +3,7 @@ package mvcc
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"math"
 	"slices"
 
@@ -138,6 +139,25 @@ func (t *GarbageFinder) Next(im *Image, limit kv.Revision) (g Garbage, err error
 		t.last, t.part = 0, 0 // start again at the first block when the limit has moved
 	}
 	return g, nil
+}
+
+// HistoryBytes returns the part of State.History that belongs to the changes after revision from, up to revision to.
+func (im *Image) HistoryBytes(ctx context.Context, from, to kv.Revision) (size uint64, err error) {
+	bs := im.ReadBlocks(from + 1)
+	bs.start = math.MaxUint64 // as in Next
+	defer bs.Close()
+	for ctx.Err() == nil {
+		b, err := bs.Next()
+		if b == nil || b.From > to {
+			return size, err
+		}
+		for i := range b.Changes {
+			if c := &b.Changes[i]; c.Rev > from && c.Rev <= to {
+				size += c.Cost()
+			}
+		}
+	}
+	return 0, ctx.Err()
 }
 
 // UnusedKeys returns up to limit keys of other data sets than the used ones, which it sorts.

@@ -25,8 +25,9 @@ type Walk struct {
 	// stop, if not nil, returns an error when the walk must end early.
 	stop func() error
 
-	blocks  *Blocks // nil until the next block is read from Image
-	changes []Change
+	blocks  *Blocks     // nil until the next block is read from Image
+	block   *Block      // of the last change
+	changes []Change    // the rest of block
 	covered kv.Revision // last revision of the blocks that were read
 	// at and within are the position of the walk: it has returned the first within changes of revision at. The position
 	// names no block, because an installed snapshot can have other block boundaries. The order of a revision's changes
@@ -154,7 +155,7 @@ func (w *Walk) nextChange() (*Change, error) {
 		if err != nil || block == nil {
 			return nil, err
 		}
-		w.changes = block.Changes
+		w.block, w.changes = block, block.Changes
 		for len(w.changes) > 0 && (w.changes[0].Rev < w.at || w.changes[0].Rev == w.at && skip > 0) {
 			if w.changes[0].Rev == w.at {
 				skip--

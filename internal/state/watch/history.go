@@ -38,6 +38,9 @@ func (r *Reading) Previous(old bool) bool {
 	return r.w.watch.Previous && (!old || !r.w.watch.OptionalPrevious)
 }
 
+// Unpinned returns the field of kv.Watch.
+func (r *Reading) Unpinned() bool { return r.w.watch.Unpinned }
+
 // Range returns the keys whose changes r needs.
 func (r *Reading) Range() kv.Range { return r.w.watch.Range }
 

@@ -1,0 +1,44 @@
+// Package undo connects the two halves of an undo: the state machine plans it from the history, and the gate writes it in
+// ordinary transactions (docs/adr/0049-undo.md).
+package undo
+
+import (
+	"context"
+
+	"github.com/settkv/sett/kv"
+)
+
+// Plan is an undo whose revisions are known.
+type Plan struct {
+	From, To kv.Revision
+	// Each calls visit once for each key that differs from its state before the selected changes, until ctx ends or visit fails.
+	Each func(ctx context.Context, visit func(*Step) error) error
+}
+
+// Step is the part of a plan for one key. It is valid until visit returns.
+type Step struct {
+	kv.UndoKey
+	// Seen is the key's mod revision when the step was planned, or 0 if it was absent.
+	Seen kv.Revision
+	// Load reads the item that a return or a revert puts. Its value has ValueBytes.
+	Load       func() (*kv.Item, error)
+	ValueBytes int
+}
+
+// Op returns the nested transaction that executes a step that is no skip.
+//
+// Invariant (undo keeps later writes): unless overwrite is set, it changes nothing if the key was written after the step was planned.
+func (s *Step) Op(overwrite bool) (kv.Op, error) {
+	t := &kv.Txn{Then: []kv.Op{{Kind: kv.OpDelete, Key: s.Key}}}
+	if !overwrite {
+		t.If = []kv.Cond{{Key: s.Key, Target: kv.CondModRevision, Op: kv.CmpEqual, Number: uint64(s.Seen)}}
+	}
+	if s.Action != kv.UndoRemove {
+		it, err := s.Load()
+		if err != nil {
+			return kv.Op{}, err
+		}
+		t.Then[0] = kv.Op{Kind: kv.OpPut, Key: s.Key, Value: it.Value, ContentType: it.ContentType, ExpiresAt: it.ExpiresAt, Lease: it.Lease}
+	}
+	return kv.Op{Kind: kv.OpTxn, Txn: t}, nil
+}

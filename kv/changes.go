@@ -1,0 +1,182 @@
+package kv
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+// Cause says what has made a revision. The numbers are part of the stored format.
+type Cause uint8
+
+// The causes.
+const (
+	CauseRequest  Cause = iota // an ordinary write, or a revision whose cause is unknown
+	CauseExpiry                // the TTL of keys has run out
+	CauseLeaseEnd              // a lease has expired, or its author has revoked it
+	CauseRestore
+	CauseUndo
+)
+
+var causeNames = []string{CauseRequest: "request", CauseExpiry: "expiry", CauseLeaseEnd: "lease-end", CauseRestore: "restore", CauseUndo: "undo"}
+
+// String returns the cause as the HTTP API spells it.
+func (c Cause) String() string { return nameOf(causeNames, int(c)) }
+
+// ParseCause is the inverse of Cause.String. It returns CauseRequest for an unknown name.
+func ParseCause(name string) Cause { return Cause(max(0, slices.Index(causeNames, name))) }
+
+// Attribution says when a revision was made, and by whom.
+type Attribution struct {
+	// Time is a cluster time with millisecond resolution. It is zero if it is unknown.
+	Time time.Time
+	// Approximate marks a revision that was made below feature level 3. Its Time may be up to five seconds late, and it has no
+	// Author and no Cause.
+	Approximate bool
+	// Author is the name of the token or the user, or else the client's address. It is empty if the cluster made the revision by
+	// itself, or if the caller lacks PermissionAudit.
+	Author string
+	Cause  Cause
+}
+
+// Selection selects changes from the history. A change must meet all fields that are set.
+type Selection struct {
+	// From and To are the first and the last revision.
+	From, To Revision
+	// Since and Until are the first and the last cluster time. They replace From and To.
+	Since, Until time.Time
+	// A key must have one of the Prefixes, and match one of the Patterns. In a pattern, * stands for any bytes, slashes
+	// included, and a backslash makes the next byte literal.
+	Prefixes, Patterns []string
+	// Author needs PermissionAudit.
+	Author string
+}
+
+// maxSelectors bounds the prefixes and patterns of a Selection together, because each is tried on every change.
+const maxSelectors = 1000
+
+// Check rejects a selection that contradicts itself. It also rejects an empty prefix, which is more likely an unset
+// variable than the wish to select all keys.
+func (s *Selection) Check() error {
+	problem := ""
+	switch {
+	case s.From != 0 && !s.Since.IsZero() || s.To != 0 && !s.Until.IsZero():
+		problem = "a bound is given as a revision and as a time; give one of them"
+	case s.To != 0 && s.From > s.To || !s.Until.IsZero() && s.Since.After(s.Until):
+		problem = "the changes end before they begin; swap the bounds"
+	case slices.Contains(s.Prefixes, "") || slices.Contains(s.Patterns, ""):
+		problem = "a prefix or a pattern is empty; leave it out to select all keys"
+	case len(s.Prefixes)+len(s.Patterns) > maxSelectors:
+		return Errorf(CodeInvalidArgument, "there may be %d prefixes and patterns at most", maxSelectors)
+	default:
+		return nil
+	}
+	return Errorf(CodeInvalidArgument, "%s", problem)
+}
+
+// Matcher returns a function that reports whether a key meets the Prefixes and the Patterns.
+func (s *Selection) Matcher() func(key string) bool {
+	prefixes, patterns := s.Prefixes, make([]pattern, len(s.Patterns))
+	for i, text := range s.Patterns {
+		patterns[i] = parsePattern(text)
+	}
+	return func(key string) bool {
+		return (len(prefixes) == 0 || slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(key, p) })) &&
+			(len(patterns) == 0 || slices.ContainsFunc(patterns, func(p pattern) bool { return p.matches(key) }))
+	}
+}
+
+// pattern has the texts before, between and after the stars.
+type pattern []string
+
+func parsePattern(text string) (p pattern) {
+	var part []byte
+	for i := 0; i < len(text); i++ {
+		if text[i] == '*' {
+			p, part = append(p, string(part)), nil
+			continue
+		}
+		if text[i] == '\\' && i+1 < len(text) {
+			i++
+		}
+		part = append(part, text[i])
+	}
+	return append(p, string(part))
+}
+
+func (p pattern) matches(key string) bool {
+	if len(p) == 1 {
+		return key == p[0]
+	}
+	key, ok := strings.CutPrefix(key, p[0])
+	for i := 1; ok && i < len(p)-1; i++ {
+		_, key, ok = strings.Cut(key, p[i])
+	}
+	return ok && strings.HasSuffix(key, p[len(p)-1])
+}
+
+// ChangeKind says how a revision has changed a key.
+type ChangeKind string
+
+// The kinds of change, as the HTTP API spells them.
+const (
+	ChangeCreate ChangeKind = "create"
+	ChangeUpdate ChangeKind = "update"
+	ChangeDelete ChangeKind = "delete"
+	ChangeExpire ChangeKind = "expire"
+)
+
+// ChangesQuery asks for the revisions that have selected changes, the newest first.
+type ChangesQuery struct {
+	Selection
+	// Kinds, if not empty, has the kinds of change to select.
+	Kinds []ChangeKind
+	// Limit is the largest number of revisions, and Keys that of the keys that each of them names. Both are at most
+	// MaxRangeLimit.
+	Limit, Keys int
+}
+
+// Check rejects an invalid query.
+func (q *ChangesQuery) Check() error {
+	for _, k := range q.Kinds {
+		if k != ChangeCreate && k != ChangeUpdate && k != ChangeDelete && k != ChangeExpire {
+			return Errorf(CodeInvalidArgument, "the kind %+.64q is unknown; use create, update, delete or expire", k)
+		}
+	}
+	if q.Limit < 1 || q.Keys < 0 || max(q.Limit, q.Keys) > MaxRangeLimit {
+		return Errorf(CodeInvalidArgument, "a page has 1 to %d revisions, and names 0 to %[1]d keys of each", MaxRangeLimit)
+	}
+	return q.Selection.Check()
+}
+
+// Changes is a page of revisions. It has only the changes of keys that the caller may read.
+type Changes struct {
+	// Revision is the store's newest revision.
+	Revision Revision
+	// The history has the changes after OldestRevision. OldestTime is the time of that revision, or zero if it has none.
+	OldestRevision Revision
+	OldestTime     time.Time
+	Revisions      []RevisionSummary
+	// Next, if not 0, is the Selection.To of the next page. The work for a page is bounded, so even an empty one may have a next.
+	Next Revision
+}
+
+// RevisionSummary describes the selected changes of one revision. That of a restore has no counts and no keys.
+type RevisionSummary struct {
+	Revision Revision
+	Attribution
+	Created, Updated, Deleted, Expired uint64
+	// Prefix is the longest prefix of all keys that is empty or ends in a slash.
+	Prefix string
+	// Keys has the first keys, and at most 1 MiB of them.
+	Keys []ChangedKey
+}
+
+// Count returns the number of changed keys.
+func (r *RevisionSummary) Count() uint64 { return r.Created + r.Updated + r.Deleted + r.Expired }
+
+// ChangedKey is the change of one key.
+type ChangedKey struct {
+	Key  string
+	Kind ChangeKind
+}

@@ -1,0 +1,80 @@
+package kv
+
+// Undo asks to take the selected changes back. Each key gets the value, the content type, the expiry and the lease that it had
+// before them. If another author wrote it between two selected changes, only the changes after that write are taken back.
+type Undo struct {
+	// Selection must have From or Since.
+	Selection
+	// Overwrite also discards the changes of those keys that came after their first selected one.
+	Overwrite bool
+	// DryRun reports the keys, and changes nothing.
+	DryRun bool
+}
+
+// Check rejects an invalid undo.
+func (u *Undo) Check() error {
+	if u.From == 0 && u.Since.IsZero() {
+		return Errorf(CodeInvalidArgument, "name the changes to undo: a revision, or the revision or the time at which they begin")
+	}
+	return u.Selection.Check()
+}
+
+// MaxUndoKeys is the number of keys that an undo changes in one revision. Each takes three parts of a transaction.
+const MaxUndoKeys = MaxTouchedKeys / 3
+
+// UndoAction is the effect of an undo on one key.
+type UndoAction string
+
+// The actions, as the HTTP API spells them.
+const (
+	UndoReturn UndoAction = "return" // a deleted key comes back
+	UndoRevert UndoAction = "revert" // a key gets its earlier value
+	UndoRemove UndoAction = "remove" // a created key is deleted
+	UndoSkip   UndoAction = "skip"   // the key stays as it is
+)
+
+// SkipReason says why an undo leaves a key as it is.
+type SkipReason string
+
+// The reasons, as the HTTP API spells them.
+const (
+	SkipChanged      SkipReason = "changed"       // it was written or deleted again since
+	SkipLeaseEnded   SkipReason = "lease-ended"   // its earlier value had a lease that has ended
+	SkipExpired      SkipReason = "expired"       // its earlier value had a TTL that has run out
+	SkipForeignLease SkipReason = "foreign-lease" // its earlier value had a lease that the caller may not use
+	SkipTooLarge     SkipReason = "too-large"     // the cluster's limits were lowered below the size of the key or its earlier value
+	SkipClaim        SkipReason = "claim"         // it is or was the claim of a lock or an election
+)
+
+// UndoKey reports the effect of an undo on one key.
+type UndoKey struct {
+	Key    string
+	Action UndoAction
+	Reason SkipReason // of UndoSkip
+}
+
+// UndoResult counts the effects of an undo.
+type UndoResult struct {
+	// From and To are the revisions that the selection covers. From is above To if there are none.
+	From, To                             Revision
+	Returned, Reverted, Removed, Skipped uint64
+	// Revisions are those that the undo has made, in order.
+	Revisions []Revision
+}
+
+// Changed returns the number of keys that the undo changes.
+func (r *UndoResult) Changed() uint64 { return r.Returned + r.Reverted + r.Removed }
+
+// Add counts a key with the action a.
+func (r *UndoResult) Add(a UndoAction) {
+	switch a {
+	case UndoReturn:
+		r.Returned++
+	case UndoRevert:
+		r.Reverted++
+	case UndoRemove:
+		r.Removed++
+	case UndoSkip:
+		r.Skipped++
+	}
+}

@@ -149,9 +149,13 @@ func (c *Client) ChangeSettings(ctx context.Context, s kv.SettingsChange) (kv.Cl
 	body := struct {
 		kv.SettingsChange
 		HistoryRetention string `json:"history_retention,omitzero"` // hides the duration of SettingsChange
+		UndoWindow       string `json:"undo_window,omitzero"`
 	}{SettingsChange: s}
 	if s.HistoryRetention != nil {
 		body.HistoryRetention = kv.FormatDuration(*s.HistoryRetention)
+	}
+	if s.UndoWindow != nil {
+		body.UndoWindow = kv.FormatDuration(*s.UndoWindow)
 	}
 	var f wire.Settings
 	if err := c.call(ctx, change(http.MethodPut, "/v1/cluster/settings", body), &f); err != nil {

@@ -88,6 +88,8 @@ type DeleteRangeResult struct {
 	Revision kv.Revision
 	// Replayed is as in WriteResult.
 	Replayed bool
+	// Pages has the revisions that have deleted the keys. It is nil if that was Revision alone.
+	Pages *[]kv.Revision
 }
 
 // DeleteRange deletes all keys in r. The zero Range contains all keys of the store.
@@ -111,7 +113,7 @@ func (c *Client) DeleteRange(ctx context.Context, r kv.Range, o DeleteRangeOptio
 	if err := wire.Unmarshal(a.body, &res); err != nil {
 		return DeleteRangeResult{}, req.unreadable(a, err)
 	}
-	return DeleteRangeResult{Deleted: res.Deleted, Revision: res.Revision, Replayed: replayed(a)}, nil
+	return DeleteRangeResult{Deleted: res.Deleted, Revision: res.Revision, Replayed: replayed(a), Pages: res.Pages}, nil
 }
 
 func rangeRead(r kv.Range, o kv.ReadOptions) request {

@@ -27,6 +27,8 @@ type WatchOptions struct {
 	// Progress makes Next also return batches without events, at least every 10 s. They report
 	// that the watch has reached a later revision.
 	Progress bool
+	// Attributed requests the time of each change, and its author if the token has the permission audit.
+	Attributed bool
 }
 
 // Watcher returns the changes of a range: each change once, in order, and all events of a
@@ -209,6 +211,7 @@ func (w *Watcher) start(ctx context.Context) error {
 	}
 	setParam(r.query, "from", w.next, formatRevision)
 	setFlag(r.query, "previous", w.opts.Previous)
+	setFlag(r.query, "attributed", w.opts.Attributed)
 	a, err := w.c.open(ctx, r)
 	if err != nil {
 		return err

@@ -91,6 +91,9 @@ type Config struct {
 	HistoryRetentionBytes uint64
 	// MaxRevisionKeys counts when the cluster reaches feature level 3, which takes the lowest value of its nodes.
 	MaxRevisionKeys uint64
+	// UndoWindow and UndoWindowBytes count when the cluster is formed. With UndoWindow 0 it has no window.
+	UndoWindow      time.Duration
+	UndoWindowBytes uint64
 
 	// MaxInflightBytes bounds the request bodies and proposals that this node holds at the same time.
 	MaxInflightBytes int64

@@ -108,6 +108,7 @@ func TestDefaults(t *testing.T) {
 		{"max-value-bytes", c.MaxValueBytes, uint64(8 << 20)},
 		{"max-request-bytes", c.MaxRequestBytes, uint64(32 << 20)},
 		{"history-retention", c.HistoryRetention, time.Hour},
+		{"undo-window", c.UndoWindow, 24 * time.Hour},
 		{"history-retention-bytes", c.HistoryRetentionBytes, uint64(0)},
 		{"max-inflight-bytes", c.MaxInflightBytes, int64(64 << 20)},
 		{"limits", [4]int64{int64(c.LimitRequests), c.LimitBytes, int64(c.LimitWatches), int64(c.LimitConnections)}, [4]int64{}},
@@ -235,7 +236,7 @@ func TestValues(t *testing.T) {
 		yaml: "max-request-bytes: 33554432\nbadger:\n  value_log_gc_interval_in_seconds: 120\n  value_log_gc_enabled: false\n  value_log_gc_discard_ratio: 0.7\n  memory_mode: false\n",
 	})
 	c := l.Config
-	if !c.Nonvoter || c.LogLevel != slog.LevelDebug || c.HistoryRetention != 90*time.Second || c.MaxValueBytes != 8<<20 ||
+	if !c.Nonvoter || c.LogLevel != slog.LevelDebug || c.HistoryRetention != 90*time.Second || c.UndoWindow != 90*time.Second || c.MaxValueBytes != 8<<20 ||
 		c.MaxInflightBytes != 64_000_000 || c.ReplaceAfter != 90*time.Second || c.MaxRequestBytes != 32<<20 ||
 		c.Badger.GCInterval != 2*time.Minute || c.Badger.GCEnabled || c.Badger.GCDiscardRatio != 0.7 {
 		t.Errorf("%+v", c)
@@ -412,7 +413,7 @@ func TestNames(t *testing.T) {
 		id data-dir http-addr http-advertise etcd-addr etcd-advertise etcd-cert-login etcd-progress-interval probe-addr trusted-proxies raft-addr raft-advertise gossip-addr gossip-advertise bootstrap-expect join nonvoter
 		cluster-name cluster-secret cluster-secret-file insecure tls-cert tls-key tls-client-ca tls-min-version
 		tls-max-version tls-cipher-suites tls-client-crl tls-client-names tls-client-hosts probe-tls backup-target backup-interval backup-keep backup-keep-for slow-request debug-addr snapshot-interval snapshot-threshold snapshot-threshold-bytes trailing-logs trailing-logs-bytes install-rate max-key-bytes
-		max-value-bytes max-request-bytes max-revision-keys history-retention history-retention-bytes max-inflight-bytes max-connections allowed-hosts cors-origins console limit-requests limit-bytes limit-watches limit-connections audit-log audit-keys replace-after remove-dead-after scrub-interval log-level log-format
+		max-value-bytes max-request-bytes max-revision-keys history-retention history-retention-bytes undo-window undo-window-bytes max-inflight-bytes max-connections allowed-hosts cors-origins console limit-requests limit-bytes limit-watches limit-connections audit-log audit-keys replace-after remove-dead-after scrub-interval log-level log-format
 		gossip-key badger-enabled badger-single-bucket-mode badger-path badger-sync-writes badger-memory-mode badger-mem-table-size badger-num-mem-tables badger-value-log-file-size
 		badger-value-log-max-entries badger-value-threshold badger-num-level0-tables badger-num-level0-tables-stall badger-compression
 		badger-block-cache-size badger-index-cache-size badger-encryption-key-file badger-value-log-gc-enabled

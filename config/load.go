@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	"github.com/spf13/pflag"
 
@@ -62,6 +63,9 @@ func Load(src Sources) (*Loaded, error) {
 		return nil, err
 	}
 	l.Config.IDIsDefault = l.Config.ID == ""
+	if c := &l.Config; c.HistoryRetention < time.Hour && l.sources["undo-window"] == defaultSource { // as in kv.SettingsChange.Apply
+		c.UndoWindow, l.sources["undo-window"] = c.HistoryRetention, "default, from history-retention"
+	}
 	if err := l.derive(machineAddrs); err != nil {
 		return nil, err
 	}

@@ -147,6 +147,12 @@ func nodeSettings() []setting {
 		{name: "history-retention-bytes", def: "0", defDoc: "none", cluster: true,
 			binding: bind(size[uint64](0, kv.HistoryBytesBound), func(c *Config) *uint64 { return &c.HistoryRetentionBytes }),
 			help:    "how many bytes of old revisions stay readable; 0 is no limit"},
+		{name: "undo-window", def: "24h", cluster: true, binding: bind(duration(0, kv.HistoryRetentionBound), func(c *Config) *time.Duration { return &c.UndoWindow }),
+			help: "how long changes can be undone, also beyond history-retention and after etcd's clients have compacted them; deleted values stay on disk that long; " +
+				"0 turns it off; if it is not set, a history-retention of less than 1h replaces it"},
+		{name: "undo-window-bytes", def: "1GiB", cluster: true,
+			binding: bind(size[uint64](kv.UndoWindowBytesFloor, kv.HistoryBytesBound), func(c *Config) *uint64 { return &c.UndoWindowBytes }),
+			help:    "how many bytes of writes the undo window holds; it is shorter if more are written, or if a disk fills"},
 		{name: "max-inflight-bytes", def: "64MiB", binding: bind(size[int64](1<<10, 1<<40), func(c *Config) *int64 { return &c.MaxInflightBytes }),
 			help: "memory for request bodies and proposals in flight on this node; " +
 				"responses get further shares of this size; " +

@@ -25,7 +25,7 @@ const (
 // getBackup serves GET /v1/snapshot: a backup file. The request's timeout bounds only the start. After the start, the
 // client must receive the file at the minimum rate.
 func (s *Server) getBackup(ctx context.Context, x *exchange) error {
-	opts, err := x.params.readOptions()
+	opts, err := x.readOptions(ctx)
 	since, badSince := x.params.revision("since", "revisions begin at 1; leave it out for a full backup")
 	if err := cmp.Or(err, badSince); err != nil {
 		return err

@@ -11,8 +11,15 @@ const pinPrefix = "/v1/pins/"
 
 // postCompact serves POST /v1/compact. It removes the history below a revision that no pin holds.
 func (s *Server) postCompact(ctx context.Context, x *exchange) error {
-	var f wire.Compact
-	if _, err := x.readForm(false, &f); err != nil {
+	var f struct {
+		wire.Compact
+		At string `json:"at"`
+	}
+	_, err := x.readForm(false, &f)
+	if err == nil {
+		f.Revision, err = x.revisionInBody(ctx, f.Revision, f.At)
+	}
+	if err != nil {
 		return err
 	}
 	c, err := x.session.Compact(ctx, f.Revision)
@@ -30,8 +37,14 @@ func (s *Server) getPins(ctx context.Context, x *exchange) error {
 
 // postPin serves POST /v1/pins. It holds the history from a revision on for some time.
 func (s *Server) postPin(ctx context.Context, x *exchange) error {
-	var f wire.HoldHistory
+	var f struct {
+		wire.HoldHistory
+		At string `json:"at"`
+	}
 	body, err := x.readForm(false, &f)
+	if err == nil {
+		f.Revision, err = x.revisionInBody(ctx, f.Revision, f.At)
+	}
 	if err != nil {
 		return err
 	}

@@ -59,7 +59,7 @@ func TestDeletePages(t *testing.T) {
 		f.store.set(items...)
 	}
 	fill()
-	runSteps(t, f, []step{{req: "DELETE /v1/kv?all=true", status: 200, want: body(`{"deleted":20005,"revision":5}` + "\n"), has: map[string]string{"Sett-Revision": "5", "Sett-Replayed": ""}}})
+	runSteps(t, f, []step{{req: "DELETE /v1/kv?all=true", status: 200, want: body(`{"deleted":20005,"revision":5,"pages":[3,4,5]}` + "\n"), has: map[string]string{"Sett-Revision": "5", "Sett-Replayed": ""}}})
 	if n := f.store.txnCount(); n != 3 {
 		t.Errorf("%d transactions", n)
 	}
@@ -69,7 +69,7 @@ func TestDeletePages(t *testing.T) {
 	// A retry with the same key returns the same total and deletes nothing.
 	fill()
 	key := []string{"Idempotency-Key: K"}
-	want := body(`{"deleted":20005,"revision":9}` + "\n")
+	want := body(`{"deleted":20005,"revision":9,"pages":[7,8,9]}` + "\n")
 	runSteps(t, f, []step{{req: "DELETE /v1/kv?prefix=k&atomic=0", headers: key, status: 200, want: want, has: map[string]string{"Sett-Replayed": ""}}})
 	fill()
 	runSteps(t, f, []step{
@@ -89,7 +89,7 @@ func TestDeletePages(t *testing.T) {
 	if p := wantProblem(t, w, 504, kv.CodeOutcomeUnknown); !strings.Contains(p.Detail, "10000 keys were deleted") {
 		t.Errorf("problem %+v", p)
 	}
-	runSteps(t, f, []step{{req: "DELETE /v1/kv?prefix=k&atomic=0", headers: other, status: 200, want: body(`{"deleted":20005,"revision":13}` + "\n"), has: map[string]string{"Sett-Replayed": ""}}})
+	runSteps(t, f, []step{{req: "DELETE /v1/kv?prefix=k&atomic=0", headers: other, status: 200, want: body(`{"deleted":20005,"revision":13,"pages":[11,12,13]}` + "\n"), has: map[string]string{"Sett-Replayed": ""}}})
 	// The store's error advises a retry with the same key, which the client does not know.
 	f.store.onTxn = func(context.Context, kv.Txn) (kv.TxnResult, error) {
 		return kv.TxnResult{}, kv.Unknown(nil, "retry it with its key")
@@ -99,6 +99,6 @@ func TestDeletePages(t *testing.T) {
 	}
 	f.store.onTxn, f.store.txns = nil, nil
 	fill()
-	runSteps(t, f, []step{{req: "DELETE /v1/kv?all=true", status: 200, want: body(`{"deleted":20005,"revision":17}` + "\n")}})
+	runSteps(t, f, []step{{req: "DELETE /v1/kv?all=true", status: 200, want: body(`{"deleted":20005,"revision":17,"pages":[15,16,17]}` + "\n")}})
 	wantParts(t, f.store.txns, 3)
 }

@@ -16,7 +16,7 @@ func (s *Server) getHistory(ctx context.Context, x *exchange) error {
 	if !x.params.has("key") {
 		return badParam("key", "it is missing; name the key, as in /v1/history?key=app/mode")
 	}
-	opts, err := x.params.readOptions()
+	opts, err := x.readOptions(ctx)
 	limit, badLimit := x.params.number("limit", 1, kv.MaxRangeLimit, wire.DefaultLimit)
 	if err := cmp.Or(err, badLimit); err != nil {
 		return err

@@ -32,7 +32,7 @@ func (x *exchange) key() (string, error) {
 
 func (s *Server) getKey(ctx context.Context, x *exchange) error {
 	key, badKey := x.key()
-	opts, badOptions := x.params.readOptions()
+	opts, badOptions := x.readOptions(ctx)
 	ifMatch, badMatch := parseIfMatch(x.r.Header, key)
 	_, err := noneMatch(x.r.Header, 0)
 	if err := cmp.Or(badKey, badOptions, badMatch, err); err != nil {

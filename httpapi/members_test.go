@@ -23,7 +23,7 @@ func TestClusterPages(t *testing.T) {
 	c := f.store.Cluster(t.Context())
 	page := f.do(t, "GET", "/v1/cluster", "").Body.String()
 	if !regexp.MustCompile(fmt.Sprintf(`^\{"id":%q,"name":"sett","leader":"n1","term":%d,"feature_level":\d+,"members":\[\{"id":"n1",.*\}\],`, c.ID, c.Term) +
-		`"settings":\{"history_retention":"1h","history_retention_bytes":0,"max_key_bytes":64,"max_value_bytes":1048576,"max_request_bytes":2097152,"max_revision_keys":100000\}\}\n$`).MatchString(page) {
+		`"settings":\{"history_retention":"1h","history_retention_bytes":0,"max_key_bytes":64,"max_value_bytes":1048576,"max_request_bytes":2097152,"max_revision_keys":100000,"undo_window":"24h","undo_window_bytes":1073741824\}\}\n$`).MatchString(page) {
 		t.Errorf("cluster %s", page)
 	}
 	if w := f.do(t, "POST", "/v1/snapshot", ""); w.Code != 200 || !regexp.MustCompile(`^\{"snapshot_index":[1-9]\d*\}\n$`).Match(w.Body.Bytes()) {
@@ -123,9 +123,9 @@ func TestSettings(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	runSteps(t, f, []step{
-		{req: "PUT /v1/cluster/settings", body: `{}`, status: 200, want: body(`{"history_retention":"1h","history_retention_bytes":0,"max_key_bytes":64,"max_value_bytes":1048576,"max_request_bytes":2097152,"max_revision_keys":100000}` + "\n")},
+		{req: "PUT /v1/cluster/settings", body: `{}`, status: 200, want: body(`{"history_retention":"1h","history_retention_bytes":0,"max_key_bytes":64,"max_value_bytes":1048576,"max_request_bytes":2097152,"max_revision_keys":100000,"undo_window":"24h","undo_window_bytes":1073741824}` + "\n")},
 		{req: "PUT /v1/cluster/settings", body: `{"history_retention":"90m","history_retention_bytes":1000,"max_value_bytes":2000}`, status: 200,
-			want: body(`{"history_retention":"1h30m","history_retention_bytes":1000,"max_key_bytes":64,"max_value_bytes":2000,"max_request_bytes":2097152,"max_revision_keys":100000}` + "\n")},
+			want: body(`{"history_retention":"1h30m","history_retention_bytes":1000,"max_key_bytes":64,"max_value_bytes":2000,"max_request_bytes":2097152,"max_revision_keys":100000,"undo_window":"24h","undo_window_bytes":1073741824}` + "\n")},
 		{req: "PUT /v1/cluster/settings", body: `{"history_retention_bytes":0}`, status: 200},
 		{req: "PUT /v1/kv/a", body: strings.Repeat("x", 2001), status: 413, code: kv.CodeTooLarge},
 	})

@@ -44,6 +44,7 @@ paths:
         - {$ref: "#/components/parameters/max_staleness"}
         - {$ref: "#/components/parameters/min_revision"}
         - {$ref: "#/components/parameters/revision"}
+        - {$ref: "#/components/parameters/at"}
         - {$ref: "#/components/parameters/raw"}
         - {$ref: "#/components/parameters/if-match"}
         - {$ref: "#/components/parameters/if-none-match"}
@@ -209,6 +210,7 @@ paths:
         - {$ref: "#/components/parameters/max_staleness"}
         - {$ref: "#/components/parameters/min_revision"}
         - {$ref: "#/components/parameters/revision"}
+        - {$ref: "#/components/parameters/at"}
         - {$ref: "#/components/parameters/raw"}
         - {name: Accept, in: header, schema: {type: string}}
       responses:
@@ -391,6 +393,7 @@ paths:
         - {$ref: "#/components/parameters/max_staleness"}
         - {$ref: "#/components/parameters/min_revision"}
         - {$ref: "#/components/parameters/revision"}
+        - {$ref: "#/components/parameters/at"}
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: "#/components/schemas/Txn"}}}
@@ -464,6 +467,8 @@ paths:
         - {$ref: "#/components/parameters/end"}
         - {name: from, in: query, description: "the first revision wanted; default: the one after Sett-Revision", schema: {type: integer, format: int64, minimum: 1}}
         - {$ref: "#/components/parameters/previous"}
+        - {$ref: "#/components/parameters/since-time"}
+        - {name: attributed, in: query, description: adds the time and the author to each event, schema: {$ref: "#/components/schemas/Switch"}}
         - {name: Last-Event-ID, in: header, description: "resumes after this revision; overrides from", schema: {type: string}}
         - {name: Accept, in: header, schema: {type: string}}
       responses:
@@ -500,7 +505,13 @@ paths:
         required: true
         content:
           application/json:
-            schema: {type: object, required: [revision], additionalProperties: false, properties: {revision: {$ref: "#/components/schemas/Revision", minimum: 1}}}
+            schema:
+              type: object
+              oneOf: [{required: [revision]}, {required: [at]}]
+              additionalProperties: false
+              properties:
+                revision: {$ref: "#/components/schemas/Revision", minimum: 1}
+                at: {$ref: "#/components/schemas/Moment"}
       responses:
         "200":
           description: The oldest revision that is kept
@@ -517,6 +528,7 @@ paths:
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
+        "410": {$ref: "#/components/responses/Compacted"}
         "413": {$ref: "#/components/responses/TooLarge"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "500": {$ref: "#/components/responses/Internal"}
@@ -559,10 +571,12 @@ paths:
           application/json:
             schema:
               type: object
-              required: [revision, ttl]
+              required: [ttl]
+              oneOf: [{required: [revision]}, {required: [at]}]
               additionalProperties: false
               properties:
                 revision: {$ref: "#/components/schemas/Revision", minimum: 1}
+                at: {$ref: "#/components/schemas/Moment"}
                 ttl: {$ref: "#/components/schemas/TTL", description: at most 24 h}
       responses:
         "200":
@@ -607,6 +621,135 @@ paths:
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/OutcomeUnknown"}
 
+  /v1/revision:
+    parameters: *common
+    get:
+      tags: [history]
+      operationId: getRevision
+      summary: The newest revision that was made by a time
+      parameters:
+        - {name: at, in: query, schema: {$ref: "#/components/schemas/Moment"}}
+        - {$ref: "#/components/parameters/consistency"}
+        - {$ref: "#/components/parameters/max_staleness"}
+        - {$ref: "#/components/parameters/min_revision"}
+      responses:
+        "200":
+          description: The cluster's time, and with at the revision
+          content:
+            application/json:
+              schema: {type: object, required: [now], additionalProperties: false, properties: {now: {type: string, format: date-time}, revision: {$ref: "#/components/schemas/Revision"}}}
+        "307": {$ref: "#/components/responses/Redirect"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "410": {$ref: "#/components/responses/Compacted"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/Timeout"}
+
+  /v1/changes:
+    parameters: *common
+    get:
+      tags: [history]
+      operationId: getChanges
+      summary: The revisions with their times and authors, the newest first
+      description: It has only keys that the token may read. The search for a page is bounded, so even an empty page may have next.
+      parameters:
+        - {$ref: "#/components/parameters/only-revision"}
+        - {$ref: "#/components/parameters/first-revision"}
+        - {$ref: "#/components/parameters/last-revision"}
+        - {$ref: "#/components/parameters/since-time"}
+        - {$ref: "#/components/parameters/until-time"}
+        - {$ref: "#/components/parameters/prefixes"}
+        - {$ref: "#/components/parameters/patterns"}
+        - {$ref: "#/components/parameters/author"}
+        - {name: kind, in: query, description: "some of create, update, delete and expire, with commas between them", schema: {type: string}}
+        - {name: limit, in: query, description: revisions, schema: {type: integer, minimum: 1, maximum: 10000, default: 100}}
+        - {name: key_limit, in: query, description: keys that each revision names, schema: {type: integer, minimum: 0, maximum: 10000, default: 10}}
+      responses:
+        "200":
+          description: A page of revisions
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [revision, oldest_revision, revisions]
+                additionalProperties: false
+                properties:
+                  revision: {$ref: "#/components/schemas/Revision"}
+                  oldest_revision: {$ref: "#/components/schemas/Revision", description: every later change is kept}
+                  oldest_time: {type: string, format: date-time}
+                  revisions: {type: array, items: {$ref: "#/components/schemas/RevisionSummary"}}
+                  next: {$ref: "#/components/schemas/Revision", description: "the parameter to of the next page, in place of until"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/Timeout"}
+
+  /v1/undo:
+    parameters: *common
+    get:
+      tags: [history]
+      operationId: previewUndo
+      summary: The effects that an undo would have
+      parameters:
+        - {$ref: "#/components/parameters/only-revision"}
+        - {$ref: "#/components/parameters/first-revision"}
+        - {$ref: "#/components/parameters/last-revision"}
+        - {$ref: "#/components/parameters/since-time"}
+        - {$ref: "#/components/parameters/until-time"}
+        - {$ref: "#/components/parameters/prefixes"}
+        - {$ref: "#/components/parameters/patterns"}
+        - {$ref: "#/components/parameters/author"}
+        - {$ref: "#/components/parameters/overwrite"}
+      responses:
+        "200":
+          description: A line with begin, one for each key, and one with end or error
+          content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/UndoLine"}}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "410": {$ref: "#/components/responses/Compacted"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/Timeout"}
+    post:
+      tags: [history]
+      operationId: undo
+      summary: Take changes back
+      description: |
+        It needs revision, from or since. Up to 33333 keys and 32 MiB are one transaction. timeout bounds the start, and each
+        transaction. An undo that has ended without the line end continues when it is sent again.
+      parameters:
+        - {$ref: "#/components/parameters/only-revision"}
+        - {$ref: "#/components/parameters/first-revision"}
+        - {$ref: "#/components/parameters/last-revision"}
+        - {$ref: "#/components/parameters/since-time"}
+        - {$ref: "#/components/parameters/until-time"}
+        - {$ref: "#/components/parameters/prefixes"}
+        - {$ref: "#/components/parameters/patterns"}
+        - {$ref: "#/components/parameters/author"}
+        - {$ref: "#/components/parameters/overwrite"}
+        - {$ref: "#/components/parameters/ignored-key"}
+      responses:
+        "200":
+          description: A line with begin, one for each key, and one with end or error
+          content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/UndoLine"}}}
+        "307": {$ref: "#/components/responses/Redirect"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "410": {$ref: "#/components/responses/Compacted"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/Timeout"}
+
   /v1/history:
     parameters: *common
     get:
@@ -622,6 +765,7 @@ paths:
         - {$ref: "#/components/parameters/max_staleness"}
         - {$ref: "#/components/parameters/min_revision"}
         - {$ref: "#/components/parameters/revision"}
+        - {$ref: "#/components/parameters/at"}
       responses:
         "200":
           description: A page of changes. It is empty if the key has not existed since oldest_revision.
@@ -1576,6 +1720,7 @@ paths:
         - {$ref: "#/components/parameters/max_staleness"}
         - {$ref: "#/components/parameters/min_revision"}
         - {$ref: "#/components/parameters/revision"}
+        - {$ref: "#/components/parameters/at"}
         - {name: Accept-Encoding, in: header, schema: {type: string}}
       responses:
         "200":
@@ -1749,6 +1894,16 @@ components:
     consistency: {name: consistency, in: query, schema: {enum: [linearizable, leader, stale], default: linearizable}}
     max_staleness: {name: max_staleness, in: query, description: with stale, schema: {type: string}, example: 5s}
     min_revision: {name: min_revision, in: query, description: waits until the node has reached it, schema: {type: integer, format: int64, minimum: 0}}
+    at: {name: at, in: query, description: a time in place of revision, schema: {$ref: "#/components/schemas/Moment"}}
+    only-revision: {name: revision, in: query, description: only this revision, schema: {type: integer, format: int64, minimum: 1}}
+    first-revision: {name: from, in: query, description: the first revision, schema: {type: integer, format: int64, minimum: 1}}
+    last-revision: {name: to, in: query, description: the last revision, schema: {type: integer, format: int64, minimum: 1}}
+    since-time: {name: since, in: query, description: a time in place of from, schema: {$ref: "#/components/schemas/Moment"}}
+    until-time: {name: until, in: query, description: a time in place of to, schema: {$ref: "#/components/schemas/Moment"}}
+    prefixes: {name: prefix, in: query, description: only keys with one of these prefixes, schema: {type: array, items: {type: string, minLength: 1}}}
+    patterns: {name: match, in: query, description: "only keys that match one of these patterns, in which * is any bytes", schema: {type: array, items: {type: string, minLength: 1}}}
+    author: {name: author, in: query, description: "only changes by this author; needs the permission audit", schema: {type: string, minLength: 1}}
+    overwrite: {name: overwrite, in: query, description: also discards later changes of the same keys, schema: {$ref: "#/components/schemas/Switch"}}
     revision: {name: revision, in: query, description: reads the past, schema: {type: integer, format: int64, minimum: 1}}
     raw: {name: raw, in: query, description: "the stored bytes of one key, whatever Accept says", schema: {$ref: "#/components/schemas/Switch"}}
     request-id: {name: Sett-Request-Id, in: header, description: is echoed in the response and in the node's log, schema: {type: string, maxLength: 128}}
@@ -1893,6 +2048,7 @@ components:
       required: [deleted, revision]
       additionalProperties: false
       properties:
+        pages: {type: array, items: {$ref: "#/components/schemas/Revision"}, description: "the revisions that deleted the keys, if there were several pages"}
         deleted: {type: integer, minimum: 0}
         revision: {$ref: "#/components/schemas/Revision"}
     Loaded:
@@ -2056,7 +2212,7 @@ components:
         auth_revision: {type: integer, minimum: 1}
         policies: {type: array, items: {$ref: "#/components/schemas/Policy"}}
         tokens: {type: array, items: {$ref: "#/components/schemas/Token"}}
-    ClusterRights: {type: array, uniqueItems: true, items: {enum: [members, snapshots, auth, debug, compact]}}
+    ClusterRights: {type: array, uniqueItems: true, items: {enum: [members, snapshots, auth, debug, compact, audit]}}
     PolicyForm:
       type: object
       additionalProperties: false
@@ -2155,6 +2311,56 @@ components:
         lease: {$ref: "#/components/schemas/LeaseID"}
         previous: {$ref: "#/components/schemas/ItemOrNull"}
         last: {const: true, description: this event is the last of its revision}
+        time: {type: string, format: date-time, description: cluster time}
+        approximate: {const: true, description: "the revision was made below feature level 3, up to 5 s before this time"}
+        author: {type: string, description: "the token, the user or the client's address; needs the permission audit"}
+        cause: {enum: [expiry, lease-end, restore, undo], description: absent for an ordinary write}
+    Moment: {type: string, description: "RFC 3339, a time in UTC without a zone, a duration before now, or now", example: 10m}
+    RevisionSummary:
+      type: object
+      required: [revision, keys]
+      additionalProperties: false
+      properties:
+        revision: {$ref: "#/components/schemas/Revision"}
+        time: {type: string, format: date-time, description: cluster time}
+        approximate: {const: true, description: "the revision was made below feature level 3, up to 5 s before this time"}
+        author: {type: string, description: "the token, the user or the client's address; needs the permission audit"}
+        cause: {enum: [expiry, lease-end, restore, undo], description: absent for an ordinary write}
+        created: {type: integer, minimum: 1}
+        updated: {type: integer, minimum: 1}
+        deleted: {type: integer, minimum: 1}
+        expired: {type: integer, minimum: 1}
+        prefix: {type: string, description: the directory that has all keys}
+        prefix_base64: {$ref: "#/components/schemas/Base64"}
+        keys:
+          type: array
+          items:
+            type: object
+            required: [kind]
+            additionalProperties: false
+            properties:
+              key: {type: string}
+              key_base64: {$ref: "#/components/schemas/Base64"}
+              kind: {enum: [create, update, delete, expire]}
+    UndoLine:
+      type: object
+      oneOf: [{required: [begin]}, {required: [action]}, {required: [end]}, {required: [error]}]
+      additionalProperties: false
+      properties:
+        begin: {const: true}
+        end: {const: true}
+        from: {$ref: "#/components/schemas/Revision"}
+        to: {$ref: "#/components/schemas/Revision"}
+        key: {type: string}
+        key_base64: {$ref: "#/components/schemas/Base64"}
+        action: {enum: [return, revert, remove, skip]}
+        reason: {enum: [changed, lease-ended, foreign-lease, expired, too-large, claim]}
+        returned: {type: integer, minimum: 1}
+        reverted: {type: integer, minimum: 1}
+        removed: {type: integer, minimum: 1}
+        skipped: {type: integer, minimum: 1}
+        revisions: {type: array, description: those that the undo has made, items: {$ref: "#/components/schemas/Revision"}}
+        error: {$ref: "#/components/schemas/Problem"}
     WatchLine:
       oneOf:
         - {$ref: "#/components/schemas/Event"}
@@ -2468,6 +2674,8 @@ components:
         max_value_bytes: {type: integer, minimum: 64, maximum: 33554432}
         max_request_bytes: {type: integer, minimum: 1048576, maximum: 67108864}
         max_revision_keys: {type: integer, minimum: 100000, maximum: 10000000, description: absent below feature level 3}
+        undo_window: {type: string, example: 24h, description: absent below feature level 3}
+        undo_window_bytes: {type: integer, minimum: 1048576, description: absent below feature level 3}
     SettingsChange:
       type: object
       additionalProperties: false
@@ -2478,6 +2686,8 @@ components:
         max_value_bytes: {type: [integer, string], pattern: '^[0-9.]+[KM]i?B?$', minimum: 64, maximum: 33554432, example: 8MiB}
         max_request_bytes: {type: [integer, string], pattern: '^[0-9.]+[KM]i?B?$', minimum: 1048576, maximum: 67108864}
         max_revision_keys: {type: integer, minimum: 100000, maximum: 10000000}
+        undo_window: {type: [string, number], description: "a duration or seconds; 0 turns it off", example: 3d}
+        undo_window_bytes: {type: [integer, string], minimum: 1048576, example: 8GiB}
     Status:
       type: object
       required: [id, server_id, role, term, leader, commit_index, applied_index, last_log_index, snapshot_index, revision, oldest_revision, keys, digest, disk, version, feature_level, uptime_s]
@@ -2517,9 +2727,11 @@ components:
             history_bytes: {type: integer, minimum: 0, description: "size of the old revisions, without overhead"}
             free_bytes: {type: integer, minimum: 0}
             full: {type: boolean}
+            undo_bytes: {type: integer, minimum: 0, description: "the part of history_bytes that is compacted for etcd's clients"}
         version: {type: string}
         feature_level: {type: integer, minimum: 0, description: "the cluster's value, as far as this node has applied the log"}
         uptime_s: {type: integer, minimum: 0}
+        oldest_time: {type: string, format: date-time, description: "the time of oldest_revision, back to which an undo reaches"}
     DatabaseStats:
       description: "counters begin at 0 when the node starts; those of the data store also when it installs a snapshot"
       type: object

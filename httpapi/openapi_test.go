@@ -247,6 +247,9 @@ func (d *description) seeSuccess(t *testing.T) {
 		{req: "POST /v1/kv", headers: nd, status: 200, body: `{"begin":true,"by":"a test"}` + "\n" + `{"key":"b","value":"x","ttl":3600,"content_type":"a/b"}` + "\n" + `{"key_base64":"/w==","value_base64":"AP8=","create_revision":2,"mod_revision":3,"version":3,"expires_at":"2031-01-02T03:04:05Z"}` + "\n" + `{"delete":"b"}` + "\n" + `{"delete_base64":"/w=="}` + "\n" + `{"end":true,"count":4,"revision":8}`},
 		{req: "DELETE /v1/kv?prefix=t/", status: 200}, {req: "DELETE /v1/kv?all=true&atomic=0", headers: []string{"Idempotency-Key: d"}, status: 200},
 		{req: "GET /v1/watch?prefix=b&from=3&previous=1", status: 200}, {req: "GET /v1/watch?key=b&from=2", headers: []string{"Accept: text/event-stream", "Last-Event-ID: 2"}, status: 200},
+		{req: "GET /v1/revision?at=now", status: 200}, {req: "GET /v1/kv?at=1h", status: 200}, {req: "GET /v1/watch?since=1h&attributed=1", status: 200},
+		{req: "GET /v1/changes?since=1h&kind=create,delete&limit=2&key_limit=5", status: 200}, {req: "GET /v1/changes?prefix=t/&prefix=b&match=*", status: 200},
+		{req: "GET /v1/undo?from=4&overwrite=1", status: 200}, {req: "POST /v1/undo?revision=4&prefix=t/", status: 200},
 		{req: "GET /v1/history?key=b", status: 200}, {req: "GET /v1/history?key=%ff&limit=1&consistency=stale", status: 200}, {req: "GET /v1/auth/whoami", status: 200},
 		{req: "POST /v1/pins", headers: []string{"Content-Type: application/json"}, body: `{"revision":3,"ttl":"1h"}`, status: 200},
 		{req: "POST /v1/compact", headers: []string{"Content-Type: application/json"}, body: `{"revision":4}`, status: 200},
@@ -290,7 +293,8 @@ func (d *description) seeSuccess(t *testing.T) {
 	steps = append(steps, coordinationSteps()...)
 	steps = append(steps,
 		step{req: "POST /v1/txn", body: `{"then":[{"touch":{"key":"none","ttl":60}}]}`, status: 404}, step{req: "POST /v1/txn", body: `{"then":[{"delete":{"key":"a"}}]}`, headers: []string{"Idempotency-Key: t"}, status: 409},
-		step{req: "GET /v1/history?key=b&revision=2", status: 410},
+		step{req: "GET /v1/history?key=b&revision=2", status: 410}, step{req: "GET /v1/revision?at=1h", status: 410},
+		step{req: "GET /v1/undo?revision=2", status: 410}, step{req: "POST /v1/undo?since=1h", status: 410}, step{req: "POST /v1/compact", body: `{"at":"1h"}`, status: 410},
 		step{req: "GET /v1/kv?revision=2", status: 410}, step{req: "GET /v1/watch?from=2", status: 410}, step{req: "GET /v1/snapshot?since=2", status: 410}, step{req: "POST /v1/pins", body: `{"revision":2,"ttl":"1h"}`, status: 410}, step{req: "DELETE /v1/pins/none", status: 404},
 		step{req: "POST /v1/pins", body: `{"revision":2,"ttl":"1h"}`, headers: []string{"Idempotency-Key: t"}, status: 409}, step{req: "DELETE /v1/pins/none", headers: []string{"Idempotency-Key: t"}, status: 409},
 		step{req: "POST /v1/txn?revision=2", body: `{"then":[{"get":{"key":"a"}}]}`, status: 410},
@@ -396,6 +400,7 @@ func theRequests(backupFile string) []step {
 		{req: "PUT /v1/cluster/settings?", body: `{}`, headers: js}, {req: "GET /v1/status?"}, {req: "GET /badger/stats?"}, {req: "POST /v1/snapshot?"}, {req: "GET /v1/snapshot?"},
 		{req: "GET /v1/snapshot/etcd?"},
 		{req: "PUT /v1/snapshot?", body: backupFile, headers: []string{"Content-Type: application/octet-stream"}},
+		{req: "GET /v1/revision?at=now&"}, {req: "GET /v1/changes?"}, {req: "GET /v1/undo?from=2&"}, {req: "POST /v1/undo?from=2&"},
 		{req: "GET /v1/history?key=k&"}, {req: "GET /v1/auth/whoami?"},
 		{req: "GET /v1/leases?"}, {req: "POST /v1/leases?", body: `{"ttl":"1h"}`, headers: js}, {req: "GET /v1/leases/a?"}, {req: "DELETE /v1/leases/a?"}, {req: "POST /v1/leases/a/renew?"},
 		{req: "GET /v1/locks?"}, {req: "GET /v1/locks/l?"}, {req: "POST /v1/locks/l?lease=a&"}, {req: "DELETE /v1/locks/l?lease=a&"}, {req: "GET /v1/elections/l?"}, {req: "POST /v1/elections/l?lease=a&"},
@@ -474,12 +479,12 @@ func (d *description) seeBadRequests(t *testing.T) {
 		}
 		redirect := s
 		redirect.req, redirect.status = s.req+"redirect=1", 307
-		if strings.HasPrefix(s.req, "GET /v1/kv") || strings.HasPrefix(s.req, "GET /v1/pins") || s.req == "GET /v1/usage?" || s.req == "GET /v1/history?key=k&" || strings.HasPrefix(s.req, "GET /v1/snapshot") {
+		if strings.HasPrefix(s.req, "GET /v1/kv") || strings.HasPrefix(s.req, "GET /v1/pins") || s.req == "GET /v1/usage?" || s.req == "GET /v1/revision?at=now&" || s.req == "GET /v1/history?key=k&" || strings.HasPrefix(s.req, "GET /v1/snapshot") {
 			redirect.req += "&consistency=leader"
 		}
 		f.store.lead("n2", "127.0.0.1:1")
 		switch s.req {
-		case "GET /v1/watch?", "GET /v1/snapshot/etcd?", "GET /v1/auth/whoami?", "GET /v1/auth/policies?", "GET /v1/auth/tokens?", "GET /v1/auth/state?", "GET /v1/auth/policies/p?", "GET /v1/auth/tokens/t?", "GET /v1/quotas?", "GET /v1/top?", "GET /v1/cluster?", "GET /v1/status?", "GET /badger/stats?", "POST /v1/snapshot?": // these concern only the node that is asked
+		case "GET /v1/watch?", "GET /v1/changes?", "GET /v1/undo?from=2&", "GET /v1/snapshot/etcd?", "GET /v1/auth/whoami?", "GET /v1/auth/policies?", "GET /v1/auth/tokens?", "GET /v1/auth/state?", "GET /v1/auth/policies/p?", "GET /v1/auth/tokens/t?", "GET /v1/quotas?", "GET /v1/top?", "GET /v1/cluster?", "GET /v1/status?", "GET /badger/stats?", "POST /v1/snapshot?": // these concern only the node that is asked
 		default:
 			if !isCoordination(s) || !strings.HasPrefix(s.req, "GET ") {
 				d.see(t, f, redirect)

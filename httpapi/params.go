@@ -14,7 +14,8 @@ import (
 	"github.com/settkv/sett/wire"
 )
 
-// params are the decoded query parameters of a request. Each parameter occurs at most once. They are sorted by name.
+// params are the decoded query parameters of a request. They are sorted by name. Each occurs at most once, except the prefixes
+// and patterns that select changes.
 type params []param
 
 type param struct{ name, value string }
@@ -38,7 +39,7 @@ func parseParams(p params, raw string, allowed []string) (params, error) {
 		if !slices.Contains(allowed, name) {
 			return nil, errUnknownParam(name, allowed)
 		}
-		if p.has(name) {
+		if repeats := name == "match" || name == "prefix" && slices.Contains(allowed, "match"); !repeats && p.has(name) {
 			return nil, kv.Errorf(kv.CodeInvalidArgument, "query parameter %s is given twice", quote(name))
 		}
 		if name == "op" || name == "consistency" { // their values are words
@@ -80,6 +81,16 @@ func (p params) get(name string) string {
 	return v
 }
 
+// all returns the values of a parameter that may be repeated.
+func (p params) all(name string) (values []string) {
+	for _, q := range p {
+		if q.name == name {
+			values = append(values, q.value)
+		}
+	}
+	return values
+}
+
 func (p params) has(name string) bool {
 	_, ok := p.lookup(name)
 	return ok
@@ -98,7 +109,7 @@ func (p params) flag(name string) bool {
 // flagParams are the boolean parameters of all routes.
 var flagParams = []string{
 	"timing", "redirect", "numbered", "previous", "reverse", "keys_only", "count_only", "all", "atomic",
-	"keys", "force", "health", "keep_revisions", "verbose", "raw",
+	"keys", "force", "health", "keep_revisions", "verbose", "raw", "attributed", "overwrite",
 }
 
 // checkFlags verifies the values of the boolean parameters.
@@ -170,9 +181,9 @@ func (p params) ttl() (time.Duration, error) {
 	return d, nil
 }
 
-// readParams returns the names of the parameters that readOptions parses.
+// readParams returns the names of the parameters that exchange.readOptions parses.
 func readParams() []string {
-	return []string{"consistency", "max_staleness", "min_revision", "revision"}
+	return []string{"consistency", "max_staleness", "min_revision", "revision", "at"}
 }
 
 // readOptions parses the options that every read takes.

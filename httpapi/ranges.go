@@ -64,7 +64,7 @@ func (s *Server) byKey(one, many endpoint) endpoint {
 
 func (s *Server) getRange(ctx context.Context, x *exchange) error {
 	stream := prefers(x.r.Header.Values("Accept"), ndjson, "application/json")
-	l, err := x.parseListing(stream)
+	l, err := x.parseListing(ctx, stream)
 	if err := cmp.Or(err, x.rejectHeaders("If-Match", "If-None-Match")); err != nil {
 		return err
 	}
@@ -76,10 +76,10 @@ func (s *Server) getRange(ctx context.Context, x *exchange) error {
 }
 
 // parseListing reads the query of a listing.
-func (x *exchange) parseListing(stream bool) (*listing, error) {
+func (x *exchange) parseListing(ctx context.Context, stream bool) (*listing, error) {
 	p := x.params
 	r, badRange := p.rangeOf()
-	opts, badOptions := p.readOptions()
+	opts, badOptions := x.readOptions(ctx)
 	limit, badLimit := p.number("limit", 1, kv.MaxRangeLimit, wire.DefaultLimit)
 	if err := cmp.Or(badRange, badOptions, badLimit); err != nil {
 		return nil, err
@@ -137,8 +137,12 @@ func (s *Server) deleteRange(ctx context.Context, x *exchange) error {
 		return err
 	}
 	if paged := all && !p.has("atomic") || p.has("atomic") && !p.flag("atomic"); paged {
-		n, err := x.session.DeletePages(r, x.once(nil))
-		return x.writeResult(wire.Deleted{Deleted: n, Revision: x.call.Revision}, err)
+		n, pages, err := x.session.DeletePages(r, x.once(nil))
+		res := wire.Deleted{Deleted: n, Revision: x.call.Revision}
+		if len(pages) > 0 && pages[0] != res.Revision {
+			res.Pages = &pages
+		}
+		return x.writeResult(res, err)
 	}
 	x.deletesRange = true
 	result, err := x.session.Txn(ctx, kv.Txn{Then: []kv.Op{{Kind: kv.OpDeleteRange, Range: r}}, Once: x.once(nil)})
@@ -170,20 +174,27 @@ func (s *Server) streamRange(ctx context.Context, x *exchange, l *listing) error
 	out := &pieces{x: x, size: pieceBytes, buf: *buf}
 	count, err := out.lines(sc, l.scan.KeysOnly)
 	*buf = out.buf
+	if err != nil {
+		err = cmp.Or(s.gate.Stopping(), err)
+	}
+	out.end(appendJSONLine(nil, wire.EndExport(sc.Revision(), count)), err)
+	return nil
+}
+
+// end sends the last line of a stream, or one that names err if that is not nil. It then aborts the connection too, so that no
+// client takes the response for complete.
+func (p *pieces) end(last []byte, err error) {
 	switch {
-	case out.err != nil: // the client is gone
+	case p.err != nil: // the client is gone
 	case err != nil:
-		// The last line names the error. The connection is aborted too, so that no client takes the response for
-		// complete.
-		problem, _ := x.problemOf(cmp.Or(s.gate.Stopping(), err))
-		out.buf = appendJSONLine(out.buf, wire.StreamMarker{Error: problem})
-		out.flush()
+		problem, _ := p.x.problemOf(err)
+		p.buf = appendJSONLine(p.buf, wire.StreamMarker{Error: problem})
+		p.flush()
 		panic(http.ErrAbortHandler)
 	default:
-		out.buf = appendJSONLine(out.buf, wire.EndExport(sc.Revision(), count))
-		out.send()
+		p.buf = append(p.buf, last...)
+		p.send()
 	}
-	return nil
 }
 
 // lines sends the results of sc and returns their number.

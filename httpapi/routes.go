@@ -90,8 +90,14 @@ func (s *Server) routeTable() []route {
 		{name: "txn", path: "/v1/txn", methods: only(http.MethodPost, s.postTxn, read...)},
 		{name: "batch", path: wire.BatchPath, methods: only(http.MethodPost, s.postBatch(route{name: routeKey, path: keyPrefix, methods: key()},
 			route{name: routeKeyQuery, path: rangePath, methods: key("key")}))},
-		{name: "watch", path: "/v1/watch", methods: follow(s.getWatch, rangeParams("key", "from", "previous")...)},
+		{name: "watch", path: "/v1/watch", methods: follow(s.getWatch, rangeParams("key", "from", "since", "previous", "attributed")...)},
 		{name: "history", path: "/v1/history", methods: only(http.MethodGet, s.getHistory, append(readParams(), "key", "limit", "after")...)},
+		{name: "revision", path: "/v1/revision", methods: only(http.MethodGet, s.getRevision, "at", "consistency", "max_staleness", "min_revision")},
+		{name: "changes", path: "/v1/changes", methods: only(http.MethodGet, s.getChanges, selectionParams("kind", "limit", "key_limit")...)},
+		{name: "undo", path: "/v1/undo", methods: map[string]endpoint{
+			http.MethodGet:  {handle: s.serveUndo, params: selectionParams("overwrite")},
+			http.MethodPost: {handle: s.serveUndo, params: selectionParams("overwrite"), leader: true},
+		}},
 		{name: "leases", path: "/v1/leases", methods: map[string]endpoint{
 			http.MethodGet: {handle: s.getLeases, params: []string{"limit", "after"}}, http.MethodPost: {handle: s.postLease, leader: true},
 		}},

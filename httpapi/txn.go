@@ -31,7 +31,7 @@ func (s *Server) postTxn(ctx context.Context, x *exchange) error {
 	x.call.ListOps(t)
 	if t.ReadOnly() { // it is a read, and its idempotency key has no effect
 		x.call.Write = false
-		opts, err := x.params.readOptions()
+		opts, err := x.readOptions(ctx)
 		if err != nil {
 			return err
 		}

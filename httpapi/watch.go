@@ -19,7 +19,7 @@ import (
 const watchPieceBytes = 16 << 10
 
 func (s *Server) getWatch(ctx context.Context, x *exchange) error {
-	q, err := x.parseWatch()
+	q, err := x.parseWatch(ctx)
 	if err != nil {
 		return err
 	}
@@ -43,9 +43,9 @@ func (s *Server) getWatch(ctx context.Context, x *exchange) error {
 }
 
 // parseWatch parses the query and the headers of a watch.
-func (x *exchange) parseWatch() (q kv.Watch, err error) {
+func (x *exchange) parseWatch(ctx context.Context) (q kv.Watch, err error) {
 	p := x.params
-	q = kv.Watch{Previous: p.flag("previous"), Progress: x.s.cfg.WatchProgress}
+	q = kv.Watch{Previous: p.flag("previous"), Attributed: p.flag("attributed"), Progress: x.s.cfg.WatchProgress}
 	if p.has("key") {
 		key, badKey := x.key()
 		q.Range = kv.Range{Start: key, End: key + "\x00"}
@@ -55,8 +55,11 @@ func (x *exchange) parseWatch() (q kv.Watch, err error) {
 	}
 	from, badFrom := p.revision("from", "revisions begin at 1; leave it out to watch from now on")
 	last, _, badLast := singleHeader(x.r.Header, "Last-Event-ID")
-	q.From = from
-	if err := cmp.Or(err, badFrom, badLast); err != nil || last == "" {
+	if err := cmp.Or(err, badFrom, badLast); err != nil {
+		return q, err
+	}
+	if last == "" {
+		q.From, err = x.revisionSince(ctx, from)
 		return q, err
 	}
 	n, err := input.Revision(last)

@@ -29,8 +29,9 @@ func (n *Node) serveEtcd(l net.Listener, shared *gate.Gate) {
 		Limits: etcdapi.Limits{TxnOps: n.opts.EtcdTxnOps, WriteBytes: n.opts.EtcdWriteBytes, QuotaBytes: n.opts.EtcdQuotaBytes},
 		StoredBytes: func() int64 {
 			info := n.fsm.Info()
-			return int64(info.LiveBytes + info.HistoryBytes)
+			return int64(info.LiveBytes + info.HistoryBytes - info.UndoBytes)
 		},
+		Floor: func() kv.Revision { return n.fsm.Info().Floor },
 	})
 	n.metrics.registry.MustRegister(etcdapi.Scraper(n.scrapeAsEtcd))
 	n.wg.Go(func() {

@@ -29,7 +29,7 @@ func (n *Node) scrapeAsEtcd(p etcdapi.Page) {
 	p.Gauge("etcd_server_proposals_applied_total", "Applied index. Several writes may share an entry.", float64(info.Applied))
 	p.Gauge("etcd_debugging_mvcc_keys_total", "Live keys.", float64(info.Keys))
 	p.Gauge("etcd_debugging_mvcc_current_revision", "Newest revision of the data on this node.", float64(info.Revision))
-	p.Gauge("etcd_debugging_mvcc_compact_revision", "Oldest revision that is kept.", float64(info.Oldest))
+	p.Gauge("etcd_debugging_mvcc_compact_revision", "Oldest revision that etcd's clients can read.", float64(info.Floor))
 	p.Counter("etcd_mvcc_put_total", "Puts of keys that this node has applied.", float64(puts))
 	p.Counter("etcd_mvcc_delete_total", "Deletions of keys that this node has applied.", float64(deletes))
 	p.Counter("etcd_debugging_lease_renewed_total", "Renewals of leases that this node has served as leader.", float64(leases.Renewals))

@@ -237,5 +237,6 @@ func (n *Node) ownSettings() kv.ClusterSettings {
 	return kv.ClusterSettings{
 		HistoryRetention: n.cfg.HistoryRetention, HistoryRetentionBytes: n.cfg.HistoryRetentionBytes,
 		MaxKeyBytes: n.cfg.MaxKeyBytes, MaxValueBytes: n.cfg.MaxValueBytes, MaxRequestBytes: n.cfg.MaxRequestBytes,
+		UndoWindow: n.cfg.UndoWindow, UndoWindowBytes: n.cfg.UndoWindowBytes,
 	}
 }

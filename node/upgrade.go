@@ -252,7 +252,9 @@ func (n *Node) importKeys(ctx context.Context, src kv.Backup) error {
 		ServerID: n.identity.ServerID, Addr: cmp.Or(n.cfg.RaftAdvertise, n.cfg.RaftAddr), // the leader corrects a wrong address
 		Logs: n.logs.Logs(), Stable: n.logs.Stable(), Snapshots: n.store.Raft(), FSM: fsm.RaftFSM{FSM: n.fsm},
 	}
-	if err := founder.Found(n.fsm.Batch([][]byte{fsm.EncodeInit(clusterID, n.cfg.ClusterName, n.ownSettings())})); err != nil {
+	settings := n.ownSettings()
+	settings.UndoWindow, settings.UndoWindowBytes = 0, 0 // the first feature level has none
+	if err := founder.Found(n.fsm.Batch([][]byte{fsm.EncodeInit(clusterID, n.cfg.ClusterName, settings)})); err != nil {
 		return err
 	}
 	return n.fsm.Scrub(ctx)

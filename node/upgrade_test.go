@@ -46,7 +46,7 @@ func upgradeAndCompare(t *testing.T, cfg config.Config) kv.ClusterSettings {
 		t.Errorf("the node has %d keys that differ from the %d of the old version", len(got), len(want))
 	}
 	settings := n.FSM().Info().Settings
-	settings.MaxRevisionKeys = 0 // format 1 lacks it, so the leader chooses it at some moment
+	settings.MaxRevisionKeys, settings.UndoWindowBytes = 0, 0 // format 1 lacks them, so the leader chooses them at some moment
 	return settings
 }
 

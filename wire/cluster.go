@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"time"
@@ -15,28 +16,39 @@ type Settings struct {
 	MaxKeyBytes           uint64 `json:"max_key_bytes"`
 	MaxValueBytes         uint64 `json:"max_value_bytes"`
 	MaxRequestBytes       uint64 `json:"max_request_bytes"`
-	MaxRevisionKeys       uint64 `json:"max_revision_keys,omitzero"` // absent below feature level 3
+	MaxRevisionKeys       uint64 `json:"max_revision_keys,omitzero"` // absent below feature level 3, like the next two
+	UndoWindow            string `json:"undo_window,omitzero"`
+	UndoWindowBytes       uint64 `json:"undo_window_bytes,omitzero"`
 }
 
 // NewSettings converts cluster settings to their JSON form.
 func NewSettings(s kv.ClusterSettings) Settings {
+	window := ""
+	if s.UndoWindow != 0 || s.UndoWindowBytes != 0 {
+		window = kv.FormatDuration(s.UndoWindow)
+	}
 	return Settings{
 		kv.FormatDuration(s.HistoryRetention), s.HistoryRetentionBytes,
-		s.MaxKeyBytes, s.MaxValueBytes, s.MaxRequestBytes, s.MaxRevisionKeys,
+		s.MaxKeyBytes, s.MaxValueBytes, s.MaxRequestBytes, s.MaxRevisionKeys, window, s.UndoWindowBytes,
 	}
 }
 
 // Settings converts s to cluster settings.
 func (s *Settings) Settings() (kv.ClusterSettings, error) {
-	d, err := time.ParseDuration(s.HistoryRetention)
-	if err != nil {
-		err = fmt.Errorf(`history_retention %s is not a duration such as "1h" or "30m"`, Quote(s.HistoryRetention))
+	parse := func(name, text string) (time.Duration, error) {
+		d, err := time.ParseDuration(text)
+		if err != nil {
+			err = fmt.Errorf(`%s %s is not a duration such as "1h" or "30m"`, name, Quote(text))
+		}
+		return d, err
 	}
+	d, badRetention := parse("history_retention", s.HistoryRetention)
+	window, badWindow := parse("undo_window", cmp.Or(s.UndoWindow, "0"))
 	return kv.ClusterSettings{
 		HistoryRetention: d, HistoryRetentionBytes: s.HistoryRetentionBytes,
 		MaxKeyBytes: s.MaxKeyBytes, MaxValueBytes: s.MaxValueBytes, MaxRequestBytes: s.MaxRequestBytes,
-		MaxRevisionKeys: s.MaxRevisionKeys,
-	}, err
+		MaxRevisionKeys: s.MaxRevisionKeys, UndoWindow: window, UndoWindowBytes: s.UndoWindowBytes,
+	}, cmp.Or(badRetention, badWindow)
 }
 
 // ParseSettings parses a body that contains the settings to change. It rejects unknown fields and values out of
@@ -49,6 +61,8 @@ func ParseSettings(body []byte) (c kv.SettingsChange, err error) {
 		MaxValueBytes         *size   `json:"max_value_bytes"`
 		MaxRequestBytes       *size   `json:"max_request_bytes"`
 		MaxRevisionKeys       *uint64 `json:"max_revision_keys"`
+		UndoWindow            *Span   `json:"undo_window"`
+		UndoWindowBytes       *size   `json:"undo_window_bytes"`
 	}
 	if err := Parse(body, &f); err != nil {
 		return c, err
@@ -56,7 +70,7 @@ func ParseSettings(body []byte) (c kv.SettingsChange, err error) {
 	c = kv.SettingsChange{
 		HistoryRetention: (*time.Duration)(f.HistoryRetention), HistoryRetentionBytes: (*uint64)(f.HistoryRetentionBytes),
 		MaxKeyBytes: (*uint64)(f.MaxKeyBytes), MaxValueBytes: (*uint64)(f.MaxValueBytes), MaxRequestBytes: (*uint64)(f.MaxRequestBytes),
-		MaxRevisionKeys: f.MaxRevisionKeys,
+		MaxRevisionKeys: f.MaxRevisionKeys, UndoWindow: (*time.Duration)(f.UndoWindow), UndoWindowBytes: (*uint64)(f.UndoWindowBytes),
 	}
 	if err := c.Check(); err != nil {
 		return kv.SettingsChange{}, badBody("has a bad value: %s", kv.AsError(err).Msg)
@@ -124,6 +138,8 @@ type (
 	Deleted struct {
 		Deleted  uint64      `json:"deleted"`
 		Revision kv.Revision `json:"revision"`
+		// Pages has the revisions that have deleted the keys, unless that was Revision alone. A pointer keeps the type comparable.
+		Pages *[]kv.Revision `json:"pages,omitzero"`
 	}
 	// Page is one page of a listing.
 	Page struct {

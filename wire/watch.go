@@ -22,7 +22,7 @@ func AppendEvent(dst []byte, e *kv.Event, previous bool, next func([]byte) []byt
 	if previous {
 		dst = AppendItem(append(dst, `,"previous":`...), e.Previous, next)
 	}
-	return dst
+	return appendAttribution(dst, e.Attribution)
 }
 
 // EventEnd returns the end of an event's line. last marks the last event of a revision.
@@ -85,6 +85,7 @@ func ParseWatchLine(data []byte) (l WatchLine, err error) {
 		itemForm
 		Previous *kv.Item `json:"previous"`
 		Last     bool     `json:"last"`
+		Attribution
 		WatchFailure
 	}
 	if err := Unmarshal(data, &f); err != nil {
@@ -92,6 +93,9 @@ func ParseWatchLine(data []byte) (l WatchLine, err error) {
 	}
 	l.Revision, l.Last = f.Revision, f.Last
 	e := &kv.Event{Revision: f.Revision, Previous: f.Previous}
+	if !f.Time.IsZero() {
+		e.Attribution = new(f.attribution())
+	}
 	switch f.Type {
 	case "progress", "restored":
 		l.Restored = f.Type == "restored"

@@ -24,13 +24,13 @@ func TestForms(t *testing.T) {
 		form any
 		want string
 	}{
-		{Settings{"1h", 0, 64, 8 << 20, 32 << 20, 0}, `{"history_retention":"1h","history_retention_bytes":0,"max_key_bytes":64,"max_value_bytes":8388608,"max_request_bytes":33554432}`},
+		{Settings{"1h", 0, 64, 8 << 20, 32 << 20, 0, "", 0}, `{"history_retention":"1h","history_retention_bytes":0,"max_key_bytes":64,"max_value_bytes":8388608,"max_request_bytes":33554432}`},
 		{Cluster{kv.ClusterInfo{ID: "c", Name: "sett", Leader: "n1", Term: 3, FeatureLevel: 1, Members: []kv.Member{}}, NewSettings(kv.ClusterSettings{HistoryRetention: 90 * time.Minute})},
 			`{"id":"c","name":"sett","leader":"n1","term":3,"feature_level":1,"members":[],"settings":{"history_retention":"1h30m","history_retention_bytes":0,"max_key_bytes":0,"max_value_bytes":0,"max_request_bytes":0}}`},
 		{Transfer{}, `{}`}, {Transfer{&to}, `{"to":"n2"}`}, {Leader{"n2"}, `{"leader":"n2"}`}, {Snapshot{7}, `{"snapshot_index":7}`},
 		{Compact{4}, `{"revision":4}`}, {Compaction{3, []string{}}, `{"compacted_to":3,"held_by":[]}`}, {Compaction{3, []string{"p"}}, `{"compacted_to":3,"held_by":["p"]}`},
 		{HoldHistory{4, TTL(time.Hour)}, `{"revision":4,"ttl":"1h0m0s"}`}, {Pins{[]Pin{{"p", 4, end}}}, `{"pins":[{"id":"p","revision":4,"expires_at":"2030-01-02T03:04:05Z"}]}`},
-		{Loaded{Applied: 5, Revision: 9}, `{"applied":5,"revision":9}`}, {Deleted{5, 9}, `{"deleted":5,"revision":9}`},
+		{Loaded{Applied: 5, Revision: 9}, `{"applied":5,"revision":9}`}, {Deleted{Deleted: 5, Revision: 9}, `{"deleted":5,"revision":9}`},
 		{BeginExport(9, "a"), `{"begin":true,"revision":9,"prefix":"a"}`}, {BeginExport(9, "\xff"), `{"begin":true,"revision":9,"prefix_base64":"/w=="}`}, {EndExport(9, 0), `{"end":true,"count":0,"revision":9}`},
 		{StreamMarker{Error: &Problem{Type: "t", Title: "T", Status: 410, Code: kv.CodeCompacted, OldestRevision: &rev, Applied: &count}}, `{"error":{"type":"t","title":"T","status":410,"code":"compacted","oldest_revision":0,"applied":0}}`},
 		{WatchFailure{"error", kv.CodeNotReady, "stopping", nil}, `{"type":"error","code":"not-ready","detail":"stopping"}`},

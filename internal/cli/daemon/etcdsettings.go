@@ -75,7 +75,7 @@ func applyChangedFlags(ctx context.Context, n *node.Node, plan *etcdflags.Plan, 
 // setSettings retries a change until it is applied. It returns false if ctx ends first.
 func setSettings(ctx context.Context, n *node.Node, change kv.SettingsChange, log *slog.Logger) bool {
 	for {
-		s, err := n.Replica().Own().SetSettings(ctx, change, new(kv.Trace))
+		s, err := setKeepingWindow(ctx, n, change)
 		if err == nil {
 			log.Info("the changed flags hold for the whole cluster",
 				"history_retention", kv.FormatDuration(s.HistoryRetention), "max_request_bytes", s.MaxRequestBytes)
@@ -86,6 +86,21 @@ func setSettings(ctx context.Context, n *node.Node, change kv.SettingsChange, lo
 		}
 		log.Warn("could not apply the changed flags yet", "error", err)
 	}
+}
+
+// setKeepingWindow applies a change without shortening the undo window, which outlasts etcd's compaction.
+func setKeepingWindow(ctx context.Context, n *node.Node, change kv.SettingsChange) (kv.ClusterSettings, error) {
+	own := n.Replica().Own()
+	if change.HistoryRetention != nil {
+		// A linearizable read brings this node's settings up to date.
+		if _, err := own.Pins(ctx, kv.ReadOptions{}, new(kv.Trace)); err != nil {
+			return kv.ClusterSettings{}, err
+		}
+		if window := n.Replica().Settings().UndoWindow; window != 0 {
+			change.UndoWindow = &window
+		}
+	}
+	return own.SetSettings(ctx, change, new(kv.Trace))
 }
 
 // compactEvery is etcd's interval in the compaction mode revision. Slow watchers rely on it.
@@ -102,9 +117,9 @@ func keepRevisions(ctx context.Context, n *node.Node, keep uint64, log *slog.Log
 
 func compactAllBut(ctx context.Context, n *node.Node, keep uint64) error {
 	info := n.FSM().Info()
-	if leader, _ := n.Replica().Leader(); leader.ServerID != n.ServerID() || uint64(info.Revision-info.Oldest) <= keep {
+	if leader, _ := n.Replica().Leader(); leader.ServerID != n.ServerID() || uint64(info.Revision-info.Floor) <= keep {
 		return nil
 	}
-	_, err := n.Replica().Own().Compact(ctx, info.Revision-kv.Revision(keep), new(kv.Trace))
+	_, _, err := n.Replica().Own().CompactOnce(ctx, info.Revision-kv.Revision(keep), new(kv.Trace))
 	return err
 }

@@ -17,8 +17,8 @@ func TestCompactionKeepsTheNewestRevisions(t *testing.T) {
 	}
 	for _, keep := range []uint64{3, 100} { // the second has nothing to compact
 		err := compactAllBut(t.Context(), n, keep)
-		if info := n.FSM().Info(); err != nil || info.Oldest != info.Revision-3 {
-			t.Errorf("keep %d: the history is from %d to %d: %v", keep, info.Oldest, info.Revision, err)
+		if info := n.FSM().Info(); err != nil || info.Floor != info.Revision-3 {
+			t.Errorf("keep %d: the history is from %d to %d: %v", keep, info.Floor, info.Revision, err)
 		}
 	}
 }

@@ -93,6 +93,7 @@ func (p *Plan) translate(v values, environ []string) error {
 	p.Defaults = map[string]string{
 		"id": "default", "data-dir": name + ".etcd", "tls-min-version": "1.2",
 		"max-key-bytes": strconv.Itoa(kv.MaxKeyBytesBound), "history-retention": kv.FormatDuration(kv.HistoryRetentionBound),
+		"undo-window": "24h", // also with a short --auto-compaction-retention
 	}
 	for flag, setting := range map[string]string{
 		"name": "id", "data-dir": "data-dir", "cert-file": "tls-cert", "key-file": "tls-key", "trusted-ca-file": "tls-client-ca",

@@ -115,6 +115,10 @@ func (a adminService) HashKV(ctx context.Context, req *pb.HashKVRequest) (*pb.Ha
 		return nil, err
 	}
 	defer sc.Close()
+	floor := a.cfg.Floor()
+	if req.GetRevision() > 0 && sc.Revision() < floor {
+		return nil, rpctypes.ErrGRPCCompacted
+	}
 	hash := crc32.New(castagnoli)
 	var fields []byte
 	for ctx.Err() == nil && sc.Next() {
@@ -130,7 +134,7 @@ func (a adminService) HashKV(ctx context.Context, req *pb.HashKVRequest) (*pb.Ha
 	if err := cmp.Or(ctx.Err(), sc.Err()); err != nil {
 		return nil, err
 	}
-	return &pb.HashKVResponse{Header: a.header(0), Hash: cmp.Or(hash.Sum32(), emptyHash), HashRevision: int64(sc.Revision()), CompactRevision: int64(session.Status().OldestRevision)}, nil
+	return &pb.HashKVResponse{Header: a.header(0), Hash: cmp.Or(hash.Sum32(), emptyHash), HashRevision: int64(sc.Revision()), CompactRevision: int64(floor)}, nil
 }
 
 func (a adminService) Hash(ctx context.Context, _ *pb.HashRequest) (*pb.HashResponse, error) {

@@ -93,7 +93,7 @@ func (s *Server) WithQuota(ready []kv.Check) []kv.Check {
 
 // sizes returns etcd's size of the database, and the size at which puts fail.
 func (s *Server) sizes(d kv.DiskStatus) (size, quota int64) {
-	stored := int64(max(d.LiveBytes+d.HistoryBytes, 1))
+	stored := int64(max(d.LiveBytes+d.HistoryBytes-d.UndoBytes, 1))
 	if limit := s.cfg.Limits.QuotaBytes; limit > 0 {
 		return stored, min(limit, stored+int64(d.FreeBytes))
 	}

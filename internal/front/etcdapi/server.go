@@ -58,6 +58,8 @@ type Config struct {
 	Limits      Limits
 	// StoredBytes returns the size that Limits.QuotaBytes bounds. It is called for each write.
 	StoredBytes func() int64
+	// Floor returns the oldest revision that is not compacted for etcd's clients.
+	Floor func() kv.Revision
 	// Trim removes the compacted history from this node.
 	Trim func(ctx context.Context) (removed int, err error)
 	// Histograms adds the metric grpc_server_handling_seconds.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/settkv/sett/internal/base/author"
 	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/internal/base/staged"
 	"github.com/settkv/sett/kv"
@@ -84,6 +85,7 @@ type Call struct {
 	span    Span       // nil unless the call is traced
 	carries bool       // see Carry
 	staged  staged.Txn // from Stage until Txn
+	author  author.Author
 }
 
 // Begin begins a call. ctx ends when the client is gone; it has no timeout. The caller must call End.
@@ -198,6 +200,12 @@ func (c *Call) awaitLogin(ctx context.Context) error {
 	default:
 		return budget.Overloaded()
 	}
+}
+
+// writing returns a context for the call's writes. The backend records the client's address as their author, unless it has a token.
+func (c *Call) writing(ctx context.Context) context.Context {
+	c.author.Name = Host(c.Remote)
+	return author.With(ctx, &c.author)
 }
 
 // Authenticated reports whether the caller had a valid token at the login, or needed none.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/settkv/sett/internal/base/undo"
 	"github.com/settkv/sett/kv"
 )
 
@@ -16,6 +17,9 @@ type extendedBackend interface {
 	List(ctx context.Context, q kv.Scan, o kv.ReadOptions, w *kv.Trace) (kv.Listing, error)
 	CompactOnce(ctx context.Context, rev kv.Revision, w *kv.Trace) (kv.Compaction, kv.Revision, error)
 	Identity(ctx context.Context) (kv.Identity, error)
+	RevisionAt(ctx context.Context, at time.Time, o kv.ReadOptions, w *kv.Trace) (kv.Revision, error)
+	Changes(ctx context.Context, q kv.ChangesQuery, admit kv.Admit, w *kv.Trace) (kv.Changes, error)
+	PlanUndo(ctx context.Context, q kv.Undo, w *kv.Trace) (undo.Plan, error)
 	// RestoreExactly restores the revisions of a backup too.
 	RestoreExactly(ctx context.Context, b kv.BackupFiles, w *kv.Trace) (kv.Restored, error)
 

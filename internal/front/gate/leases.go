@@ -41,7 +41,7 @@ func (s Session) Revoke(ctx context.Context, id kv.LeaseID, once kv.Idempotency)
 	b, unsupported := c.extended()
 	return s.write(id.String(), cmp.Or(CheckIdempotencyKey(once.Key), unsupported), func() (err error) {
 		c.note(top.Use{Writes: 1})
-		c.Revision, c.Replayed, err = b.Revoke(c.bound(ctx), id, once, &c.Trace)
+		c.Revision, c.Replayed, err = b.Revoke(c.writing(c.bound(ctx)), id, once, &c.Trace)
 		return err
 	})
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// A bulk load and a paged delete can be too big for one transaction, so they are executed in parts. Each part has an idempotency
+// A bulk load, a paged delete and an undo can be too big for one transaction, so they are executed in parts. Each part has an idempotency
 // key, so that the backend can retry it if its response is lost.
 
 // deletePageKeys is the number of keys that one part of a paged delete deletes.
@@ -46,7 +46,7 @@ func (s Session) part(ctx context.Context, ops []kv.Op, once kv.Idempotency) (re
 	if err := s.admitTxnMemory(ctx, t); err != nil {
 		return res, err
 	}
-	res, err = c.backend.Txn(ctx, t, &c.Trace)
+	res, err = c.backend.Txn(c.writing(ctx), t, &c.Trace)
 	c.noteTxn(&t, &res, err != nil)
 	if once.Key == "" && errors.Is(err, kv.ErrOutcomeUnknown) { // the backend advises a retry with a key that the client doesn't know
 		return res, kv.Unknown(err, "the last batch may have been applied: the leader's response was lost")
@@ -83,15 +83,18 @@ func (s Session) Load(read func(apply Apply) error) error {
 	})
 }
 
-// DeletePages deletes a range in parts, and returns the number of keys. Under an idempotency key, a retry continues where the
-// last attempt ended.
-func (s Session) DeletePages(r kv.Range, once kv.Idempotency) (total uint64, err error) {
+// DeletePages deletes a range in parts, and returns the number of keys. pages has the revisions that it has made.
+// Under an idempotency key, a retry continues where the last attempt ended.
+func (s Session) DeletePages(r kv.Range, once kv.Idempotency) (total uint64, pages []kv.Revision, err error) {
 	key, replayed := once.Key, true
 	err = s.write("", cmp.Or(r.Check(), CheckIdempotencyKey(key)), func() error {
 		for page := 1; ; page++ {
 			res, err := s.part(s.c.ctx, []kv.Op{{Kind: kv.OpDeleteRange, Range: r, Limit: deletePageKeys}}, once)
 			if err == nil {
 				total, replayed = total+res.Ops[0].Deleted, replayed && res.Replayed
+				if res.Ops[0].Deleted > 0 {
+					pages = append(pages, res.Revision)
+				}
 				if !res.Ops[0].More {
 					s.c.Revision, s.c.Replayed = res.Revision, replayed && key != ""
 					return nil
@@ -109,5 +112,5 @@ func (s Session) DeletePages(r kv.Range, once kv.Idempotency) (total uint64, err
 			}
 		}
 	})
-	return total, err
+	return total, pages, err
 }

@@ -55,7 +55,7 @@ func (c *Call) restore(file io.Reader, exact bool) (res kv.Restored, err error) 
 	if meter.BackupFiles, err = backup.NewReader(meter); err != nil {
 		return res, err
 	}
-	return restore(c.ctx, meter, &c.Trace)
+	return restore(c.writing(c.ctx), meter, &c.Trace)
 }
 
 // upload reads a file until the gate drains.

@@ -95,7 +95,7 @@ func (s Session) Txn(ctx context.Context, t kv.Txn) (res kv.TxnResult, err error
 			res, err = c.staged.Result(c.bound(ctx))
 			c.staged = nil
 		} else if err = s.admitTxnMemory(ctx, t); err == nil {
-			res, err = c.backend.Txn(budget.With(c.bound(ctx), &c.Hold), t, &c.Trace)
+			res, err = c.backend.Txn(budget.With(c.writing(c.bound(ctx)), &c.Hold), t, &c.Trace)
 		} else {
 			return err
 		}
@@ -115,7 +115,7 @@ func (s Session) Txn(ctx context.Context, t kv.Txn) (res kv.TxnResult, err error
 func (s Session) Stage(t kv.Txn) staged.Txn {
 	c := s.c
 	if t.Patient = false; c.Metered && c.g.cfg.Stage != nil && CheckIdempotencyKey(t.Once.Key) == nil && s.admitTxnMemory(expired, t) == nil {
-		c.staged = c.g.cfg.Stage(expired, c.backend, t, &c.Trace)
+		c.staged = c.g.cfg.Stage(c.writing(expired), c.backend, t, &c.Trace)
 	}
 	return c.staged
 }

@@ -49,7 +49,7 @@ var ours = map[string][]string{
 
 	// Offers the whole store on every node.
 	"internal/state/maintenance": {"kv", "fsm", "cluster", "internal/base/sleep"},
-	"replica":                    {"kv", "fsm", "consensus", "cluster", "peer", "internal/state/maintenance", "internal/base/sleep", "internal/base/budget", "internal/base/arrival", "internal/base/staged", "internal/base/login", "internal/base/numbered"},
+	"replica":                    {"kv", "fsm", "consensus", "cluster", "peer", "internal/state/maintenance", "internal/base/sleep", "internal/base/budget", "internal/base/arrival", "internal/base/author", "internal/base/undo", "internal/base/staged", "internal/base/login", "internal/base/numbered"},
 
 	// The API, its client and the configuration. None of them imports another.
 	"httpapi": {"kv", "wire", "backup", "internal/front/httprules", "internal/base/budget", "internal/front/gate", "internal/front/listener", "internal/front/locks", "internal/front/dump", "internal/base/arrival", "internal/base/deadline", "internal/base/staged", "internal/front/console"},
@@ -60,7 +60,7 @@ var ours = map[string][]string{
 	// Accepts the connections of all front ends.
 	"internal/front/listener": {"kv", "internal/base/seldom"},
 	// The limits, the rules and the audit log of all front ends.
-	"internal/front/gate": {"kv", "backup", "internal/base/staged", "internal/base/budget", "internal/front/listener", "internal/base/seldom", "internal/base/sleep", "internal/front/etcdauth", "internal/front/etcdfile", "internal/front/top"},
+	"internal/front/gate": {"kv", "backup", "internal/base/author", "internal/base/undo", "internal/base/staged", "internal/base/budget", "internal/front/listener", "internal/base/seldom", "internal/base/sleep", "internal/front/etcdauth", "internal/front/etcdfile", "internal/front/top"},
 	// Counts the busiest prefixes, keys and clients.
 	"internal/front/top": {"kv", "internal/base/sleep"},
 	// The rules about proxies, tokens and browsers that both ports share.
@@ -90,16 +90,16 @@ var ours = map[string][]string{
 	"fsm": {
 		"kv", "engine", "snapshot", "internal/base/budget", "internal/state/clock", "internal/state/watch", "internal/state/codec",
 		"internal/state/command", "internal/state/mvcc", "internal/state/integrity", "internal/state/leasetimer", "internal/state/cost",
-		"internal/state/accessedit", "internal/state/results",
+		"internal/state/accessedit", "internal/state/results", "internal/base/author", "internal/base/undo",
 	},
 	"snapshot": {"kv", "engine", "internal/base/files", "internal/storage/framing"},
 
 	// The parts of the state machine. The format of the log and the keyspaces don't know each other.
 	"internal/state/codec":      {"kv"},
 	"internal/state/accessedit": {"kv", "internal/state/codec"},
-	"internal/state/command":    {"kv", "internal/state/codec", "internal/base/numbered"},
+	"internal/state/command":    {"kv", "internal/state/codec", "internal/base/numbered", "internal/base/author"},
 	"internal/state/results":    {"kv", "engine", "internal/state/codec", "internal/state/command", "internal/state/mvcc"},
-	"internal/state/mvcc":       {"kv", "engine", "internal/base/budget", "internal/state/codec"},
+	"internal/state/mvcc":       {"kv", "engine", "internal/base/budget", "internal/state/codec", "internal/base/author", "internal/base/undo"},
 	"internal/state/integrity":  {"kv", "engine", "internal/state/codec", "internal/state/mvcc", "internal/storage/lthash"},
 	"internal/state/leasetimer": {"kv", "internal/state/codec", "internal/state/command", "internal/state/mvcc"},
 	"internal/state/cost":       {"kv", "engine", "internal/state/command", "internal/state/mvcc"},
@@ -137,6 +137,8 @@ var ours = map[string][]string{
 	"internal/base/arrival":       {},
 	"internal/base/deadline":      {},
 	"internal/base/staged":        {"kv"},
+	"internal/base/author":        {"kv"},
+	"internal/base/undo":          {"kv"},
 	"internal/base/numbered":      {},
 	"internal/base/seldom":        {},
 	"internal/base/sleep":         {},
@@ -185,7 +187,7 @@ var oursInTests = map[string][]string{
 	"internal/front/tracing":       {"config", "node", "internal/testing/testnode"},
 	"internal/front/locks":         {"replica", "internal/base/sleep", "internal/testing/testnode"},
 	"internal/front/gate":          {"config", "httpapi", "node", "internal/testing/testnode"},
-	"httpapi":                      {"client", "config", "node", "replica", "internal/testing/faultnet", "internal/testing/testnode"},
+	"httpapi":                      {"client", "config", "node", "replica", "internal/base/undo", "internal/testing/faultnet", "internal/testing/testnode"},
 	"internal/front/etcdapi":       {"client", "config", "node", "internal/testing/testnode", "internal/testing/blackbox", "internal/cli/etcdimport"},
 	"peer":                         {"internal/testing/faultnet"},
 	"internal/cli/takeover":        {"internal/front/etcdfile", "internal/testing/blackbox", "internal/testing/faultdisk"},

@@ -27,7 +27,7 @@ const patience = 90 * time.Second
 const trailingLogs = 8
 
 // busySettings make snapshots, truncations of the log, merges of tables and replacements of servers frequent with little data.
-var busySettings = strings.Fields(`--snapshot-interval 1s --snapshot-threshold 24 --history-retention 5s
+var busySettings = strings.Fields(`--snapshot-interval 1s --snapshot-threshold 24 --history-retention 5s --undo-window 8s
 	--replace-after 1s --badger-value-log-file-size 4MiB --badger-num-level0-tables 2 --badger-value-log-gc-interval-in-seconds 2`)
 
 // addNodes makes the voters and the spare node of a new cluster, all of them held. Their logs start empty.

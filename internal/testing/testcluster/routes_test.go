@@ -27,7 +27,7 @@ type routeCase struct {
 
 var (
 	keyPermissions     = []kv.Permission{kv.PermissionRead, kv.PermissionWrite, kv.PermissionDelete, kv.PermissionWatch}
-	clusterPermissions = []kv.Permission{kv.PermissionMembers, kv.PermissionSnapshots, kv.PermissionAuth, kv.PermissionDebug}
+	clusterPermissions = []kv.Permission{kv.PermissionMembers, kv.PermissionSnapshots, kv.PermissionAuth, kv.PermissionDebug, kv.PermissionAudit}
 )
 
 // routeCases has each method of each route. HEAD is as GET. Where a route takes a name, the test sends "nobody", and as a key or a lock "k".
@@ -48,6 +48,10 @@ func routeCases(backup string) map[string]routeCase {
 			"else":[{"delete":{"key":"k"}}]}`},
 		"POST /v1/batch":                        {need: need(kv.PermissionWrite), body: `{"method":"PUT","path":"/v1/kv/k"}`},
 		"GET /v1/history":                       {need: need(kv.PermissionRead), query: "key=k"},
+		"GET /v1/revision":                      {query: "at=now"},
+		"GET /v1/changes":                       {need: need(kv.PermissionRead, kv.PermissionAudit), query: "author=a"},
+		"GET /v1/undo":                          {need: need(kv.PermissionRead), query: "since=now&prefix=none"},
+		"POST /v1/undo":                         {need: need(kv.PermissionRead), query: "since=now&prefix=none"}, // and write or delete for each key
 		"GET /v1/auth/whoami":                   {},
 		"GET /v1/watch":                         {need: need(kv.PermissionWatch), query: "prefix=k"},
 		"GET /v1/leases":                        {},
@@ -249,7 +253,7 @@ func TestEveryRouteNeedsItsPermission(t *testing.T) {
 					t.Errorf("%s: the response to a token that is %s differs from that without one:\n%s\n%s", name, token, got, want)
 				}
 			}
-			if s := seen(none); strings.Contains(s, "Sett-") || strings.Contains(s, "leader") || strings.Contains(s, "revision") {
+			if s := strings.ReplaceAll(seen(none), "/v1/revision", ""); strings.Contains(s, "Sett-") || strings.Contains(s, "leader") || strings.Contains(s, "revision") {
 				t.Errorf("%s tells an unauthenticated client about the cluster:\n%s", name, s)
 			}
 			for _, token := range wrong {

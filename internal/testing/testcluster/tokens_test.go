@@ -210,6 +210,8 @@ func TestEveryOperationNeedsAPermission(t *testing.T) {
 				t.Error("a put was staged without a permission")
 			}
 			continue
+		case "RevisionAt": // it tells only a revision, as every response does
+			continue
 		case "Roster": // etcd's clients find their endpoints in it
 			continue
 		}

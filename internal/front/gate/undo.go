@@ -1,0 +1,171 @@
+package gate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/settkv/sett/internal/base/undo"
+	"github.com/settkv/sett/kv"
+)
+
+const (
+	// undoPartBytes bounds the keys and values in one transaction of an undo, unless it has only one key.
+	undoPartBytes = 32 << 20
+	// undoStepBytes estimates the memory of a step's nested transaction and of its result, without its key and its value.
+	undoStepBytes = 1 << 10
+)
+
+// Now returns the cluster's time.
+func (s Session) Now(ctx context.Context) (time.Time, error) {
+	return s.c.g.cfg.Store.Now(s.c.bound(ctx))
+}
+
+// RevisionAt returns the newest revision that was made by the cluster time at. It prepares another operation of the
+// call, and so has no audit record of its own.
+func (s Session) RevisionAt(ctx context.Context, at time.Time, o kv.ReadOptions) (kv.Revision, error) {
+	b, unsupported := s.c.extended()
+	if unsupported != nil {
+		return 0, unsupported
+	}
+	rev, err := b.RevisionAt(s.c.bound(ctx), at, o, &s.c.Trace)
+	return rev, s.c.beforeWrite(err)
+}
+
+// beforeWrite returns the error, which may be nil, of a read that prepares the call's operation. If that is a write, it was not applied.
+func (c *Call) beforeWrite(err error) error {
+	if err == nil || !c.Write {
+		return err
+	}
+	e := *kv.AsError(err)
+	e.Outcome = kv.OutcomeNotApplied
+	return &e
+}
+
+// Changes returns a page of the revisions that q selects. The call must be Metered.
+func (s Session) Changes(ctx context.Context, q kv.ChangesQuery) (kv.Changes, error) {
+	b, unsupported := s.c.extended()
+	return run(s.read, "", cmp.Or(q.Check(), unsupported), func() (kv.Changes, error) {
+		page, err := b.Changes(s.c.bound(ctx), q, s.c.admitResponseMemory, &s.c.Trace)
+		s.c.Revision = page.Revision
+		return page, err
+	})
+}
+
+// Undo takes changes back, and lasts as long as its client wants. It calls begin once the revisions are known, and then report
+// for each key. It reports a change only after that is applied, unless q is a dry run. The result is valid with an error too.
+// The call must be Metered. ctx bounds only the start.
+func (s Session) Undo(ctx context.Context, q kv.Undo, begin func(kv.UndoResult), report func(kv.UndoKey) error) (kv.UndoResult, error) {
+	c := s.c
+	b, unsupported := c.extended()
+	var plan undo.Plan
+	err := s.read("", cmp.Or(q.Check(), unsupported), func() (err error) {
+		if plan, err = b.PlanUndo(c.bound(ctx), q, &c.Trace); err != nil {
+			return err
+		}
+		return c.Hold.Keep(streamBytes + int64(plan.To-min(plan.To, plan.From))/8) // the planner may have a bit for each revision
+	})
+	if err != nil {
+		c.Write = !q.DryRun
+		return kv.UndoResult{}, c.settle(c.beforeWrite(err))
+	}
+	u := undoing{s: s, q: q, report: report, result: kv.UndoResult{From: plan.From, To: plan.To}}
+	life := c.stream(&c.out)
+	begin(u.result)
+	err = s.do(!q.DryRun, "", nil, func() error {
+		c.in.paced, c.author.Cause = true, kv.CauseUndo
+		err := plan.Each(life, u.add)
+		if err == nil {
+			err = u.commit()
+		}
+		return u.explain(err)
+	})
+	return u.result, err
+}
+
+// undoing is an undo in progress.
+type undoing struct {
+	s      Session
+	q      kv.Undo
+	report func(kv.UndoKey) error
+	result kv.UndoResult
+
+	// ops are the next transaction, keys has their effects, and bytes is the size of their keys and values.
+	ops   []kv.Op
+	keys  []kv.UndoKey
+	bytes int
+}
+
+func (u *undoing) add(step *undo.Step) error {
+	if u.q.DryRun || step.Action == kv.UndoSkip {
+		return u.done(step.UndoKey)
+	}
+	size := 2*len(step.Key) + step.ValueBytes
+	if len(u.ops) == kv.MaxUndoKeys || uint64(u.bytes+size) > min(undoPartBytes, u.s.c.g.cfg.Store.Settings().MaxRequestBytes) {
+		if err := u.commit(); err != nil {
+			return err
+		}
+	}
+	if err := u.s.c.Grow(int64(size + undoStepBytes)); err != nil {
+		return err
+	}
+	op, err := step.Op(u.q.Overwrite)
+	u.ops, u.keys, u.bytes = append(u.ops, op), append(u.keys, step.UndoKey), u.bytes+size
+	return err
+}
+
+// commit executes the collected steps in one transaction, and reports their keys.
+func (u *undoing) commit() (err error) {
+	if len(u.ops) == 0 {
+		return nil
+	}
+	c := u.s.c
+	res, err := u.s.part(c.ctx, u.ops, kv.Idempotency{})
+	if err != nil {
+		return err
+	}
+	keys := u.keys
+	u.ops, u.keys, u.bytes = nil, nil, 0
+	changed, names := false, 0
+	for i := range keys {
+		names += len(keys[i].Key)
+		if t := res.Ops[i].Txn; !t.Succeeded || keys[i].Action == kv.UndoRemove && t.Ops[0].Deleted == 0 {
+			keys[i].Action, keys[i].Reason = kv.UndoSkip, kv.SkipChanged
+		} else {
+			changed = true
+		}
+	}
+	if changed {
+		c.Revision, u.result.Revisions = res.Revision, append(u.result.Revisions, res.Revision)
+	}
+	// A slow client must not keep other writes waiting, so only the names stay accounted for.
+	c.memory.Release()
+	defer c.memory.Release()
+	c.memory.Add(int64(names))
+	for _, k := range keys {
+		err = cmp.Or(err, u.done(k))
+	}
+	return err
+}
+
+func (u *undoing) done(k kv.UndoKey) error {
+	u.result.Add(k.Action)
+	return u.report(k)
+}
+
+// explain returns the error of the whole undo. err may be nil.
+func (u *undoing) explain(err error) error {
+	if err == nil {
+		return nil
+	}
+	c := u.s.c
+	if errors.Is(err, context.Canceled) && kv.AsError(err).Outcome != kv.OutcomeUnknown {
+		err = cmp.Or(c.g.Stopping(), err)
+	}
+	if e := kv.AsError(err); len(u.result.Revisions) > 0 || e.Outcome == kv.OutcomeUnknown {
+		return kv.Unknown(err, "%d keys were undone, and then: %s; for the rest, repeat the undo with the revisions %d..%d",
+			u.result.Changed(), e.Msg, u.result.From, u.result.To)
+	}
+	return err
+}

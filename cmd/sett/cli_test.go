@@ -39,7 +39,7 @@ func sett(t *testing.T, in string, environ []string, args ...string) result {
 	if lines := strings.Count(stderr.String(), "\n"); code != 0 && (lines != 1 || !strings.HasPrefix(stderr.String(), "sett: ")) {
 		t.Errorf("%q: want one line of error, got %q", args, stderr.String())
 	}
-	if code == 0 && stderr.Len() > 0 {
+	if code == 0 && stderr.Len() > 0 && !strings.HasPrefix(stderr.String(), "To take this back: ") {
 		t.Errorf("%q: standard error of a success: %q", args, stderr.String())
 	}
 	return result{code, out.String(), stderr.String()}

@@ -69,7 +69,10 @@ func TestEverydayCommands(t *testing.T) {
 	fails("ls a --prefix=b", exitUsage, "two prefixes")
 
 	expect("history app/a -o raw", "6\tput\t1\t1\tnever\t\"4\"\n5\tdelete\t\t\t\t\n2\tput\t1\t1\tnever\t\"1\"\n")
-	expect("history app/a -o json --revision 5 --limit 1", `{"type":"delete","revision":5,"key":"app/a","mod_revision":5}`+"\n")
+	if got := mustRun(t, "", env, "history app/a -o json --revision 5 --limit 1"); strings.Count(got, "\n") != 1 ||
+		!strings.HasPrefix(got, `{"type":"delete","revision":5,"key":"app/a","mod_revision":5,"time":`) {
+		t.Errorf("one change as JSON: %s", got)
+	}
 	fails("history absent", exitNotFound, "revisions 1 to 6")
 	mustRun(t, "", env, "compact 6")
 	if r := runNoted(t, "", env, "history", "app/a"); strings.Count(r.out, "\n") != 2 || !strings.Contains(r.stderr, "begins at revision 6") {

@@ -16,9 +16,13 @@ import (
 )
 
 func (a *app) compactCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "compact REV", Short: "Discard history before REV, except pinned revisions", Args: cobra.ExactArgs(1)}
+	cmd := &cobra.Command{
+		Use: "compact REV", Short: "Discard history before REV, except pinned revisions", Args: cobra.ExactArgs(1),
+		Long: `Discard the history before REV, except pinned revisions. Those changes can't be undone
+afterwards, whatever undo-window says. REV may be a time, such as 1h (ago) or now.`,
+	}
 	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
-		rev, err := parseRevision("REV", args[0])
+		rev, err := revisionOrTime(ctx, cl, args[0])
 		if err != nil {
 			return err
 		}
@@ -38,14 +42,14 @@ func (a *app) pinCommand() *cobra.Command {
 	var ttl string
 	cmd := &cobra.Command{
 		Use:   "pin REV --ttl 1h",
-		Short: "Keep history from REV on for a time, and print the pin's id",
+		Short: "Keep history from REV (a revision or a time) on, and print the pin's id",
 		Args:  cobra.ExactArgs(1),
 	}
 	var o client.OnceOptions
 	onceFlag(cmd, &o.IdempotencyKey)
 	cmd.Flags().StringVar(&ttl, "ttl", "", fmt.Sprintf("how long to keep the history, at most %s", kv.MaxPinTTL))
 	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
-		rev, err := parseRevision("REV", args[0])
+		rev, err := revisionOrTime(ctx, cl, args[0])
 		if err != nil {
 			return err
 		}

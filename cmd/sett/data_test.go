@@ -165,8 +165,8 @@ func TestDataCommands(t *testing.T) {
 		{"del --prefix=", "", 2, `invalid argument "" for "--prefix" flag: it is empty; give it a value, or leave the flag out; see "sett del --help"`, ""},
 		{"del k --prefix a", "", 2, "--prefix can't be combined with a KEY or --if-match", ""},
 		{"del --prefix a --if-match 3", "", 2, "--prefix can't be combined with a KEY or --if-match", ""},
-		{"del", "", 2, "del takes a KEY or --prefix P; --paged needs --prefix", ""},
-		{"del k --paged", "", 2, "del takes a KEY or --prefix P; --paged needs --prefix", ""},
+		{"del", "", 2, "del takes a KEY or --prefix P; --paged and --dry-run need --prefix", ""},
+		{"del k --paged", "", 2, "del takes a KEY or --prefix P; --paged and --dry-run need --prefix", ""},
 
 		{"txn", `{"then":[]}`, 0, `{"succeeded":false,"revision":9,"results":[]}` + "\n", `POST /v1/txn  {"then":[]}`},
 		{"txn -f -", `{"then":[ ]}`, 0, `{"succeeded":false,"revision":9,"results":[]}` + "\n", `POST /v1/txn  {"then":[ ]}`},

@@ -37,7 +37,7 @@ can't hold.`,
 		Args: cobra.MaximumNArgs(1),
 	}
 	var reading kv.ReadOptions
-	readFlags(cmd, &reading)
+	a.readFlags(cmd, &reading)
 	cmd.Flags().Var((*nonEmpty)(&prefix), "prefix", "only keys with this prefix")
 	cmd.Flags().StringVar(&format, "format", "sett", "sett (lines of JSON) or etcd (a snapshot of all data)")
 	prepare(cmd, func(args []string) error {

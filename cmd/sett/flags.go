@@ -76,7 +76,7 @@ func positiveDuration(flag, text string) (time.Duration, error) {
 }
 
 // readFlags adds the flags of a read, which set o before cmd runs.
-func readFlags(cmd *cobra.Command, o *kv.ReadOptions) {
+func (a *app) readFlags(cmd *cobra.Command, o *kv.ReadOptions) {
 	fs := cmd.Flags()
 	fs.Uint64Var((*uint64)(&o.Revision), "revision", 0, "read at this revision (default the newest)")
 	config.DeclareRevision(fs, "revision")
@@ -100,6 +100,7 @@ func readFlags(cmd *cobra.Command, o *kv.ReadOptions) {
 		}
 		return nil
 	})
+	a.atFlag(cmd, o)
 }
 
 func parseConsistency(text string) (kv.Consistency, error) {

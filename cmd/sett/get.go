@@ -26,7 +26,7 @@ one revision. --output raw prints only the values, and --output json a line for 
 	}
 	conn := a.connectionFlags(cmd)
 	var o client.ListOptions
-	readFlags(cmd, &o.ReadOptions)
+	a.readFlags(cmd, &o.ReadOptions)
 	limitFlag(cmd, &o.Limit, "with --prefix: print at most this many keys (default all)")
 	prefix := addPrefixFlag(cmd, "print all keys with this prefix")
 	cmd.RunE = func(_ *cobra.Command, args []string) error {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -19,16 +20,16 @@ func (a *app) historyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "history KEY",
 		Short: "List the changes of a key, the newest first",
-		Long: `List the puts, deletes and expiries of a key, the newest first. The cluster keeps them
-for history-retention. The exit code is 3 if it has none. --output wide shows long values
-completely, and --output json prints each change as a line of JSON.
+		Long: `List the puts, deletes and expiries of a key, the newest first, with their times and authors.
+The exit code is 3 if the cluster keeps none. --output wide shows long values completely, and
+--output json prints each change as a line of JSON.
 
   sett history app/mode --limit 5
   sett get app/mode --revision 12`,
 		Args: cobra.ExactArgs(1),
 	}
 	var o client.HistoryOptions
-	readFlags(cmd, &o.ReadOptions)
+	a.readFlags(cmd, &o.ReadOptions)
 	limitFlag(cmd, &o.Limit, "list at most this many changes (default all)")
 	return a.streamCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
 		return conn.history(ctx, cl, args[0], o)
@@ -65,7 +66,7 @@ func (c *connection) history(ctx context.Context, cl *client.Client, key string,
 func (c *connection) printChanges(changes []*kv.Event, first bool) error {
 	var text []byte
 	if first && c.output != outputJSON && c.output != outputRaw {
-		text = appendChangeRow(text, []string{"REVISION", "CHANGE", "VERSION", "BYTES", "EXPIRES", "VALUE"})
+		text = appendChangeRow(text, []string{"REVISION", "CHANGE", "VERSION", "BYTES", "EXPIRES", "VALUE"}, "TIME", "BY")
 	}
 	for _, e := range changes {
 		switch c.output {
@@ -74,15 +75,20 @@ func (c *connection) printChanges(changes []*kv.Event, first bool) error {
 		case outputRaw:
 			text = append(text, strings.Join(changeRow(e, true), "\t")+"\n"...)
 		default:
-			text = appendChangeRow(text, changeRow(e, c.wide))
+			text = appendChangeRow(text, changeRow(e, c.wide), shownTime(e.Attribution), shownAuthor(e.Attribution))
 		}
 	}
 	return c.app.write(text)
 }
 
-// appendChangeRow appends a line of the table. Its columns have fixed widths, so that all pages align.
-func appendChangeRow(text []byte, cells []string) []byte {
-	for i, width := range []int{10, 6, 7, 8, 24} {
+// appendChangeRow appends a line of the table. The time and the author stand before the value, which is the last of cells.
+func appendChangeRow(text []byte, cells []string, at, by string) []byte {
+	return appendFixedRow(text, []int{10, 6, 7, 8, 24, 20, 16}, slices.Insert(cells, len(cells)-1, at, by))
+}
+
+// appendFixedRow appends a line of a table. All columns but the last have fixed widths, so that all pages align.
+func appendFixedRow(text []byte, widths []int, cells []string) []byte {
+	for i, width := range widths {
 		text = fmt.Appendf(text, "%-*s  ", width, cmp.Or(cells[i], "-"))
 	}
 	return append(text, cmp.Or(cells[len(cells)-1], "-")+"\n"...)

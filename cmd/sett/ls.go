@@ -29,7 +29,7 @@ from one revision. --output json prints each key with its value as a line of JSO
   sett ls --prefix app/ --delimiter /`,
 		Args: cobra.MaximumNArgs(1),
 	}
-	readFlags(cmd, &o.ReadOptions)
+	a.readFlags(cmd, &o.ReadOptions)
 	limitFlag(cmd, &o.Limit, "list at most this many keys (default all)")
 	prefix := addPrefixFlag(cmd, "list the keys with this prefix; the same as the argument")
 	cmd.Flags().BoolVar(&o.Reverse, "reverse", false, "from the last key to the first")

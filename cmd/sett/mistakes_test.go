@@ -24,7 +24,7 @@ func TestWritesWarnAboutLikelyMistakes(t *testing.T) {
 		{line: "txn", in: `{"then":[{"incr":{"key":"n"}},{"delete":{"prefix":"a/*"}}]}`, stderr: "wildcards"},
 		{line: "rm a/*", code: 3, stderr: "--prefix"},
 		{line: "put /a/* v"},
-		{line: "delete --prefix /a/*", out: "deleted 1 "},
+		{line: "delete --prefix /a/*", out: "deleted 1 ", stderr: "sett undo"},
 
 		{line: "policy put p --allow a/=read --allow a/secrets/*=", stderr: "may not forbid"},
 		{line: "policy put p --allow a/+/b=read", stderr: "wildcards"},

@@ -190,14 +190,27 @@ func (a *app) progress(what string, size int64) (w io.Writer, done func()) {
 	if !isTerminal(a.err) {
 		return io.Discard, func() {}
 	}
-	bar := progressbar.NewOptions64(size,
-		progressbar.OptionSetWriter(a.err),
+	bar := a.progressBar(what, size, progressbar.OptionShowBytes(true))
+	return bar, func() { _ = bar.Finish() } // an error affects only the display
+}
+
+// keysBar returns a bar that counts keys. total is -1 if it is unknown.
+func (a *app) keysBar(total int64) *progressbar.ProgressBar {
+	return a.progressBar("keys", total, progressbar.OptionShowCount())
+}
+
+// progressBar returns a bar on standard error, or an invisible one if that is no terminal. unit says how it shows its number.
+func (a *app) progressBar(what string, size int64, unit progressbar.Option) *progressbar.ProgressBar {
+	w := io.Discard
+	if isTerminal(a.err) {
+		w = a.err
+	}
+	return progressbar.NewOptions64(size, unit,
+		progressbar.OptionSetWriter(w),
 		progressbar.OptionSetDescription(what),
-		progressbar.OptionShowBytes(true),
 		progressbar.OptionThrottle(100*time.Millisecond),
 		progressbar.OptionClearOnFinish(),
 	)
-	return bar, func() { _ = bar.Finish() } // an error affects only the display
 }
 
 // isTerminal reports whether a reader or a writer is a terminal.

@@ -56,7 +56,7 @@ func (a *app) policyPutCommand() *cobra.Command {
 		Long: `Create or replace a policy. Each --allow grants permissions on the keys with a prefix:
 read, write, delete and watch, comma separated. The longest matching prefix decides; an
 empty list, or none, forbids everything. A prefix has no wildcards. --cluster grants
-permissions on the cluster: members, compact, snapshots, auth and debug.
+permissions on the cluster: members, compact, snapshots, auth, debug and audit.
 
   sett policy put shop --allow shop/=read,write,delete --allow shop/secrets/=
 

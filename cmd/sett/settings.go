@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -24,10 +25,12 @@ const (
 	maxValueBytes         = "max-value-bytes"
 	maxRequestBytes       = "max-request-bytes"
 	maxRevisionKeys       = "max-revision-keys"
+	undoWindow            = "undo-window"
+	undoWindowBytes       = "undo-window-bytes"
 )
 
 var settingNames = []string{
-	historyRetention, historyRetentionBytes, maxKeyBytes, maxValueBytes, maxRequestBytes, maxRevisionKeys,
+	historyRetention, historyRetentionBytes, maxKeyBytes, maxValueBytes, maxRequestBytes, maxRevisionKeys, undoWindow, undoWindowBytes,
 }
 
 func (a *app) settingsCommand() *cobra.Command {
@@ -49,7 +52,8 @@ sett serve --print-config shows the settings of a single node.
 		Short: "Change cluster settings",
 		Long: `Change settings on all nodes at once, and show all settings. The others keep their values.
 The names are history-retention, history-retention-bytes, max-key-bytes, max-value-bytes,
-max-request-bytes and max-revision-keys.
+max-request-bytes, max-revision-keys, undo-window and undo-window-bytes. Lowering
+history-retention lowers undo-window to the same, unless you set that too.
 
   sett settings set history-retention 7d
   sett settings set max-value-bytes=4MiB history-retention-bytes=none`,
@@ -138,6 +142,12 @@ func setSetting(c *kv.SettingsChange, name, value string) error {
 		d, err := input.Duration(value)
 		c.HistoryRetention = &d
 		return err
+	case name == undoWindow && input.Off(value):
+		return setSetting(c, name, "0s")
+	case name == undoWindow:
+		d, err := input.Duration(value)
+		c.UndoWindow = &d
+		return err
 	case name == maxRevisionKeys:
 		n, err := input.Uint(value)
 		c.MaxRevisionKeys = &n
@@ -149,6 +159,8 @@ func setSetting(c *kv.SettingsChange, name, value string) error {
 	switch n := new(uint64(size)); name {
 	case historyRetentionBytes:
 		c.HistoryRetentionBytes = n
+	case undoWindowBytes:
+		c.UndoWindowBytes = n
 	case maxKeyBytes:
 		c.MaxKeyBytes = n
 	case maxValueBytes:
@@ -164,7 +176,8 @@ func settingValues(s kv.ClusterSettings) map[string]string {
 	return map[string]string{
 		historyRetention: kv.FormatDuration(s.HistoryRetention), historyRetentionBytes: fmt.Sprint(s.HistoryRetentionBytes),
 		maxKeyBytes: fmt.Sprint(s.MaxKeyBytes), maxValueBytes: fmt.Sprint(s.MaxValueBytes), maxRequestBytes: fmt.Sprint(s.MaxRequestBytes),
-		maxRevisionKeys: fmt.Sprint(s.RevisionKeys()),
+		maxRevisionKeys: fmt.Sprint(s.RevisionKeys()), undoWindow: kv.FormatDuration(s.UndoWindow),
+		undoWindowBytes: fmt.Sprint(cmp.Or(s.UndoWindowBytes, kv.DefaultUndoWindowBytes)),
 	}
 }
 

@@ -46,6 +46,8 @@ standard output or a pipe.`,
 	cmd.Flags().Var((*nonEmpty)(&speed), "rate", "limit in bytes per second, such as 10MiB (default none)")
 	config.DeclareLimit(cmd.Flags(), "rate")
 	cmd.Flags().BoolVar(&force, "force", false, "replace FILE if it exists")
+	var reading kv.ReadOptions
+	a.atFlag(cmd, &reading)
 	secrets := addSecretFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		perSecond, err := parseRate(speed)
@@ -61,7 +63,7 @@ standard output or a pipe.`,
 		}
 		return conn.stream(func(ctx context.Context, cl *client.Client) error {
 			s := backups.Save{
-				Client: cl, Query: kv.BackupQuery{Since: base.Revision}, BaseFile: since, BaseCluster: base.ClusterID,
+				Client: cl, Query: kv.BackupQuery{Since: base.Revision, ReadOptions: reading}, BaseFile: since, BaseCluster: base.ClusterID,
 				Secret: secret, Rate: perSecond, Progress: a.backupProgress,
 			}
 			if from != "" {
@@ -70,7 +72,7 @@ standard output or a pipe.`,
 					return err
 				}
 				defer node.Close()
-				s.Client, s.Query.Consistency = node, kv.Stale
+				s.Client, s.Query.Consistency, s.Query.MinRevision = node, kv.Stale, reading.Revision
 			}
 			if isOutput(args[0]) {
 				_, err := s.To(ctx, a.out)

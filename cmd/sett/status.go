@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -10,6 +11,7 @@ import (
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/internal/cli/survey"
+	"github.com/settkv/sett/kv"
 )
 
 func (a *app) statusCommand() *cobra.Command {
@@ -18,7 +20,8 @@ func (a *app) statusCommand() *cobra.Command {
 		Short: "Show each node's role, term, lag, disk use and health",
 		Long: `Show the status of every endpoint and of every other member. One endpoint is enough: its
 node collects the status of the others. Below the table is the reason why a node is not
-ready, and what to do.
+ready, and what to do. Once history is compacted, standard error says how far back an undo
+reaches.
 
 On a terminal the table has the columns that fit into 100 characters. In a pipe, and with
 --output wide, it has all.`,
@@ -42,8 +45,23 @@ On a terminal the table has the columns that fit into 100 characters. In a pipe,
 		if err := conn.printTable(nodes, survey.Table(nodes, conn.width())); err != nil || !reasons {
 			return err
 		}
+		defer conn.printReach(nodes)
 		return conn.printReasons(nodes)
 	})
+}
+
+// printReach says how far back the history goes, unless it is complete. It writes to standard error, because scripts count the
+// lines of the table.
+func (c *connection) printReach(nodes []survey.Node) {
+	var newest kv.Status
+	for _, n := range nodes {
+		if n.OldestRevision > newest.OldestRevision {
+			newest = n.Status
+		}
+	}
+	if newest.OldestRevision > 1 {
+		fmt.Fprintln(c.app.err, c.fit("sett: "+historyReach(newest.OldestRevision, newest.OldestTime)))
+	}
 }
 
 // printReasons prints below the table why nodes are not ready. The reasons are too long for a

@@ -29,7 +29,7 @@ The field "succeeded" of the result says which branch ran.`,
 	cmd.Flags().StringVarP(&file, "file", "f", "", "the same as FILE")
 	onceFlag(cmd, &key)
 	var reading kv.ReadOptions
-	readFlags(cmd, &reading)
+	a.readFlags(cmd, &reading)
 	var body []byte
 	prepare(cmd, func(args []string) (err error) {
 		if len(args) > 0 && cmd.Flags().Changed("file") {

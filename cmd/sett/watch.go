@@ -21,6 +21,7 @@ import (
 
 func (a *app) watchCommand() *cobra.Command {
 	var prefix, command string
+	var since time.Time
 	var o client.WatchOptions
 	cmd := &cobra.Command{
 		Use:   "watch [KEY] [--prefix P]",
@@ -49,6 +50,8 @@ has been compacted.`,
 	cmd.Flags().Uint64Var((*uint64)(&o.From), "from", 0, "first revision to print (default the next)")
 	config.DeclareRevision(cmd.Flags(), "from")
 	config.DeclareDefault(cmd.Flags(), "from", "next")
+	a.timeFlag(cmd, &since, "since", "begin with the changes from this time on, "+timeExamples)
+	cmd.Flags().BoolVar(&o.Attributed, "attributed", false, "begin each line with the time and the author of the change")
 	cmd.Flags().BoolVar(&o.Previous, "previous", false, "with --output json: include the previous value of each change")
 	cmd.Flags().Var((*nonEmpty)(&command), "exec", "run this shell command for each change")
 	return a.streamCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
@@ -64,6 +67,16 @@ has been compacted.`,
 		}
 		if cmd.Flags().Changed("from") && o.From == 0 {
 			return usagef("bad value 0 for --from: revisions begin at 1; leave it out to watch from now on")
+		}
+		if !since.IsZero() {
+			if o.From != 0 {
+				return usagef("--since can't be combined with --from")
+			}
+			before, err := cl.RevisionAt(ctx, since.Add(-time.Millisecond), kv.ReadOptions{})
+			if err != nil {
+				return err
+			}
+			o.From = before + 1
 		}
 		return conn.watch(ctx, cl, r, o, command)
 	})
@@ -103,6 +116,9 @@ func (c *connection) printBatch(b kv.WatchBatch, o client.WatchOptions) error {
 	}
 	var text []byte
 	for _, e := range b.Events {
+		if o.Attributed {
+			text = fmt.Appendf(text, "%s\t%s\t", shownTime(e.Attribution), shownAuthor(e.Attribution))
+		}
 		switch {
 		case c.output == outputRaw:
 			text = fmt.Appendf(text, "%d\t%s\t%s\n", e.Revision, e.Type, e.Item.Key)

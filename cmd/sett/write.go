@@ -12,7 +12,6 @@ import (
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/kv"
-	"github.com/settkv/sett/wire"
 )
 
 func (a *app) putCommand() *cobra.Command {
@@ -178,42 +177,5 @@ func (a *app) incrCommand() *cobra.Command {
 			Value    int64  `json:"value"`
 		}{uint64(r.Revision), r.Created, r.Number}
 		return conn.printResult(v, r.Number, fmt.Sprint(r.Number))
-	})
-}
-
-func (a *app) delCommand() *cobra.Command {
-	var prefix string
-	var paged bool
-	var o client.WriteOptions
-	cmd := &cobra.Command{
-		Use:     "del KEY | del --prefix P",
-		Aliases: []string{"rm", "delete"},
-		Short:   "Delete a key (exit code 3 if it is absent), or all keys with a prefix",
-		Args:    cobra.MaximumNArgs(1),
-	}
-	cmd.Flags().Var((*nonEmpty)(&prefix), "prefix", "delete all keys with this prefix, in one transaction")
-	cmd.Flags().BoolVar(&paged, "paged", false, "with --prefix: delete in several transactions; needed for more keys than the cluster's max-revision-keys")
-	conditionFlags(cmd, &o)
-	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
-		switch {
-		case prefix != "" && (len(args) > 0 || cmd.Flags().Changed("if-match")):
-			return usagef("--prefix can't be combined with a KEY or --if-match")
-		case prefix != "":
-			r, err := cl.DeleteRange(ctx, kv.PrefixRange(prefix), client.DeleteRangeOptions{Paged: paged, IdempotencyKey: o.IdempotencyKey})
-			if err != nil {
-				return err
-			}
-			if r.Deleted == 0 {
-				a.warnPrefix(prefix)
-			}
-			return conn.printResult(wire.Deleted{Deleted: r.Deleted, Revision: r.Revision}, r.Revision, fmt.Sprintf("deleted %d keys at revision %d", r.Deleted, r.Revision))
-		case len(args) == 0 || paged:
-			return usagef("del takes a KEY or --prefix P; --paged needs --prefix")
-		}
-		r, err := cl.Delete(ctx, args[0], o)
-		if err != nil {
-			return withPrefixAdvice(err, args[0], "deletes")
-		}
-		return conn.printWrite("deleted", r)
 	})
 }

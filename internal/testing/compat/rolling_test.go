@@ -2,6 +2,7 @@ package compat
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -223,6 +224,7 @@ func upgradeFrom(t *testing.T, from release) {
 	t.Log(ledger.Counts())
 
 	c.client = this
+	c.undoOldDelete()
 	c.sett("del", "data/first")
 	c.sett("snapshot", "restore", file("full"), file("increment"), "--key-file", file("age"))
 	restored := c.export(n3)
@@ -232,6 +234,30 @@ func upgradeFrom(t *testing.T, from release) {
 	c.sameItems("restored", restored, s.items)
 	if got := c.sett("get", "later"); got != "in the increment" {
 		t.Errorf("the key of the increment has the value %q", got)
+	}
+}
+
+// undoOldDelete takes back the delete of fill, which a release has applied.
+func (c *cluster) undoOldDelete() {
+	t := c.t
+	t.Helper()
+	newest := func() (r struct {
+		Revision     uint64
+		Author, Time string
+	}) {
+		must(t, json.Unmarshal([]byte(c.sett("changes", "--match", "data/typed", "--limit", "1", "--output", "json")), &r))
+		return r
+	}
+	deleted := newest()
+	c.sett("undo", fmt.Sprint(deleted.Revision), "--yes")
+	if undone := newest(); deleted.Time == "" || deleted.Author != "" || undone.Author != "admin" {
+		t.Errorf("the release's delete is %+v, and its undo %+v", deleted, undone)
+	}
+	if got, want := c.sett("get", "data/typed"), c.sett("get", "data/typed", "--revision", fmt.Sprint(deleted.Revision-1)); got != want {
+		t.Errorf("the key has returned as %q, want %q", got, want)
+	}
+	if got := c.sett("settings", "--output", "json"); !strings.Contains(got, `"undo_window":"0s"`) {
+		t.Errorf("an upgrade has turned the undo window on: %s", got)
 	}
 }
 

@@ -1,0 +1,174 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
+)
+
+// selectionFlags adds the flags that select changes. They and the command's argument, REV or FIRST..LAST, set q before cmd runs.
+func (a *app) selectionFlags(cmd *cobra.Command, q *kv.Selection) {
+	fs := cmd.Flags()
+	a.timeFlag(cmd, &q.Since, "since", "only changes from this time on, "+timeExamples)
+	a.timeFlag(cmd, &q.Until, "until", "only changes up to this time")
+	fs.StringArrayVar(&q.Prefixes, "prefix", nil, "only keys with this prefix; repeat it for several")
+	fs.StringArrayVar(&q.Patterns, "match", nil, "only keys that match this pattern, in which * is any text, slashes included; repeat it for several")
+	fs.Var((*nonEmpty)(&q.Author), "author", "only changes by this token, user or address")
+	prepare(cmd, func(args []string) error {
+		if len(args) > 0 {
+			first, last, isRange := strings.Cut(args[0], "..")
+			if !isRange {
+				last = first
+			}
+			from, badFrom := input.Revision(first)
+			to, badTo := input.Revision(last)
+			if badFrom != nil || badTo != nil || min(from, to) == 0 {
+				return usagef("bad value %q for REV: want a revision, such as 12, or several, such as 12..15; give keys with --prefix, and a time with --since", args[0])
+			}
+			q.From, q.To = kv.Revision(from), kv.Revision(to)
+		}
+		return q.Check()
+	})
+}
+
+// defaultChanges is the number of revisions that sett changes lists if nothing else bounds them.
+const defaultChanges = 50
+
+func (a *app) changesCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "changes [REV | FIRST..LAST]",
+		Short: "List who changed which keys and when, the newest first",
+		Long: `List the revisions that the cluster still keeps, with their times and authors. It lists
+the last 50, unless REV, --since or --limit is given. It shows only keys that the token may read,
+and authors only with the permission audit. --output json prints a line for each revision.
+
+  sett changes --prefix shop/ --since 1h
+  sett changes --kind delete --author deploy-ci --keys
+  sett changes 8412 --keys`,
+		Args: cobra.MaximumNArgs(1),
+	}
+	q := kv.ChangesQuery{Keys: 1}
+	a.selectionFlags(cmd, &q.Selection)
+	limitFlag(cmd, &q.Limit, "list at most this many revisions")
+	kinds := cmd.Flags().StringSlice("kind", nil, "only changes of these kinds: create, update, delete, expire")
+	keys := cmd.Flags().Bool("keys", false, "name the keys of each revision, up to 10000")
+	return a.streamCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, _ []string) error {
+		for _, k := range *kinds {
+			q.Kinds = append(q.Kinds, kv.ChangeKind(k))
+		}
+		if *keys {
+			q.Keys = kv.MaxRangeLimit
+		}
+		if q.From == 0 && q.Since.IsZero() {
+			q.Limit = cmp.Or(q.Limit, defaultChanges)
+		}
+		return conn.changes(ctx, cl, q)
+	})
+}
+
+// changes prints the pages of q. q.Limit bounds all pages together; 0 means no limit.
+func (c *connection) changes(ctx context.Context, cl *client.Client, q kv.ChangesQuery) error {
+	for listed, limit := 0, cmp.Or(q.Limit, math.MaxInt); ; {
+		q.Limit = min(limit-listed, kv.MaxRangeLimit)
+		page, err := cl.Changes(ctx, q)
+		if err == nil {
+			err = c.printSummaries(page.Revisions, listed == 0, q.Keys > 1)
+		}
+		if listed += len(page.Revisions); err != nil || listed == limit {
+			return err
+		}
+		if q.To, q.Until = page.Next, (time.Time{}); page.Next != 0 {
+			continue
+		}
+		if listed == 0 {
+			fmt.Fprintln(c.app.err, "sett: no change matches")
+		}
+		if page.OldestRevision > 1 && q.From <= page.OldestRevision && !q.Since.After(page.OldestTime) {
+			fmt.Fprintln(c.app.err, "sett: "+historyReach(page.OldestRevision, page.OldestTime))
+		}
+		return nil
+	}
+}
+
+// historyReach says how far back the history goes.
+func historyReach(oldest kv.Revision, at time.Time) string {
+	switch {
+	case oldest <= 1:
+		return "the history has all changes"
+	case at.IsZero():
+		return fmt.Sprintf("the history has the changes after revision %d", oldest)
+	}
+	ago := kv.FormatDuration(max(0, time.Since(at).Round(time.Second)))
+	return fmt.Sprintf("the history has the changes after revision %d of %s, %s ago", oldest, at.Local().Format(time.DateTime), ago)
+}
+
+// printSummaries prints a page of changes, with a header if it has the first ones.
+func (c *connection) printSummaries(list []kv.RevisionSummary, first, keys bool) error {
+	var text []byte
+	row := func(cells ...string) {
+		if c.output == outputRaw {
+			text = append(text, strings.Join(cells, "\t")+"\n"...)
+		} else {
+			text = appendFixedRow(text, []int{10, 20, 24}, cells)
+		}
+	}
+	for i, r := range list {
+		if c.output == outputJSON {
+			if err := c.printJSON(wire.NewRevisionSummary(r)); err != nil {
+				return err
+			}
+			continue
+		}
+		if i == 0 && first && c.output != outputRaw {
+			row("REVISION", "TIME", "BY", "CHANGE")
+		}
+		row(fmt.Sprint(r.Revision), shownTime(&r.Attribution), shownAuthor(&r.Attribution), describeRevision(&r))
+		if !keys || r.Count() == 1 {
+			continue
+		}
+		for _, k := range r.Keys {
+			text = fmt.Appendf(text, "  %s  %s\n", k.Kind, shownName(k.Key))
+		}
+		if more := r.Count() - uint64(len(r.Keys)); more > 0 {
+			text = fmt.Appendf(text, "  and %d more\n", more)
+		}
+	}
+	return c.app.write(text)
+}
+
+// describeRevision says in a few words what a revision did.
+func describeRevision(r *kv.RevisionSummary) string {
+	if r.Cause == kv.CauseRestore {
+		return "replaced all data by a backup"
+	}
+	if r.Count() == 1 && len(r.Keys) == 1 {
+		return string(r.Keys[0].Kind) + "d " + shownName(r.Keys[0].Key)
+	}
+	var parts []string
+	for i, n := range []uint64{r.Created, r.Updated, r.Deleted, r.Expired} {
+		if n > 0 {
+			parts = append(parts, []string{"created ", "updated ", "deleted ", "expired "}[i]+keyCount(n))
+		}
+	}
+	if r.Prefix == "" {
+		return strings.Join(parts, ", ")
+	}
+	return strings.Join(parts, ", ") + " in " + shownName(r.Prefix)
+}
+
+func keyCount(n uint64) string {
+	if n == 1 {
+		return "1 key"
+	}
+	return fmt.Sprintf("%d keys", n)
+}

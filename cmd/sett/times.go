@@ -1,0 +1,112 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/kv"
+)
+
+// clusterTime parses a time. Without a zone it is local. A duration counts back from the cluster's clock, because that of this
+// machine may differ.
+func clusterTime(ctx context.Context, cl *client.Client, text string) (time.Time, error) {
+	now, err := cl.Now(ctx)
+	if err != nil {
+		return now, err
+	}
+	return input.Time(text, now.Local())
+}
+
+// connectionOf returns the connection of a client command.
+func (a *app) connectionOf(cmd *cobra.Command) *connection {
+	return a.connections[slices.IndexFunc(a.connections, func(c *connection) bool { return c.cmd == cmd })]
+}
+
+// timeFlag adds a flag to a client command, which sets t before cmd runs.
+func (a *app) timeFlag(cmd *cobra.Command, t *time.Time, name, usage string) {
+	text := cmd.Flags().String(name, "", usage)
+	prepare(cmd, func([]string) error {
+		if !cmd.Flags().Changed(name) {
+			return nil
+		}
+		if _, err := input.Time(*text, time.Now()); err != nil {
+			return usagef("bad value %q for --%s: %w", *text, name, err)
+		}
+		return a.connectionOf(cmd).do(func(ctx context.Context, cl *client.Client) (err error) {
+			*t, err = clusterTime(ctx, cl, *text)
+			return err
+		})
+	})
+}
+
+const timeExamples = "such as 10m (ago), 14:05 or '2030-03-01 14:05'"
+
+// atFlag adds --at to a client command. Before the command runs, it sets o.Revision to the revision of that time.
+func (a *app) atFlag(cmd *cobra.Command, o *kv.ReadOptions) {
+	var at time.Time
+	a.timeFlag(cmd, &at, "at", "read the data as it was at this time, "+timeExamples)
+	prepare(cmd, func([]string) error {
+		switch {
+		case at.IsZero():
+			return nil
+		case o.Revision != 0:
+			return usagef("--at can't be combined with --revision")
+		}
+		return a.connectionOf(cmd).do(func(ctx context.Context, cl *client.Client) (err error) {
+			if o.Revision, err = cl.RevisionAt(ctx, at, *o); err == nil {
+				fmt.Fprintf(a.err, "sett: %s is revision %d\n", at.Format(time.DateTime), o.Revision)
+			}
+			return err
+		})
+	})
+}
+
+// revisionOrTime returns the revision that an argument names by its number, or by a time.
+func revisionOrTime(ctx context.Context, cl *client.Client, text string) (kv.Revision, error) {
+	if _, err := input.Time(text, time.Now()); err != nil {
+		return parseRevision("REV", text)
+	}
+	at, err := clusterTime(ctx, cl, text)
+	if err != nil {
+		return 0, err
+	}
+	return cl.RevisionAt(ctx, at, kv.ReadOptions{})
+}
+
+// shownTime formats the time of a revision in the local zone. A tilde marks an approximate one.
+func shownTime(a *kv.Attribution) string {
+	switch {
+	case a == nil || a.Time.IsZero():
+		return ""
+	case a.Approximate:
+		return "~" + a.Time.Local().Format(time.DateTime)
+	}
+	return a.Time.Local().Format(time.DateTime)
+}
+
+// shownAuthor names the author and the cause of a revision.
+func shownAuthor(a *kv.Attribution) string {
+	switch {
+	case a == nil:
+		return ""
+	case a.Cause == kv.CauseRequest:
+		return shownName(a.Author)
+	}
+	return strings.TrimSpace(shownName(a.Author) + " (" + a.Cause.String() + ")")
+}
+
+// shownName returns a key or a name as it is, or quoted if a terminal or a reader could misread it.
+func shownName(name string) string {
+	if quoted := strconv.Quote(name); len(quoted) != len(name)+2 || strings.Contains(name, " ") {
+		return quoted
+	}
+	return name
+}

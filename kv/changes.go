@@ -58,7 +58,7 @@ const maxSelectors = 1000
 // Check rejects a selection that contradicts itself. It also rejects an empty prefix, which is more likely an unset
 // variable than the wish to select all keys.
 func (s *Selection) Check() error {
-	problem := ""
+	var problem string
 	switch {
 	case s.From != 0 && !s.Since.IsZero() || s.To != 0 && !s.Until.IsZero():
 		problem = "a bound is given as a revision and as a time; give one of them"

@@ -51,7 +51,8 @@ func TestConsole(t *testing.T) {
 		{"odd keys", x.handlesOddKeys}, {"conflicts", x.keepsTheExpiryOfAConflict}, {"ended lease", x.createsAKeyWhoseLeaseHasEnded},
 		{"file", x.savesTheChosenFile}, {"compaction", x.editsAfterCompaction}, {"double click", x.takesADoubleClickAsOne}, {"back", x.leavesDialogs},
 		{"odd values", x.keepsOddValues}, {"keyboard", x.worksByKeyboard}, {"big directory", x.pagesBigDirectories},
-		{"locks", x.managesLocks}, {"usage", x.setsQuotas}, {"top", x.showsTop}, {"access", x.managesAccess}, {"few permissions", x.servesFewPermissions},
+		{"locks", x.managesLocks}, {"usage", x.setsQuotas}, {"top", x.showsTop}, {"kubernetes", x.showsObjectsOfKubernetes}, {"undo", x.undoesADeletedFolder},
+		{"access", x.managesAccess}, {"few permissions", x.servesFewPermissions},
 		{"proxy", x.worksBehindProxy}, {"cluster", x.showsCluster}, {"failures", x.survivesFailures},
 	} {
 		start := time.Now()

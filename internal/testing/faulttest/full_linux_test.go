@@ -127,6 +127,13 @@ func (f *fullNode) settle() {
 // heals deletes everything and waits until the node accepts growth again.
 func (f *fullNode) heals() {
 	f.t.Helper()
+	defer func() {
+		if f.t.Failed() {
+			_, status := f.ask(http.MethodGet, "/v1/status", nil)
+			_, stats := f.ask(http.MethodGet, "/badger/stats", nil)
+			f.t.Logf("%d MiB are free\n%s%s", f.free()>>20, status, stats)
+		}
+	}()
 	f.awaitStatus("everything is deleted", http.StatusOK, http.MethodDelete, "/v1/kv?all=true&timeout=5s", nil)
 	f.awaitStatus("there is free space again", http.StatusCreated, http.MethodPut, "/v1/kv/a", []byte("b"))
 }

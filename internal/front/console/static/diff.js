@@ -2,6 +2,7 @@
 
 import {h} from "./dom.js";
 import {count, size} from "./format.js";
+import {kubernetesText} from "./kubernetes.js";
 import {indent, preview, textOf} from "./value.js";
 
 const maxBytes = 256 << 10, maxCells = 4_000_000, maxRows = 2000, context = 3, shortLines = 20;
@@ -47,7 +48,7 @@ function lines(before, after) {
 }
 
 function values(before, after) {
-  const texts = [before, after].map(item => !item ? "" : item.size > maxBytes ? null : textOf(item.bytes));
+  const texts = [before, after].map(item => !item ? "" : item.size > maxBytes ? null : kubernetesText(item.bytes) ?? textOf(item.bytes));
   if (before?.size === after.size && before.bytes.length === after.bytes.length && before.bytes.length === before.size && before.bytes.every((b, i) => b === after.bytes[i])) {
     return h("p.remark", "The value is the same.");
   }

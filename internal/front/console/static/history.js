@@ -12,6 +12,7 @@ import {may} from "./permissions.js";
 import {loaded} from "./problem.js";
 import {history, keptExpiry, put} from "./store.js";
 import {badge, button, code, muted, needs, state, toast} from "./ui.js";
+import {authorOf, timeOf} from "./undo.js";
 import {preview} from "./value.js";
 
 const pageChanges = 20;
@@ -49,6 +50,7 @@ export function historyTab(key, signal, changed) {
       h("div.change",
         h("button", {type: "button", disabled: !isPut, "aria-expanded": open, onclick: toggle},
           icon("chevron"), h("strong", `Revision ${change.revision}`), badge(word, tone), isPut && muted(size(change.size))),
+        h("span.by", [timeOf(change), authorOf(change)].filter(Boolean).join(" · ")),
         change.revision === current?.mod_revision ? badge("Current", "accent") : isPut && button("Restore this version", () => askToRestore(change, current, changed),
           {kind: "quiet", label: `Restore revision ${change.revision}`, denied: needs(may("write", key), "write")})),
       open && content(change, changes[i + 1]));
@@ -62,7 +64,7 @@ export function historyTab(key, signal, changed) {
   function render(current) {
     feed ??= new Feed(signal, () => history(key, limit, signal));
     return loaded(feed, ({changes, more, oldest}) => changes.length === 0
-      ? state("clock", "No change of this key is kept", ["The cluster's setting ", code("history-retention"), " says how long changes stay."])
+      ? state("clock", "No change of this key is kept", ["The cluster's settings ", code("history-retention"), " and ", code("undo-window"), " say how long changes stay."])
       : [h("ol.history", changes.map((change, i) => row(change, i, changes, current))),
         h("p.remark", more ? button("Show older changes", older) : oldest > 1 && `Changes before revision ${oldest} are no longer kept.`)]);
   }

@@ -4,6 +4,7 @@ import {parse, show} from "./bytes.js";
 import {follow} from "./changes.js";
 import {h} from "./dom.js";
 import {createKey} from "./editor.js";
+import {askToDeleteFolder, askToSearch} from "./folder.js";
 import {icon} from "./icons.js";
 import {keyPane} from "./key.js";
 import {mayAll, prefixesWith, rangesWith} from "./permissions.js";
@@ -75,12 +76,19 @@ export function keysView({signal, params: first}) {
     return state("key", "There are no keys yet", ["Choose New key, or run ", code("sett put greeting hello"), "."]);
   }
 
+  const tools = () => h("div.actions",
+    button("Search", () => askToSearch(root()), {icon: "search", kind: "quiet", shortcut: "s", label: "Search within names"}),
+    tree.directory && button("Delete folder", () => askToDeleteFolder(tree.directory, () => refresh()), {
+      icon: "trash", kind: "quiet", label: `Delete the folder ${show(tree.directory)}`,
+      denied: needs(mayAll("read", tree.directory), "read") ?? needs(mayAll("delete", tree.directory), "delete"),
+    }));
+
   const render = () => h("div.browser", {class: pane && "chosen"},
     h("h1.unseen", "Keys"),
     h("section.card.list", {"aria-label": "Tree of keys"},
       h("header", filter(), button("New key", create, {icon: "plus", kind: "primary", shortcut: "n", denied: needs(prefixesWith("write").length, "write")})),
       loaded(tree.feed, listing => listing.entries.length ? tree.render(params.key) : empty()),
-      h("footer", live ? status("Live", "good") : status("Refreshes every 2 s"), !mayAll("read", root()) && "Only keys that your token may read")),
+      h("footer", live ? status("Live", "good") : status("Refreshes every 2 s"), !mayAll("read", root()) && "Only keys that your token may read", tools())),
     h("section.card.pane", {key: "pane " + params.key, "aria-label": "Chosen key"}, pane ? pane.render(params) : state("file", "Choose a key",
       "Its value, attributes and history appear here.", [h("kbd", "/"), " filters, the arrow keys move, ", h("kbd", "Enter"), " opens, ", h("kbd", "n"), " creates."])));
 

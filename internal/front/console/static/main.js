@@ -14,6 +14,7 @@ import {setIdentity} from "./permissions.js";
 import {loaded, loading} from "./problem.js";
 import {current, link} from "./route.js";
 import {signInPage} from "./signin.js";
+import {timelineView} from "./timeline.js";
 import {topView} from "./top.js";
 import {button} from "./ui.js";
 import {usageView} from "./usage.js";
@@ -26,6 +27,7 @@ const views = new Map([
   ["usage", {title: "Usage", symbol: "usage", open: usageView}],
   ["access", {title: "Access", symbol: "shield", open: accessView}],
   ["top", {title: "Top", symbol: "pulse", open: topView}],
+  ["changes", {title: "Changes", symbol: "undo", open: timelineView}],
 ]);
 
 let session = null; // null while the user is signed out

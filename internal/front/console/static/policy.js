@@ -9,7 +9,7 @@ import {badge, button, checkbox, input, muted, toast} from "./ui.js";
 
 const keyPermissions = ["read", "write", "delete", "watch"];
 const clusterPermissions = {
-  members: "members, leader, settings and quotas", compact: "compaction of the history", debug: "metrics and charts",
+  members: "members, leader, settings and quotas", compact: "compaction of the history", debug: "metrics and charts", audit: "the authors of changes",
   snapshots: "backups, and so every key", auth: "tokens and policies, and so everything",
 };
 const shownRules = 8;

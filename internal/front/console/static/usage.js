@@ -85,7 +85,8 @@ export function usageView({signal, params}) {
   function picture(own, children) {
     const parts = children.slice(0, shownTiles).map((d, i) => ({label: name(d.path), href: target(d.path), weight: Number(d[unit]), colour: `colour${i % 6}`}));
     const rest = parts.reduce((left, part) => left - part.weight, Number(own[unit]));
-    parts.push({label: children.length > shownTiles ? "Everything else" : "Keys directly here", href: link("keys", {prefix: prefix || null}), weight: rest});
+    const others = isCounted(prefix + "/") ? "Keys directly here" : "All keys; deeper directories are not counted";
+    parts.push({label: children.length > shownTiles ? "Everything else" : others, href: link("keys", {prefix: prefix || null}), weight: rest});
     const shown = parts.filter(part => part.weight > 0).sort((a, b) => b.weight - a.weight);
     // The table has the same links, so the keyboard skips these.
     return h("div.treemap", treemap(shown.map(part => part.weight), Math.min(innerWidth, 1200) / 320).map(({x, y, width, height}, i) => {

@@ -1,9 +1,10 @@
-// Shows a value as text, JSON, an image or bytes. The stored content type is never trusted: HTML and SVG are shown as text.
+// Shows a value as text, JSON, an object of Kubernetes, an image or bytes. The stored content type is never trusted: HTML and SVG are shown as text.
 
 import {attempt} from "./api.js";
 import {decode, fromArray, toHex} from "./bytes.js";
 import {build, h} from "./dom.js";
 import {size} from "./format.js";
+import {kubernetesText} from "./kubernetes.js";
 import {muted} from "./ui.js";
 
 const shownTextBytes = 256 << 10, shownHexBytes = 4096, colouredTokens = 20_000;
@@ -38,6 +39,11 @@ export function indent(text) {
 function json(tokens) {
   const kind = (token, i) => token[0] === '"' ? tokens[i + 1] === ": " ? "name" : "string" : /^[-\w]/.test(token) && "literal";
   return tokens.length > colouredTokens ? tokens.join("") : tokens.map((token, i) => kind(token, i) ? h(`span.${kind(token, i)}`, token) : token);
+}
+
+function fieldNames(text) {
+  const parts = text.split(/^([ -]*\w[\w./-]*)(?=:(?: |$))/m);
+  return parts.length > colouredTokens ? text : parts.map((part, i) => i % 2 ? h("span.name", part) : part);
 }
 
 function hexDump(bytes) {
@@ -78,6 +84,8 @@ export function forms(item) {
   if (item.size === 0) add("Text", () => h("p.remark", "The value is empty."));
   else {
     if (imageType(item.bytes)) add("Image", () => image(item));
+    const object = !partial && kubernetesText(start);
+    if (object) add("Object", () => block("json", fieldNames(object), item.size, item));
     if (tokens) add("JSON", () => block("json", json(tokens), item.size, item));
     if (text !== null) add("Text", () => block("text", text, start.length, item));
     add("Hex", () => block("hex", hexDump(start.subarray(0, shownHexBytes)), shownHexBytes, item));

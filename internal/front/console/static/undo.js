@@ -1,0 +1,74 @@
+// Takes changes back after a preview, and words the time and the author of a change.
+
+import {Problem, begin, parseJSON} from "./api.js";
+import {field, fromText, show} from "./bytes.js";
+import {dialog} from "./dialog.js";
+import {h, redraw} from "./dom.js";
+import {count, date, number} from "./format.js";
+import {failure, loading} from "./problem.js";
+import {badge, checkbox, muted, toast} from "./ui.js";
+
+const shownKeys = 200; // of those that change, and as many of those that stay
+const causes = {expiry: "expiry", "lease-end": "end of a lease", restore: "restore", undo: "undo"};
+const actions = {return: ["Returns", "good"], revert: ["Reverts", "accent"], remove: ["Is removed", "bad"], skip: ["Stays", "warn"]};
+const reasons = {
+  changed: "changed again since", "lease-ended": "its lease has ended", expired: "its time to live has run out", claim: "the claim of a lock",
+  "foreign-lease": "its lease belongs to another token", "too-large": "larger than the cluster's settings allow",
+};
+
+export const timeOf = change => change.time ? (change.approximate ? "about " : "") + date(change.time) : "";
+export const authorOf = change => [change.author && show(fromText(change.author)), causes[change.cause]].filter(Boolean).join(", ");
+
+// undo sends an undo or its dry run. It returns the last line, with the first keys that change and that stay.
+async function undo(method, params, signal) {
+  const reader = (await begin(method, "undo", {params, signal})).body.pipeThrough(new TextDecoderStream()).getReader();
+  const changing = [], staying = [];
+  for (let piece, rest = ""; !(piece = await reader.read().catch(() => ({done: true}))).done;) {
+    const lines = (rest + piece.value).split("\n");
+    rest = lines.pop();
+    for (const line of lines.map(parseJSON)) {
+      if (line.error) throw new Problem(line.error);
+      if (line.end) return {skipped: 0, ...line, changing, staying, changed: (line.returned ?? 0) + (line.reverted ?? 0) + (line.removed ?? 0)};
+      const list = line.action === "skip" ? staying : changing;
+      if (line.action && list.length < shownKeys) list.push(line);
+    }
+  }
+  throw new Problem({code: "unreachable", detail: "the node's response ended early", outcome: method === "GET" ? undefined : "unknown"});
+}
+
+const keyList = (lines, total) => total > 0 && h("ul.keylist", {tabindex: 0, "aria-label": "Keys"},
+  lines.map(line => h("li", badge(...actions[line.action]), h("span.mono", show(field(line, "key"))), line.reason && muted(reasons[line.reason] ?? line.reason))),
+  total > lines.length && h("li", muted(`and ${number(total - lines.length)} more; sett undo --dry-run lists all`)));
+
+function outlook(plan) {
+  const parts = [[plan.returned, "return"], [plan.reverted, "get an earlier value"], [plan.removed, "be removed"], [plan.skipped, "stay unchanged"]];
+  return parts.filter(([n]) => n).map(([n, verb]) => `${count(n, "key")} would ${verb}.`).join(" ") || "There is nothing to undo: the keys are as they were before.";
+}
+
+/** selection has the parameters from, to, prefix and author. changed is called after each attempt. */
+export function askToUndo(title, selection, changed) {
+  let life, plan, error, overwrite = false;
+  function preview() {
+    life?.abort();
+    const {signal} = life = new AbortController();
+    plan = error = null;
+    redraw();
+    undo("GET", {...selection, overwrite}, signal).then(p => signal.aborted || (plan = p), e => signal.aborted || (error = e)).then(redraw);
+  }
+  preview();
+  dialog({
+    title, submit: "Undo", wide: true, danger: true, closed: () => life.abort(),
+    body: () => [
+      error ? failure(error) : !plan ? loading() : [h("p", outlook(plan)), keyList([...plan.staying, ...plan.changing], plan.skipped + plan.changed)],
+      (overwrite || plan?.staying.some(line => line.reason === "changed")) &&
+        checkbox("Overwrite the later changes", {checked: overwrite, onchange: ({target}) => (overwrite = target.checked, preview())}),
+    ],
+    async run() {
+      if (!plan) return false;
+      if (plan.changed === 0) return true;
+      const done = await undo("POST", {...selection, overwrite, to: plan.to}).finally(changed);
+      toast(`Undone: ${count(done.changed, "key")}`);
+      if (done.skipped > plan.skipped) dialog({title: "More keys have changed meanwhile", submit: "Close", wide: true, body: () => keyList(done.staying, done.skipped)});
+    },
+  });
+}

@@ -313,7 +313,9 @@ func (o *model) compactOnce(rev kv.Revision) Result {
 		return o.reject(errModelFuture)
 	}
 	if o.floor, o.floored = rev, true; o.window {
-		rev = o.oldest
+		res := o.compact(o.oldest)
+		res.Compaction.To = max(rev, o.oldest)
+		return res
 	}
 	return o.compact(rev)
 }

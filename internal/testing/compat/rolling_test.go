@@ -256,8 +256,8 @@ func (c *cluster) undoOldDelete() {
 	if got, want := c.sett("get", "data/typed"), c.sett("get", "data/typed", "--revision", fmt.Sprint(deleted.Revision-1)); got != want {
 		t.Errorf("the key has returned as %q, want %q", got, want)
 	}
-	if got := c.sett("settings", "--output", "json"); !strings.Contains(got, `"undo_window":"0s"`) {
-		t.Errorf("an upgrade has turned the undo window on: %s", got)
+	if got := c.request(http.MethodGet, c.Nodes[0].URL+"/v1/cluster", ""); !got.Has(`"undo_window":"0s"`) {
+		t.Errorf("an upgrade has turned the undo window on: %+v", got)
 	}
 }
 

@@ -50,7 +50,7 @@ func (c *connection) deletePrefix(ctx context.Context, cl *client.Client, prefix
 	if err != nil {
 		return err
 	}
-	err = c.printResult(wire.Deleted{Deleted: r.Deleted, Revision: r.Revision}, r.Revision, fmt.Sprintf("deleted %d keys at revision %d", r.Deleted, r.Revision))
+	err = c.printResult(wire.Deleted{Deleted: r.Deleted, Revision: r.Revision, Pages: r.Pages}, r.Revision, fmt.Sprintf("deleted %d keys at revision %d", r.Deleted, r.Revision))
 	switch {
 	case r.Deleted == 0:
 		c.app.warnPrefix(prefix)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -81,9 +80,9 @@ func (c *connection) printChanges(changes []*kv.Event, first bool) error {
 	return c.app.write(text)
 }
 
-// appendChangeRow appends a line of the table. The time and the author stand before the value, which is the last of cells.
+// appendChangeRow appends a line of the table. The time and the author come last, because scripts count the columns.
 func appendChangeRow(text []byte, cells []string, at, by string) []byte {
-	return appendFixedRow(text, []int{10, 6, 7, 8, 24, 20, 16}, slices.Insert(cells, len(cells)-1, at, by))
+	return appendFixedRow(text, []int{10, 6, 7, 8, 24, 24, 20}, append(cells, at, by))
 }
 
 // appendFixedRow appends a line of a table. All columns but the last have fixed widths, so that all pages align.

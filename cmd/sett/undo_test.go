@@ -34,7 +34,7 @@ func TestChangesAndUndo(t *testing.T) {
 	run("put shop/orders new", exitDone, "")
 	run("changes --prefix shop/ --since 1h --kind delete --keys", exitDone,
 		`^REVISION +TIME +BY +CHANGE\n5 +[-\d]+ [:\d]+ +127\.0\.0\.1 +deleted 2 keys in shop/\n  delete  "shop/\\x1b\[2J"\n  delete  shop/orders\n$`)
-	run("history shop/orders --limit 1", exitDone, `\n6 +put .* 127\.0\.0\.1 +"new"\n$`)
+	run("history shop/orders --limit 1", exitDone, `\n6 +put .* "new" .* 127\.0\.0\.1\n$`)
 	run("get shop/orders --at now", exitDone, "^newsett: .* is revision 6\n$")
 	run("ls --at 1h --count", exitDone, "^0\n")
 	run("get secret --at 5", exitUsage, "want a time")

@@ -176,7 +176,7 @@ func (b *batch) markDirty(o *slot) {
 // settleKey counts the change of a key, and writes its history and its pieces. writeRecords writes the rest.
 func (b *batch) settleKey(o *slot, rev kv.Revision) error {
 	s, old, cur := &b.f.state, o.cur, o.next
-	if err := b.f.directories.Count(b.view.image.Reader, o.key, old, cur); err != nil {
+	if err := b.f.directories.Count(b.view.image.Reader, b.f.metadata.quotas, o.key, old, cur); err != nil {
 		return err
 	}
 	if err := b.view.leases.Count(o.key, old, cur); err != nil {

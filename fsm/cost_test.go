@@ -181,7 +181,7 @@ func heldByApply(t *testing.T, m *machine, tx kv.Txn) (held, commandBytes int64)
 	run.wanted = true
 	res, err := run.run(&decoded)
 	for i := 0; err == nil && i < len(run.slots); i++ {
-		err = counters.Count(im.Reader, run.slots[i].key, run.slots[i].cur, run.slots[i].next)
+		err = counters.Count(im.Reader, nil, run.slots[i].key, run.slots[i].cur, run.slots[i].next)
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -77,12 +77,12 @@ func (l *Listing) Count(ctx context.Context) (n uint64, err error) {
 	return n, err
 }
 
-// directoryAround returns the directory that contains r and ends with it.
+// directoryAround returns the counted directory that contains r and ends with it.
 func directoryAround(r kv.Range) (directory string, ok bool) {
 	if parent, ok := strings.CutSuffix(r.End, "0"); ok {
 		directory = parent + "/"
 	}
-	return directory, kv.PrefixEnd(directory) == r.End && directory <= r.Start && kv.CheckDirectory(directory) == nil
+	return directory, kv.PrefixEnd(directory) == r.End && directory <= r.Start && kv.CheckDirectory(directory) == nil && !mvcc.Deep(directory)
 }
 
 // countDirectory takes the changes after the listing's revision back from a directory's counter. It returns nil if a scan of

@@ -25,7 +25,7 @@ var appliers = [...]func(*batch, *codec.Decoder) (Result, error){
 	command.KindRecover:     applying((*codec.Decoder).Rest, (*batch).recoverCluster),
 	command.KindRestore:     (*batch).applyRestore,
 	command.KindAccess:      applying(codec.FromJSON[kv.AccessChange], (*batch).changeAccess),
-	command.KindQuota:       applying(command.DecodeQuota, (*batch).setQuota),
+	command.KindQuota:       deciding(command.DecodeQuota, (*batch).setQuota),
 	command.KindPastTxn:     (*batch).applyTxn,
 	command.KindCompactOnce: applying((*codec.Decoder).Revision, (*batch).compactOnce),
 	command.KindGrant:       deciding(command.DecodeGrant, (*batch).grant),

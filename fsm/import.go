@@ -102,5 +102,5 @@ func (b *batch) importKey(r *restoring, it *kv.Item) error {
 	b.loadRecord(r, it.Key, nil, rec)
 	b.f.state.Keys++
 	b.f.state.Live += r.live - before
-	return b.f.directories.Count(b.view.image.Reader, it.Key, nil, rec)
+	return b.f.directories.Count(b.view.image.Reader, b.f.metadata.quotas, it.Key, nil, rec)
 }

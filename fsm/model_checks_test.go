@@ -285,7 +285,7 @@ func (m *machine) checkSpace() {
 		if count == &history {
 			key, _ = mvcc.KeyOfHistory(k)
 		} else {
-			for dir := range kv.Directories(key) {
+			for dir := range mvcc.Counted(key, m.metadata.quotas) {
 				name := string(set.CounterKey(dir))
 				c := holds[name]
 				holds[name] = mvcc.Counter{Name: name, Keys: c.Keys + 1, Bytes: c.Bytes + uint64(len(key)) + rec.Size}

@@ -19,7 +19,7 @@ func (b *batch) checkQuotas(t *txn) error {
 	var order []*kv.Usage
 	for _, s := range t.slots {
 		keys, bytes := mvcc.Difference(s.key, s.cur, s.next)
-		for name := range kv.Directories(s.key) {
+		for name := range mvcc.Counted(s.key, quotas) {
 			if _, limited := quotas[name]; !limited {
 				continue
 			}
@@ -50,29 +50,54 @@ func (b *batch) checkQuotas(t *txn) error {
 	return nil
 }
 
-func (b *batch) setQuota(c kv.DirectoryQuota) Result {
+func (b *batch) setQuota(c kv.DirectoryQuota) (kv.TxnResult, error) {
 	quotas := maps.Clone(b.f.metadata.quotas) // readers hold the old map
 	_, exists := quotas[c.Directory]
-	name := metaQuotas + c.Directory
-	switch {
-	case c.Quota == kv.Quota{} && !exists:
-		return Result{}
-	case c.Quota == kv.Quota{}:
-		delete(quotas, c.Directory)
-		b.set(name, nil)
-	case !exists && len(quotas) >= kv.MaxQuotas:
-		return rejected(kv.CodeConflict, "%d directories have quotas already; remove some", kv.MaxQuotas)
-	default:
+	name, wanted := metaQuotas+c.Directory, c.Quota != kv.Quota{}
+	if wanted && !exists && len(quotas) >= kv.MaxQuotas {
+		return kv.TxnResult{}, kv.NotApplied(kv.CodeConflict, "%d directories have quotas already; remove some", kv.MaxQuotas)
+	}
+	if wanted != exists && mvcc.Deep(c.Directory) {
+		if err := b.countDeep(c.Directory, wanted); err != nil {
+			return kv.TxnResult{}, err
+		}
+	}
+	if wanted {
 		quotas[c.Directory] = c.Quota
 		b.set(name, codec.EncodeJSON(c.Quota))
+	} else if exists {
+		delete(quotas, c.Directory)
+		b.set(name, nil)
 	}
 	b.f.metadata.quotas = quotas
-	return Result{}
+	return kv.TxnResult{}, nil
+}
+
+// countDeep makes or removes the counter of a deep directory. It reads no more keys than the delete of a range may.
+func (b *batch) countDeep(directory string, wanted bool) error {
+	if b.f.metadata.restore != nil { // its data set has counters too
+		return kv.NotApplied(kv.CodeConflict, "a restore is in progress; change the quota of %.200q when it has ended", directory)
+	}
+	u := kv.Usage{Directory: directory}
+	if wanted {
+		if err := b.flush(); err != nil { // the keys of earlier commands must be in the store
+			return err
+		}
+		im := mvcc.Image{Reader: b.view.image.Reader, State: b.f.state}
+		list, _, err := im.ReadUsage(kv.UsageQuery{Directory: directory, Limit: 1}, nil, b.f.metadata.settings.RevisionKeys())
+		if err != nil {
+			return err
+		}
+		u = append(list, u)[0]
+	}
+	return b.f.directories.Reset(b.view.image.Reader, u)
 }
 
 // Quotas returns all quotas in the order of the directories.
-func (f *FSM) Quotas() []kv.DirectoryQuota {
-	quotas := f.pub.Load().quotas
+func (f *FSM) Quotas() []kv.DirectoryQuota { return f.pub.Load().sortedQuotas() }
+
+func (m *metadata) sortedQuotas() []kv.DirectoryQuota {
+	quotas := m.quotas
 	list := make([]kv.DirectoryQuota, 0, len(quotas))
 	for _, name := range slices.Sorted(maps.Keys(quotas)) {
 		list = append(list, kv.DirectoryQuota{Directory: name, Quota: quotas[name]})

@@ -253,7 +253,7 @@ func (b *batch) load(was *restoring, d *codec.Decoder) (rejection *kv.Error, err
 			rec = nil // the key has expired since the backup
 		}
 		b.loadRecord(&r, key, old, rec)
-		if err := cmp.Or(counters.Count(b.view.image.Reader, key, old, rec), leases.Count(key, old, rec)); err != nil {
+		if err := cmp.Or(counters.Count(b.view.image.Reader, b.f.metadata.quotas, key, old, rec), leases.Count(key, old, rec)); err != nil {
 			return nil, err
 		}
 	}

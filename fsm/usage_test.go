@@ -1,9 +1,12 @@
 package fsm
 
 import (
+	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
+	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/kv"
 )
 
@@ -43,5 +46,80 @@ func TestKeysWithTheirOwnDirectoriesReadOneCounter(t *testing.T) {
 	}
 	if list, _, _, err := m.Usage(kv.UsageQuery{Depth: kv.MaxDirectoryLevels, Limit: 10}); err != nil || len(list) > 0 {
 		t.Errorf("the counters of an empty store: %+v, %v", list, err)
+	}
+}
+
+func TestUsageOfNamespaces(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	m.mustTxn(put("/r/p/a/1", "v"), put("/r/p/a/x/2", "v"), put("/r/p/b", "v"), put("/r/p/c/1", strings.Repeat("v", 1000)), put("/r/q/a/1", "v"))
+	for _, tt := range []struct {
+		directory string
+		depth     int
+		want      string
+	}{
+		{"/r/", 3, "/r/ 5 1044,/r/p/ 4 1035,/r/q/ 1 9,"},
+		{"/r/p/", 1, "/r/p/ 4 1035,/r/p/a/ 2 20,/r/p/c/ 1 1008,"},
+		{"/r/p/", 2, "/r/p/ 4 1035,/r/p/a/ 2 20,/r/p/a/x/ 1 11,/r/p/c/ 1 1008,"},
+		{"/r/p/a/", 0, "/r/p/a/ 2 20,"},
+	} {
+		for limit := 1; limit < 5; limit++ {
+			got := ""
+			for q, more := (kv.UsageQuery{Directory: tt.directory, Depth: tt.depth, Limit: limit}), true; more; {
+				list, next, _, err := m.Usage(q)
+				if q.From, more = next, next != ""; err != nil || len(list) > limit {
+					t.Fatal(list, err)
+				}
+				for _, u := range list {
+					got += fmt.Sprintf("%s %d %d,", u.Directory, u.Keys, u.Bytes)
+				}
+			}
+			if got != tt.want {
+				t.Errorf("%+v in pages of %d: %s", tt, limit, got)
+			}
+		}
+	}
+}
+
+func TestQuotaOfANamespace(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	quota := func(keys uint64) []byte {
+		return EncodeQuota(kv.DirectoryQuota{Directory: "/r/p/a/", Quota: kv.Quota{Keys: keys}})
+	}
+	if level := CommandLevel(quota(1)); level != command.ThirdLevel {
+		t.Errorf("the command needs level %d", level)
+	}
+	written := 0
+	next := func() kv.Txn {
+		written++
+		return kv.Txn{Then: []kv.Op{put(fmt.Sprint("/r/p/a/", written), "v")}}
+	}
+	admits := func(n int) {
+		t.Helper()
+		for i := range n + 1 {
+			if _, err := m.txn(next()); errors.Is(err, kv.ErrQuotaExceeded) != (i == n) {
+				t.Fatalf("key %d of %d: %v", i+1, n, err)
+			}
+		}
+		m.mustTxn(put("/r/p/b/1", "v"))
+		m.checkSpace()
+	}
+	uncommitted, _ := EncodeTxn(next(), 0)
+	m.apply(EncodeLevel(command.ThirdLevel))
+	m.apply(uncommitted, quota(3))
+	admits(2)
+	m.restart()
+	m.mustTxn(kv.Op{Kind: kv.OpDeleteRange})
+	admits(3)
+	m.apply(quota(0))
+	m.mustTxn(next().Then...)
+	m.checkSpace()
+	m.apply(quota(5))
+	admits(1)
+	m.restore(1, kv.Item{Key: "/r/p/a/restored", Version: 1})
+	admits(4)
+	if r := m.apply(EncodeRestoreBegin(2, 0), quota(0)); !errors.Is(r[1].Err, kv.ErrConflict) {
+		t.Errorf("during a restore: %v", r[1].Err)
 	}
 }

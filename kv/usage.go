@@ -5,9 +5,10 @@ import (
 	"strings"
 )
 
-// A directory is a prefix of keys that ends in a slash and has MaxDirectoryLevels slashes and MaxDirectoryBytes bytes at
-// most. The empty prefix is the directory of all keys.
+// A directory is a prefix of keys that ends in a slash and has MaxDirectoryBytes bytes at most. The empty prefix is the directory
+// of all keys.
 const (
+	// MaxDirectoryLevels is the number of slashes up to which every directory is counted.
 	MaxDirectoryLevels = 3
 	// MaxDirectoryBytes keeps the counters of a long key small compared with the key.
 	MaxDirectoryBytes = 128
@@ -47,7 +48,7 @@ type UsageQuery struct {
 	ReadOptions
 }
 
-// Directories returns the directories of a key, the shortest first.
+// Directories returns the directories of a key with up to MaxDirectoryLevels slashes, the shortest first.
 func Directories(key string) iter.Seq[string] {
 	key = key[:min(len(key), MaxDirectoryBytes)]
 	return func(yield func(string) bool) {
@@ -63,8 +64,8 @@ func Directories(key string) iter.Seq[string] {
 
 // CheckDirectory returns an error if name is not a directory.
 func CheckDirectory(name string) error {
-	if name != "" && !strings.HasSuffix(name, "/") || strings.Count(name, "/") > MaxDirectoryLevels || len(name) > MaxDirectoryBytes {
-		return NotApplied(CodeInvalidArgument, "%.100q is not a directory; a directory is a prefix that ends in a slash and has at most %d slashes and %d bytes", name, MaxDirectoryLevels, MaxDirectoryBytes)
+	if name != "" && !strings.HasSuffix(name, "/") || len(name) > MaxDirectoryBytes {
+		return NotApplied(CodeInvalidArgument, "%.100q is not a directory; a directory is a prefix that ends in a slash and has at most %d bytes", name, MaxDirectoryBytes)
 	}
 	return nil
 }

@@ -19,7 +19,10 @@ func (a *app) usageCommand() *cobra.Command {
 		Use:   "usage [DIRECTORY] [--depth N]",
 		Short: "Show how many keys and bytes directories hold",
 		Long: `Show how many keys and bytes directories hold. A directory is a prefix that ends in a
-slash, up to three levels deep and 128 bytes long. Without one, all keys count.`,
+slash, up to 128 bytes long. Without one, all keys count.
+
+Directories with more than three slashes are shown below one with at least three, if that
+has at most a million keys: sett usage /registry/pods/ shows the namespaces.`,
 		Args: cobra.MaximumNArgs(1),
 	}
 	depth := cmd.Flags().Int("depth", 1, "levels below the directory, 0 to 3")

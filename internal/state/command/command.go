@@ -80,7 +80,7 @@ var kinds = [...]kindInfo{
 	KindRecover:  {Name: "recover", level: 1, describe: (*codec.Decoder).Rest},
 	KindRestore:  {Name: "restore", level: 1, check: checking(checkRestore), describe: describeRestore, contentLevel: restoreLevel, keyless: true},
 	KindAccess:   {Name: "access", level: 1, check: checking(checkAccess), describe: describeAccess, contentLevel: accessLevel},
-	KindQuota:    {Name: "quota", level: 1, check: checking(checkQuota), describe: describeQuota},
+	KindQuota:    {Name: "quota", level: 1, check: checking(checkQuota), describe: describeQuota, contentLevel: quotaLevel},
 
 	KindPastTxn:     {Name: "txn", level: 2, check: checkTxn, describe: describeTxn, contentLevel: txnLevel, inParts: true},
 	KindCompactOnce: {Name: "compact once", level: 2, check: checking((*codec.Decoder).Revision), describe: codec.DescribeNumbers},

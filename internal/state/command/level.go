@@ -2,6 +2,7 @@ package command
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/settkv/sett/internal/base/author"
 	"github.com/settkv/sett/internal/state/codec"
@@ -15,8 +16,8 @@ const (
 	// SecondLevel adds leases, nested transactions, queries, and conditions over ranges (ADR 0039).
 	SecondLevel = 2
 	// ThirdLevel adds the setting of the keys in a revision, aliases of idempotency keys, and the list of terms
-	// (ADR 0044). It also adds users, several policies for a token, ranges in policies, numbered writes (ADR 0046), and
-	// authors and the undo window (ADR 0049).
+	// (ADR 0044). It also adds users, several policies for a token, ranges in policies, numbered writes (ADR 0046),
+	// authors and the undo window (ADR 0049), and quotas of deep directories (ADR 0035).
 	ThirdLevel = 3
 	// MaxLevel is the highest level that this version knows.
 	MaxLevel = ThirdLevel
@@ -92,6 +93,13 @@ func initLevel(body []byte) uint64 {
 
 func settingsLevel(body []byte) uint64 {
 	if c := codec.FromJSON[kv.SettingsChange](&codec.Decoder{Buf: body}); c.MaxRevisionKeys != nil || c.UndoWindow != nil || c.UndoWindowBytes != nil {
+		return ThirdLevel
+	}
+	return FirstLevel
+}
+
+func quotaLevel(body []byte) uint64 {
+	if strings.Count(DecodeQuota(&codec.Decoder{Buf: body}).Directory, "/") > kv.MaxDirectoryLevels {
 		return ThirdLevel
 	}
 	return FirstLevel

@@ -87,7 +87,7 @@ func (ds *Directories) remember(c *Counter) *Counter {
 
 // Count changes the counters of a key's directories when the record old is replaced by cur. Either may be nil. r reads the
 // last commit.
-func (ds *Directories) Count(r *engine.Reader, key string, old, cur *Record) error {
+func (ds *Directories) Count(r *engine.Reader, quotas map[string]kv.Quota, key string, old, cur *Record) error {
 	keys, bytes := Difference(key, old, cur)
 	if keys == 0 && bytes == 0 {
 		return nil
@@ -99,7 +99,7 @@ func (ds *Directories) Count(r *engine.Reader, key string, old, cur *Record) err
 	if old != nil {
 		own = 1
 	}
-	for name := range kv.Directories(key) {
+	for name := range Counted(key, quotas) {
 		if alone && ds.known[name] == nil {
 			ds.remember(&Counter{Name: strings.Clone(name), Keys: own, Bytes: above.Bytes, stored: own > 0})
 		}
@@ -110,13 +110,17 @@ func (ds *Directories) Count(r *engine.Reader, key string, old, cur *Record) err
 		above, alone = *c, c.Keys == own
 		c.Keys += keys
 		c.Bytes += bytes
-		if !c.changed {
-			c.changed = true
-			ds.changed = append(ds.changed, c)
-			ds.Pending += int(c.cost())
-		}
+		ds.markChanged(c)
 	}
 	return nil
+}
+
+func (ds *Directories) markChanged(c *Counter) {
+	if !c.changed {
+		c.changed = true
+		ds.changed = append(ds.changed, c)
+		ds.Pending += int(c.cost())
+	}
 }
 
 // Difference returns what must be added to the counters when old is replaced by cur. It may wrap around.
@@ -175,14 +179,25 @@ func (ds *Directories) writeCounter(w *engine.Writer, c *Counter) (more uint64) 
 	return more
 }
 
-// Usage returns what the directories of q hold, and the first one that the limit has left out.
+// Usage returns what the directories of q hold, and the first one that the limit has left out. It has deep directories only if
+// those are all that is below that of q, and have at most MaxDeepKeys keys.
 func (im *Image) Usage(q kv.UsageQuery, quotas map[string]kv.Quota) (list []kv.Usage, next string, err error) {
 	set := im.State.Set
+	if Deep(q.Directory + "/") {
+		c, err := (&Directories{Set: set}).At(im.Reader, q.Directory)
+		if err != nil {
+			return nil, "", err
+		}
+		if Deep(q.Directory) && !c.stored || q.Depth > 0 && c.Keys <= MaxDeepKeys {
+			return im.ReadUsage(q, quotas, MaxDeepKeys)
+		}
+	}
 	bounds := engine.ScanOptions{Start: set.CounterKey(max(q.Directory, q.From)), End: set.end(SpaceCounters)}
 	if end := kv.PrefixEnd(q.Directory); end != "" {
 		bounds.End = set.CounterKey(end)
 	}
-	deepest := strings.Count(q.Directory, "/") + q.Depth
+	own := strings.Count(q.Directory, "/")
+	deepest := max(own, min(own+q.Depth, kv.MaxDirectoryLevels))
 	it := im.Reader.Scan(bounds)
 	defer it.Close()
 	for it.Next() {

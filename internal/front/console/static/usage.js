@@ -13,7 +13,7 @@ import {go, link} from "./route.js";
 import {treemap} from "./treemap.js";
 import {button, card, choice, code, heading, input, labelled, meter, muted, needs, state, table, toast} from "./ui.js";
 
-const maxDirectories = 10_000, shownTiles = 24, shownRows = 200;
+const maxDirectories = 10_000, maxDeepKeys = 1_000_000, shownTiles = 24, shownRows = 200;
 
 async function load(prefix, signal) {
   const page = await get("usage", reading({prefix, limit: maxDirectories}), signal);
@@ -41,7 +41,7 @@ function editQuota({path, quota = {}}, feed) {
     title: "Set a quota", submit: "Save",
     body: () => [
       h("p", "Writes that make the directory grow beyond a limit are rejected. Leave both limits empty to remove the quota."),
-      labelled("Directory", input("prefix", {class: "mono", value: show(path), placeholder: "all keys"}), "It ends in a slash, and has at most three."),
+      labelled("Directory", input("prefix", {class: "mono", value: show(path), placeholder: "all keys"}), "It ends in a slash."),
       h("div.pair",
         labelled("Most keys", input("keys", {value: String(quota.keys ?? ""), placeholder: "no limit", inputmode: "numeric", autofocus: true})),
         labelled("Most bytes", input("bytes", {value: quota.bytes ? exactSize(quota.bytes) : "", placeholder: "no limit, or such as 64MiB"}))),
@@ -69,7 +69,7 @@ function quotaUse(directory) {
 }
 
 function forbidden(prefix) {
-  const readable = [...new Set(prefixesWith("read").map(p => p && directoryOf(p) === p && p))].filter(p => p && isCounted(p) && mayAll("read", p));
+  const readable = [...new Set(prefixesWith("read").map(p => p && directoryOf(p) === p && p))].filter(p => p && p.length <= 128 && mayAll("read", p));
   return card("Directories", null, state("lock", "Your token may not read all of this directory",
     readable.length ? ["Choose one that it may read:", readable.map(p => [" ", h("a.mono", {href: link("usage", {prefix: p})}, show(p))])]
       : ["Ask an administrator for the permission “read” on all of ", prefix ? code(show(prefix)) : "a directory", "."]));
@@ -77,15 +77,14 @@ function forbidden(prefix) {
 
 export function usageView({signal, params}) {
   const prefix = params.prefix ?? "", unit = params.by === "keys" ? "keys" : "bytes", format = unit === "keys" ? n => count(n, "key") : size;
-  const feed = mayAll("read", prefix) && new Feed(signal, () => load(prefix, signal), 3000);
+  const feed = mayAll("read", prefix) && new Feed(signal, () => load(prefix, signal), isCounted(prefix + "/") ? 3000 : 30_000);
   const name = path => show(path.slice(prefix.length)), here = path => link("usage", {prefix: path || null, by: params.by});
-  const target = path => isCounted(path + "/") ? here(path) : link("keys", {prefix: path});
   const denied = () => needs(has("members"), "members");
 
   function picture(own, children) {
-    const parts = children.slice(0, shownTiles).map((d, i) => ({label: name(d.path), href: target(d.path), weight: Number(d[unit]), colour: `colour${i % 6}`}));
+    const parts = children.slice(0, shownTiles).map((d, i) => ({label: name(d.path), href: here(d.path), weight: Number(d[unit]), colour: `colour${i % 6}`}));
     const rest = parts.reduce((left, part) => left - part.weight, Number(own[unit]));
-    const others = isCounted(prefix + "/") ? "Keys directly here" : "All keys; deeper directories are not counted";
+    const others = isCounted(prefix + "/") || own.keys <= maxDeepKeys ? "Keys directly here" : "All keys; too many to count by directory";
     parts.push({label: children.length > shownTiles ? "Everything else" : others, href: link("keys", {prefix: prefix || null}), weight: rest});
     const shown = parts.filter(part => part.weight > 0).sort((a, b) => b.weight - a.weight);
     // The table has the same links, so the keyboard skips these.
@@ -107,7 +106,7 @@ export function usageView({signal, params}) {
       card("Directories", h("a", {href: link("keys", {prefix: prefix || null})}, "Browse the keys"),
         table(["Directory", "Keys>", "Size>", "Share>", "Quota", ""], [
           row(own, h("strong", prefix ? ["All of ", h("span.mono", show(prefix))] : "All keys"), own),
-          ...children.slice(0, shownRows).map(d => row(d, h("a.mono", {href: target(d.path)}, name(d.path)), own)),
+          ...children.slice(0, shownRows).map(d => row(d, h("a.mono", {href: here(d.path)}, name(d.path)), own)),
         ]),
         children.length > shownRows && h("p.remark", `These are the biggest ${shownRows} of ${partial ? "the first " : ""}${number(children.length)} directories.`)),
     ];

@@ -12,6 +12,7 @@
 //
 //   - Reading a chain fails if a file is truncated, corrupt, out of order, or from another cluster than the first.
 //   - A backup holds only keys, values, their attributes and their leases: no settings, members or stored results of writes.
+//     A scheduled backup begins with a manifest, which has the settings, and which [Unwrap] skips.
 //
 // The package does not access a store. Package fsm produces a backup's content and restores it.
 package backup

@@ -11,6 +11,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/settkv/sett/internal/storage/framing"
+	"github.com/settkv/sett/internal/storage/manifest"
 	"github.com/settkv/sett/kv"
 )
 
@@ -21,7 +22,13 @@ const bufferBytes = 64 << 10
 // mark the end of a file. secret may be nil if r is not encrypted. The caller must close the result; that does not
 // close r.
 func Unwrap(r io.Reader, secret *Secret) (io.ReadCloser, error) {
-	u := &unwrapper{in: bufio.NewReaderSize(&source{r: r}, bufferBytes), secret: secret}
+	return UnwrapManifests(r, secret, nil)
+}
+
+// UnwrapManifests is like [Unwrap], for this module. Unless found is nil, it calls found with the manifest of each scheduled backup,
+// before it returns the first byte of that backup.
+func UnwrapManifests(r io.Reader, secret *Secret, found func(*manifest.Manifest)) (io.ReadCloser, error) {
+	u := &unwrapper{in: bufio.NewReaderSize(&source{r: r}, bufferBytes), secret: secret, found: found}
 	if u.err = u.next(); u.err != nil && u.err != io.EOF { //nolint:errorlint // next returns it bare
 		return nil, u.err
 	}
@@ -48,6 +55,7 @@ func (s *source) Read(p []byte) (n int, _ error) {
 type unwrapper struct {
 	in        *bufio.Reader
 	secret    *Secret
+	found     func(*manifest.Manifest)
 	decrypted bool // in is the content of an encrypted file
 	decoder   *zstd.Decoder
 	file      io.Reader
@@ -82,9 +90,11 @@ func (u *unwrapper) next() error {
 		if err != nil {
 			return err
 		}
-		inner := &unwrapper{in: bufio.NewReaderSize(&source{r: plain}, bufferBytes), decrypted: true}
+		inner := &unwrapper{in: bufio.NewReaderSize(&source{r: plain}, bufferBytes), found: u.found, decrypted: true}
 		inner.err = inner.next()
 		u.file = inner
+	case bytes.HasPrefix(head, []byte(manifest.Magic)):
+		return u.readManifest()
 	case isZstd(head):
 		if u.decoder == nil { // it starts no goroutine, and so needs no Close
 			u.decoder, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
@@ -102,6 +112,23 @@ func (u *unwrapper) next() error {
 		u.file = &section{r: u.in, next: func(r *bufio.Reader) int64 { return e.Next(r, &format) }}
 	}
 	return nil
+}
+
+// readManifest reads or skips a manifest, which is a file without content. A backup must follow it.
+func (u *unwrapper) readManifest() (err error) {
+	var m *manifest.Manifest
+	if u.found == nil {
+		err = manifest.Skip(u.in)
+	} else if m, err = manifest.Read(u.in); err == nil {
+		u.found(m)
+	}
+	if err == nil {
+		_, err = u.in.Peek(len(zstdMagic))
+	}
+	if u.file = new(bytes.Reader); errors.Is(err, io.EOF) {
+		return io.ErrUnexpectedEOF
+	}
+	return err
 }
 
 // measure returns the length of the part of a file that begins at the position of r, or 0 at the end of the file.
@@ -139,7 +166,7 @@ func zstdParts() measure {
 	return func(r *bufio.Reader) int64 {
 		if !inFrame {
 			head, _ := r.Peek(zstd.HeaderMaxSize) // a read reports the error again
-			if !isZstd(head) {
+			if !isZstd(head) || bytes.HasPrefix(head, []byte(manifest.Magic)) {
 				return 0
 			}
 			if frame.Decode(head) != nil {

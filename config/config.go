@@ -128,6 +128,10 @@ type Config struct {
 	BackupInterval time.Duration
 	BackupKeep     int
 	BackupKeepFor  time.Duration
+	// BackupChangesInterval is how often the changes between those backups are saved. If it is 0, they are not.
+	BackupChangesInterval time.Duration
+	// BackupKeyFile has the public keys of age to which all these files are encrypted. If it is empty, they are not encrypted.
+	BackupKeyFile string
 
 	// DebugAddr is the loopback address, as host:port, at which the process serves Go's profiles and
 	// variables. If it is empty, it serves none.

@@ -12,8 +12,8 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// access has the policies and tokens. It is replaced, never changed. Policies and tokens are metadata: no backup has
-// them, and a restore leaves them as they are.
+// access has the policies and tokens. It is replaced, never changed. Policies and tokens are metadata: a restore into
+// a running cluster leaves them as they are.
 type access struct {
 	accessJSON
 	policies map[string]kv.Policy

@@ -49,7 +49,7 @@ func (f *FSM) BackupWithLeases(node string, h *budget.Hold) (kv.Backup, error) {
 	return b, err
 }
 
-// backup is what both kinds of backup have in common. It compares their entries with the digest in memory.
+// backup is what all kinds of backup have in common. It compares their entries with the digest in memory.
 type backup struct {
 	f      *FSM
 	header kv.BackupHeader
@@ -94,6 +94,15 @@ func (f *FSM) newestTally() *integrity.Tally {
 func (b *backup) Header() kv.BackupHeader { return b.header }
 func (b *backup) Entry() *kv.BackupEntry  { return &b.entry }
 func (b *backup) Err() error              { return b.err }
+
+// setEntry reads the whole value of rec, and makes it the current entry.
+func (b *backup) setEntry(im *mvcc.Image, key string, rec *mvcc.Record) (err error) {
+	if rec.Value, err = integrity.VerifiedValue(im, rec); err != nil {
+		return err
+	}
+	b.entry = kv.BackupEntry{Item: *rec.Item(key)}
+	return im.DescribeLease(&b.entry)
+}
 
 // end ends the backup with err. If err is nil, all entries were read, and end compares them with the digest.
 func (b *backup) end(err error) {
@@ -224,17 +233,13 @@ func (b *changesBackup) Next() bool {
 }
 
 // take adds e to the tally. If e is the last change of its key, take makes its result the current entry.
-func (b *changesBackup) take(e *mvcc.Effect) (err error) {
+func (b *changesBackup) take(e *mvcc.Effect) error {
 	b.entry = kv.BackupEntry{Item: kv.Item{Key: e.Key, ModRevision: e.Rev}, Deleted: true}
 	if rec := e.After; rec != nil {
 		if err := b.admit(rec); err != nil {
 			return err
 		}
-		if rec.Value, err = integrity.VerifiedValue(b.walk.Image, rec); err != nil {
-			return err
-		}
-		b.entry = kv.BackupEntry{Item: *rec.Item(e.Key)}
-		if err := b.walk.Image.DescribeLease(&b.entry); err != nil {
+		if err := b.setEntry(b.walk.Image, e.Key, rec); err != nil {
 			return err
 		}
 	}

@@ -2663,6 +2663,8 @@ components:
                   interval_s: {type: integer, format: int64}
                   verified_at: {type: string, format: date-time, description: when it last read a backup back and verified it}
                   failures: {type: integer, format: int64}
+                  changes_interval_s: {type: integer, format: int64, description: absent without continuous backup}
+                  saved_at: {type: string, format: date-time, description: "when it last had all changes at the target, as the leader"}
     Settings:
       type: object
       required: [history_retention, history_retention_bytes, max_key_bytes, max_value_bytes, max_request_bytes]

@@ -35,7 +35,8 @@ type BackupEntry struct {
 	LeaseOwner string
 }
 
-// Backup iterates over the content of a backup. Each key occurs once. Only one goroutine may use it.
+// Backup iterates over the content of a backup. A full backup has each key once; in an incremental one, the last entry of a key
+// counts. Only one goroutine may use it.
 type Backup interface {
 	Header() BackupHeader
 	// Next moves to the next entry and reports whether there is one.

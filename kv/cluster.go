@@ -321,4 +321,7 @@ type BackupStatus struct {
 	// VerifiedAt is when the node last read a backup back from the target and verified it, in RFC 3339. It is empty if it never has.
 	VerifiedAt string `json:"verified_at,omitempty"`
 	Failures   uint64 `json:"failures"`
+	// ChangesIntervalS is 0 without continuous backup. SavedAt is when the node, as the leader, last had all changes at the target.
+	ChangesIntervalS int64  `json:"changes_interval_s,omitempty"`
+	SavedAt          string `json:"saved_at,omitempty"`
 }

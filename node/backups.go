@@ -3,31 +3,48 @@ package node
 import (
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"time"
 
+	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/backup/schedule"
 	"github.com/settkv/sett/backup/target"
+	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/storage/manifest"
 	"github.com/settkv/sett/kv"
 )
 
-// openTarget returns the target of scheduled backups, or nil if there is none.
-func (n *Node) openTarget() (target.Target, error) {
+// backupConfig returns the configuration of the scheduled backups. Its Target is nil if there are none.
+func (n *Node) backupConfig() (c schedule.Config, err error) {
 	if n.cfg.BackupTarget == "" {
-		return nil, nil
+		return c, nil
 	}
-	t, err := target.Open(n.cfg.BackupTarget, os.Getenv)
-	if err != nil {
-		return nil, fmt.Errorf("backup-target: %w", err)
+	c = schedule.Config{
+		Store: backupStore{n}, History: backupStore{n}, Logger: n.log.With("component", "backup", "target", n.cfg.BackupTarget),
+		Interval: n.cfg.BackupInterval, Keep: n.cfg.BackupKeep, KeepFor: n.cfg.BackupKeepFor, ChangesInterval: n.cfg.BackupChangesInterval,
 	}
-	return t, nil
+	if c.Target, err = target.Open(n.cfg.BackupTarget, os.Getenv); err != nil {
+		return c, fmt.Errorf("backup-target: %w", err)
+	}
+	if n.cfg.BackupKeyFile != "" {
+		if c.Secret, err = readBackupKeys(n.cfg.BackupKeyFile); err != nil {
+			return c, fmt.Errorf("backup-key-file: %w", err)
+		}
+	}
+	return c, nil
 }
 
-func (n *Node) scheduleBackups(t target.Target) {
-	n.backups = schedule.Open(schedule.Config{
-		Target: t, Store: backupStore{n}, Logger: n.log.With("component", "backup", "target", n.cfg.BackupTarget),
-		Interval: n.cfg.BackupInterval, Keep: n.cfg.BackupKeep, KeepFor: n.cfg.BackupKeepFor,
-	})
+func readBackupKeys(path string) (*backup.Secret, error) {
+	file, err := input.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	keys, err := backup.ParseKeys(file)
+	if err == nil {
+		_, err = keys.Encrypt(io.Discard) // age rejects some mixtures of keys
+	}
+	return keys, err
 }
 
 // backupStatus describes the scheduled backups. It returns nil if there are none.
@@ -39,6 +56,10 @@ func (n *Node) backupStatus() *kv.BackupStatus {
 	if at := n.backups.LastVerified(); at != 0 {
 		s.VerifiedAt = time.Unix(at, 0).UTC().Format(time.RFC3339)
 	}
+	if at := n.backups.LastSaved(); at != 0 {
+		s.SavedAt = time.Unix(at, 0).UTC().Format(time.RFC3339)
+	}
+	s.ChangesIntervalS = int64((n.cfg.BackupChangesInterval + time.Second - 1) / time.Second)
 	return s
 }
 
@@ -59,7 +80,7 @@ func (n *Node) closeBackups() {
 	}
 }
 
-// backupStore implements schedule.Store.
+// backupStore implements schedule.Store and schedule.History.
 type backupStore struct{ n *Node }
 
 func (s backupStore) ClusterID() string { return s.n.fsm.Info().ClusterID }
@@ -77,5 +98,29 @@ func (s backupStore) OnDuty(ctx context.Context, number uint64) bool {
 }
 
 func (s backupStore) Backup(ctx context.Context) (kv.Backup, error) {
-	return s.n.replica.Load().Own().Backup(ctx, kv.BackupQuery{}, &kv.Trace{})
+	b, err := s.n.replica.Load().Own().Backup(ctx, kv.BackupQuery{}, &kv.Trace{})
+	if err != nil {
+		return nil, err
+	}
+	m, err := s.n.fsm.Manifest(b)
+	if err != nil {
+		b.Close()
+		return nil, err
+	}
+	return manifest.Backup{Backup: b, Manifest: m}, nil
+}
+
+func (s backupStore) Leads() (kv.Revision, bool) {
+	_, ready := s.n.consensus.Ready()
+	ready = ready && s.n.fsm.RecordsAuthors()
+	info := s.n.fsm.Info()
+	return info.Revision, ready && info.ClusterID != ""
+}
+
+func (s backupStore) Hold(rev kv.Revision, d time.Duration) (release func()) {
+	return s.n.fsm.Hold(rev, d)
+}
+
+func (s backupStore) Journal(since kv.Revision) (b manifest.Backup, more bool, err error) {
+	return s.n.fsm.Journal(since, s.n.cfg.ID)
 }

@@ -137,6 +137,12 @@ func (n *Node) registerState() {
 		gauge("sett_backup_interval_seconds", "The setting backup-interval.", n.cfg.BackupInterval.Seconds)
 		counter("sett_backup_failures_total", "Scheduled backups that this node could not make or verify.",
 			func() float64 { return float64(s.Failures()) })
+		gauge("sett_backup_last_saved_seconds",
+			"Unix time at which this node, as the leader, last had all changes at the backup target, 0 if never.",
+			func() float64 { return float64(s.LastSaved()) })
+		gauge("sett_backup_changes_interval_seconds", "The setting backup-changes-interval.", n.cfg.BackupChangesInterval.Seconds)
+		counter("sett_backup_gaps_total", "Full backups that this node has begun because it could not continue the saved changes.",
+			func() float64 { return float64(s.Gaps()) })
 	}
 	if t := n.traces; t != nil {
 		counter("sett_trace_spans_total", "Sampled spans that have ended. Only with traces.",

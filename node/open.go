@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/settkv/sett/backup/schedule"
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/consensus"
@@ -50,7 +51,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 	if err := n.openAudit(); err != nil {
 		return err
 	}
-	backups, err := n.openTarget()
+	backups, err := n.backupConfig()
 	if err != nil {
 		return err
 	}
@@ -78,8 +79,8 @@ func (n *Node) open(ctx context.Context) (err error) {
 	// No step below may fail, because abort does not stop these parts.
 	memory := budget.New(n.cfg.MaxInflightBytes)
 	n.openReplica(memory)
-	if backups != nil {
-		n.scheduleBackups(backups)
+	if backups.Target != nil {
+		n.backups = schedule.Open(backups)
 	}
 	n.openTraces(ctx)
 	n.registerState()

@@ -46,11 +46,12 @@ func RestoreOffline(ctx context.Context, cfg config.Config, opts Options, b kv.B
 	cfg.DataDir, cfg.BootstrapExpect, cfg.Join, cfg.Nonvoter, cfg.Badger.MemoryMode = build, 1, nil, false, false
 	cfg.HTTPAddr, cfg.RaftAddr, cfg.GossipAddr = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
 	cfg.HTTPAdvertise, cfg.RaftAdvertise, cfg.GossipAdvertise, cfg.ProbeAddr, cfg.EtcdAddr = "", "", "", "", ""
+	cfg.BackupTarget = "" // it would get backups of an empty cluster
 	n, err := Open(ctx, cfg, opts)
 	if err != nil {
 		return res, err
 	}
-	res, err = n.replica.Load().Own().Restore(ctx, b, &kv.Trace{})
+	res, err = n.restoreWithSetup(ctx, b)
 	stop, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 	defer cancel()
 	if err := errors.Join(err, n.Shutdown(stop)); err != nil {

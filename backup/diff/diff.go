@@ -28,6 +28,9 @@ const (
 
 // Index holds the keys of a backup that lie in a range.
 type Index struct {
+	// MissingOnly makes Compare ignore the keys that the live data has.
+	MissingOnly bool
+
 	rng  kv.Range
 	keys *tempindex.Index
 }
@@ -116,7 +119,7 @@ func (x *Index) Compare(live func() (*kv.Item, error), found func(key string, ki
 		var key string
 		var kind Kind
 		switch {
-		case order >= 0 && cur.IsClaim():
+		case order >= 0 && (cur.IsClaim() || x.MissingOnly):
 		case order > 0:
 			key, kind, err = cur.Key, Deleted, x.keys.Set(spaceDelete+cur.Key, []byte{})
 		case order < 0:

@@ -4,8 +4,12 @@
 // made, so nothing about backups is stored in the cluster. If the nodes disagree about which one is on duty, for instance during
 // a leader change, two of them may make a backup each.
 //
+// Between the full backups, the leader saves all changes in journals. It continues the newest journal at the target. A deposed
+// leader does no harm, because it saves only committed changes, and journals may overlap.
+//
 // Invariants:
 //
 //   - Only backups of this cluster are deleted, and only after a newer one was read back from the target and verified.
+//   - A journal is deleted only after all full backups that it continues.
 //   - A target that fails or does not respond costs the node no more than the memory of one backup and a log line.
 package schedule

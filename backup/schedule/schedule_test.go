@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/backup/target"
+	"github.com/settkv/sett/internal/storage/archive"
 	"github.com/settkv/sett/kv"
 )
 
@@ -72,17 +73,24 @@ func (f *flaky) Put(ctx context.Context, name string, write func(io.Writer) erro
 func (f *flaky) List(ctx context.Context, prefix string) (names []string, err error) {
 	return names, f.do(ctx, "list", func() error {
 		for name := range f.files {
-			if strings.HasPrefix(name, prefix) {
-				names = append(names, name)
+			if rest, ok := strings.CutPrefix(name, prefix); ok {
+				names = append(names, prefix+strings.SplitAfter(rest, "/")[0])
 			}
 		}
 		slices.Sort(names)
+		names = slices.Compact(names)
 		return nil
 	})
 }
 
 func (f *flaky) Open(ctx context.Context, name string) (r io.ReadCloser, err error) {
-	return r, f.do(ctx, "open", func() error { r = io.NopCloser(bytes.NewReader(f.files[name])); return nil })
+	return r, f.do(ctx, "open", func() error {
+		content, ok := f.files[name]
+		if r = io.NopCloser(bytes.NewReader(content)); !ok {
+			return os.ErrNotExist
+		}
+		return nil
+	})
 }
 
 func (f *flaky) Delete(ctx context.Context, name string) error {
@@ -126,12 +134,12 @@ func TestOneBackupEachInterval(t *testing.T) {
 		<-time.After(30 * time.Minute)
 		for hour := range 6 {
 			synctest.Wait()
-			names, err := shared.List(t.Context(), "sett-c1-2")
+			names, err := archive.Series{Target: shared, Cluster: "c1"}.Fulls(t.Context())
 			if err != nil || len(names) != min(hour+1, 3) {
-				t.Errorf("in hour %d there are %q, %v", hour, names, err)
+				t.Errorf("in hour %d there are %v, %v", hour, names, err)
 			}
-			if newest := series("sett-c1-").files(names); time.Since(newest[len(newest)-1].at) > time.Hour {
-				t.Errorf("the newest backup is of %v, and it is %v", newest[len(newest)-1].at, time.Now())
+			if newest := names[len(names)-1].Time; time.Since(newest) > time.Hour {
+				t.Errorf("the newest backup is of %v, and it is %v", newest, time.Now())
 			}
 			<-time.After(time.Hour)
 		}
@@ -233,7 +241,7 @@ func TestCorruptBackupIsReplaced(t *testing.T) {
 func TestBackupOfANewerVersionStays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
-		name := series("sett-c1-").file(time.Now()).name
+		name := archive.File{Cluster: "c1", Time: time.Now()}.Name()
 		f := &flaky{files: map[string][]byte{name: []byte("SETTBACK\x02\x00\x00\x00\x00\x00\x00\x00")}}
 		cfg := config(f, &log)
 		cfg.Store = always{}
@@ -249,14 +257,14 @@ func TestBackupOfANewerVersionStays(t *testing.T) {
 
 func TestExpired(t *testing.T) {
 	now := time.Date(2026, 12, 23, 0, 0, 0, 0, time.UTC)
-	var others []file // of the last ten days before the newest one
-	for day := 10; day > 0; day-- {
-		others = append(others, series("x").file(now.AddDate(0, 0, -day)))
+	var others []archive.File // of today and the last ten days
+	for day := 10; day >= 0; day-- {
+		others = append(others, archive.File{Time: now.AddDate(0, 0, -day)})
 	}
 	for _, tt := range []struct{ keep, days, want int }{{1, 0, 10}, {3, 0, 8}, {11, 0, 0}, {50, 0, 0}, {1, 4, 6}, {8, 4, 3}, {1, 30, 0}} {
 		got := expired(others, now, Config{Keep: tt.keep, KeepFor: time.Duration(tt.days) * 24 * time.Hour})
-		if len(got) != tt.want || tt.want > 0 && got[0] != others[0] {
-			t.Errorf("keep %d and %d days: %d are deleted, want %d", tt.keep, tt.days, len(got), tt.want)
+		if got != tt.want {
+			t.Errorf("keep %d and %d days: %d are deleted, want %d", tt.keep, tt.days, got, tt.want)
 		}
 	}
 }

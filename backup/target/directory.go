@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -24,7 +25,10 @@ type directory string
 func (t directory) path(name string) string { return filepath.Join(string(t), name) }
 
 func (t directory) Put(ctx context.Context, name string, write func(io.Writer) error) error {
-	if err := t.clean(); err != nil {
+	if err := t.makeParents(name); err != nil {
+		return t.explain(err)
+	}
+	if err := directory(t.path(path.Dir(name))).clean(); err != nil {
 		return t.explain(err)
 	}
 	return t.explain(files.Write(t.path(name), func(w io.Writer) error {
@@ -33,6 +37,23 @@ func (t directory) Put(ctx context.Context, name string, write func(io.Writer) e
 		}
 		return ctx.Err()
 	}))
+}
+
+// makeParents durably creates the directories of name. It does not create the target, which may be a missing mount.
+func (t directory) makeParents(name string) error {
+	parent := path.Dir(name)
+	if parent == "." || parent == "/" {
+		return nil
+	}
+	if err := t.makeParents(parent); err != nil {
+		return err
+	}
+	if err := os.Mkdir(t.path(parent), 0o700); errors.Is(err, fs.ErrExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return files.Sync(t.path(path.Dir(parent)))
 }
 
 // clean deletes the temporary files of writers that were killed. They may fill the disk.
@@ -63,14 +84,18 @@ func (t directory) explain(err error) error {
 }
 
 func (t directory) List(_ context.Context, prefix string) ([]string, error) {
-	entries, err := files.ReadDir(string(t))
+	dir, prefix := path.Split(prefix)
+	entries, err := files.ReadDir(t.path(dir))
+	if dir != "" && errors.Is(err, fs.ErrNotExist) {
+		_, err = os.Stat(string(t))
+	}
 	if err != nil {
 		return nil, t.explain(err)
 	}
 	var names []string
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), prefix) {
-			names = append(names, e.Name())
+			names = append(names, dir+e.Name())
 		}
 	}
 	return names, nil
@@ -91,7 +116,13 @@ func (t directory) size(name string) (int64, error) {
 	return info.Size(), nil
 }
 
-func (t directory) Delete(_ context.Context, name string) error { return os.Remove(t.path(name)) }
+func (t directory) Delete(_ context.Context, name string) error {
+	err := os.Remove(t.path(name))
+	if parent := path.Dir(name); parent != "." {
+		_ = os.Remove(t.path(parent)) // it fails unless the directory is empty
+	}
+	return err
+}
 
 // contextWriter fails once ctx is done.
 type contextWriter struct {

@@ -9,11 +9,11 @@ import (
 	"strings"
 )
 
-// Target stores files by name. It is safe for concurrent use.
+// Target stores files by name. A slash in a name separates directories, which exist as long as they have files. A Target is safe for concurrent use.
 type Target interface {
 	// Put stores the output of write as the file name, replacing any existing file. A partial file is never visible.
 	Put(ctx context.Context, name string, write func(io.Writer) error) error
-	// List returns the names that begin with prefix, sorted.
+	// List returns the names that begin with prefix, sorted. It does not enter the directories below that of prefix.
 	List(ctx context.Context, prefix string) ([]string, error)
 	Open(ctx context.Context, name string) (io.ReadCloser, error)
 	Delete(ctx context.Context, name string) error

@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -16,6 +17,8 @@ const (
 	// partBytes is the part size of a multipart upload, and its memory use. With maxParts, a file can have 156 GiB.
 	partBytes = 16 << 20
 	maxParts  = 10000
+	// smallBytes is the size up to which a file takes only the memory that it needs.
+	smallBytes = 1 << 20
 	// abortTimeout bounds the attempts to discard the parts of a failed upload.
 	abortTimeout = time.Minute
 )
@@ -30,7 +33,6 @@ func (t *bucket) Put(ctx context.Context, name string, write func(io.Writer) err
 	}); err != nil {
 		return t.explain(ctx, err)
 	}
-	u.part = make([]byte, 0, t.partBytes)
 	err := write(u)
 	switch {
 	case u.err != nil:
@@ -58,11 +60,14 @@ type upload struct {
 
 func (u *upload) Write(p []byte) (n int, err error) {
 	for n < len(p) && u.err == nil {
-		if u.err = u.ctx.Err(); u.err == nil && len(u.part) == cap(u.part) {
+		if u.err = u.ctx.Err(); u.err == nil && len(u.part) == int(u.t.partBytes) {
 			u.err = u.send()
 			continue
 		}
-		m := min(len(p)-n, cap(u.part)-len(u.part))
+		m := min(len(p)-n, int(u.t.partBytes)-len(u.part))
+		if len(u.part)+m > smallBytes {
+			u.part = slices.Grow(u.part, int(u.t.partBytes)-len(u.part))
+		}
 		u.part = append(u.part, p[n:n+m]...)
 		n += m
 	}

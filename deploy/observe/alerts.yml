@@ -52,3 +52,16 @@ groups:
         annotations:
           summary: No scheduled backup was verified for {{ $value | humanizeDuration }}
           description: Look for "could not make a backup" in the logs of all nodes.
+
+      - alert: SettChangesNotSaved
+        expr: time() - max(max_over_time(sett_backup_last_saved_seconds[1d])) > 60 + max(sett_backup_changes_interval_seconds > 0)
+        for: 5m
+        annotations:
+          summary: The changes of the last {{ $value | humanizeDuration }} are not at the backup target
+          description: Look for "could not save the newest changes" in the leader's log.
+
+      - alert: SettBackupGap
+        expr: sum(increase(sett_backup_gaps_total[1h])) > 0
+        annotations:
+          summary: Some moments can't be restored from the backup target
+          description: A full backup ends the gap. sett snapshot list shows the times. A restore of all keys causes a gap too.

@@ -98,3 +98,25 @@ tests:
           - exp_annotations:
               summary: No scheduled backup was verified for 3h 30m 0s
               description: Look for "could not make a backup" in the logs of all nodes.
+
+  - name: the target fails after ten minutes, and a gap is found after thirty
+    interval: 1m
+    input_series:
+      - {series: 'sett_backup_changes_interval_seconds{instance="node1"}', values: "5x40"}
+      - {series: 'sett_backup_last_saved_seconds{instance="node1"}', values: "0+60x10 600x30"}
+      - {series: 'sett_backup_gaps_total{instance="node1"}', values: "0x30 1x10"}
+    alert_rule_test:
+      - {eval_time: 15m, alertname: SettChangesNotSaved}
+      - eval_time: 20m
+        alertname: SettChangesNotSaved
+        exp_alerts:
+          - exp_annotations:
+              summary: The changes of the last 10m 0s are not at the backup target
+              description: Look for "could not save the newest changes" in the leader's log.
+      - {eval_time: 29m, alertname: SettBackupGap}
+      - eval_time: 35m
+        alertname: SettBackupGap
+        exp_alerts:
+          - exp_annotations:
+              summary: Some moments can't be restored from the backup target
+              description: A full backup ends the gap. sett snapshot list shows the times. A restore of all keys causes a gap too.

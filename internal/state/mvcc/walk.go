@@ -71,9 +71,9 @@ func (w *Walk) Close() {
 
 // Next returns the next change, nil after the last one.
 func (w *Walk) Next() (*Effect, error) {
-	c, err := w.nextChange()
+	c, err := w.NextChange()
 	if c == nil {
-		return nil, cmp.Or(err, w.reaches(w.to))
+		return nil, err
 	}
 	e := &Effect{Change: c}
 	if e.After, e.Last, err = w.Image.result(c); err != nil {
@@ -87,13 +87,22 @@ func (w *Walk) Next() (*Effect, error) {
 	return e, nil
 }
 
+// NextChange is like Next, but reads no records.
+func (w *Walk) NextChange() (*Change, error) {
+	c, err := w.nextChange()
+	if c == nil {
+		return nil, cmp.Or(err, w.reaches(w.to))
+	}
+	return c, nil
+}
+
 // Differences calls fn once for each key that the walk's changes name, with its records at the beginning and at the end.
 // It reads them only at the key's first change, so overwrites cost no lookups.
 func (w *Walk) Differences(fn func(key string, before, after *Record)) error {
 	for {
-		c, err := w.nextChange()
+		c, err := w.NextChange()
 		if c == nil {
-			return cmp.Or(err, w.reaches(w.to))
+			return err
 		}
 		before, first, err := w.begins(c)
 		if err != nil {

@@ -23,7 +23,7 @@ func NewWriter(w io.Writer, f *Format, header []byte) (*Writer, error) {
 	if len(header) > f.MaxHeaderBytes {
 		return nil, f.malformed("header of %d bytes exceeds %d", len(header), f.MaxHeaderBytes)
 	}
-	s := &Writer{f: f, w: w, hash: sha256.New(), frame: make([]byte, prefixBytes, prefixBytes+frameTargetBytes)}
+	s := &Writer{f: f, w: w, hash: sha256.New(), frame: make([]byte, prefixBytes)}
 	return s, s.write(Seal(append(f.Begin(), header...)))
 }
 

@@ -13,9 +13,9 @@ var ours = map[string][]string{
 	"internal/base/input": {},
 
 	// The command line. It needs kv for the codes that determine exit codes.
-	"cmd/sett": {"internal/cli/backups", "internal/cli/contexts", "internal/cli/supervise", "internal/cli/bench", "internal/cli/kubebench", "internal/cli/etcdimport", "backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/base/files", "internal/base/sleep", "internal/cli/devcluster", "internal/cli/etcdflags", "internal/front/dump", "internal/cli/advice", "internal/cli/survey", "internal/cli/daemon", "internal/cli/cmdline", "internal/cli/manpage", "internal/cli/certs", "internal/front/etcdauth", "internal/state/accessedit"},
+	"cmd/sett": {"internal/cli/backups", "internal/cli/contexts", "internal/cli/supervise", "internal/cli/bench", "internal/cli/kubebench", "internal/cli/etcdimport", "backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/base/files", "internal/base/sleep", "internal/cli/devcluster", "internal/cli/etcdflags", "internal/front/dump", "internal/cli/advice", "internal/cli/survey", "internal/cli/daemon", "internal/cli/cmdline", "internal/cli/manpage", "internal/cli/certs", "internal/front/etcdauth", "internal/state/accessedit", "internal/storage/archive", "internal/storage/manifest"},
 	// Lists, verifies and restores chains of backup files.
-	"internal/cli/backups": {"backup", "backup/diff", "backup/target", "client", "kv", "internal/base/files", "internal/cli/advice", "internal/cli/survey"},
+	"internal/cli/backups": {"backup", "backup/diff", "backup/target", "client", "kv", "internal/base/files", "internal/cli/advice", "internal/cli/survey", "internal/storage/archive", "internal/storage/manifest"},
 	// Keeps the named contexts, and chooses that of a command.
 	"internal/cli/contexts": {"client", "kv", "internal/base/files", "internal/cli/advice"},
 	// Runs the command of sett lock and sett elect.
@@ -45,7 +45,7 @@ var ours = map[string][]string{
 	// Sorts keys in a temporary database.
 	"internal/cli/tempindex": {"engine"},
 	// Assembles a node from all other packages.
-	"node": {"kv", "config", "engine", "fsm", "snapshot", "raftstore", "consensus", "cluster", "peer", "replica", "httpapi", "internal/front/etcdapi", "internal/front/tracing", "backup/schedule", "backup/target", "internal/base/files", "internal/storage/format1", "internal/base/seldom", "internal/base/sleep", "internal/base/budget", "internal/base/staged", "internal/front/gate", "internal/front/listener", "internal/base/login", "internal/front/etcdfile"},
+	"node": {"kv", "config", "engine", "fsm", "snapshot", "raftstore", "consensus", "cluster", "peer", "replica", "httpapi", "internal/front/etcdapi", "internal/front/tracing", "backup/schedule", "backup/target", "internal/base/files", "internal/storage/format1", "internal/base/seldom", "internal/base/sleep", "internal/base/budget", "internal/base/staged", "internal/front/gate", "internal/front/listener", "internal/base/login", "internal/front/etcdfile", "internal/storage/manifest", "backup"},
 
 	// Offers the whole store on every node.
 	"internal/state/maintenance": {"kv", "fsm", "cluster", "internal/base/sleep"},
@@ -88,7 +88,7 @@ var ours = map[string][]string{
 	"consensus": {"kv", "peer", "internal/base/seldom", "internal/base/sleep"},
 
 	"fsm": {
-		"kv", "engine", "snapshot", "internal/base/budget", "internal/state/clock", "internal/state/watch", "internal/state/codec",
+		"kv", "engine", "snapshot", "internal/storage/manifest", "internal/base/budget", "internal/state/clock", "internal/state/watch", "internal/state/codec",
 		"internal/state/command", "internal/state/mvcc", "internal/state/integrity", "internal/state/leasetimer", "internal/state/cost",
 		"internal/state/accessedit", "internal/state/results", "internal/base/author", "internal/base/undo",
 	},
@@ -115,11 +115,13 @@ var ours = map[string][]string{
 	"internal/storage/format1": {"kv", "snapshot", "internal/storage/dbdir", "internal/storage/recovery", "internal/storage/table", "internal/storage/framing"},
 
 	// The format of backup files, the places where they are kept, and scheduled backups.
-	"backup":                   {"kv", "internal/storage/framing"},
-	"backup/diff":              {"kv", "engine", "internal/cli/tempindex"},
-	"backup/target":            {"internal/base/files"},
-	"backup/schedule":          {"kv", "backup", "backup/target", "internal/base/sleep"},
-	"internal/storage/framing": {"kv"},
+	"backup":                    {"kv", "internal/storage/framing", "internal/storage/manifest"},
+	"internal/storage/manifest": {"kv", "internal/storage/framing"},
+	"internal/storage/archive":  {"kv", "backup", "backup/target", "internal/storage/manifest"},
+	"backup/diff":               {"kv", "engine", "internal/cli/tempindex"},
+	"backup/target":             {"internal/base/files"},
+	"backup/schedule":           {"kv", "backup", "backup/target", "internal/base/sleep", "internal/storage/archive", "internal/storage/manifest"},
+	"internal/storage/framing":  {"kv"},
 
 	// The lowest level. Both packages that open Badger databases use internal/storage.
 	"engine":                      {"internal/storage/dbdir", "internal/storage/recovery", "internal/storage/supervisor", "internal/storage/table", "internal/storage/tree", "internal/base/files", "internal/base/sleep"},
@@ -171,7 +173,7 @@ var ours = map[string][]string{
 	"internal/testing/compat":      {"client", "kv", "internal/base/sleep", "internal/testing/blackbox"},
 	"internal/testing/faulttest":   {"client", "internal/base/sleep", "internal/testing/blackbox", "internal/testing/histories"},
 	"internal/testing/faultdisk":   {"internal/base/sleep"},
-	"internal/testing/soak":        {"internal/testing/procs", "client", "kv", "wire", "internal/testing/blackbox", "internal/testing/faultdisk", "internal/testing/histories", "internal/base/sleep", "internal/cli/etcdimport"},
+	"internal/testing/soak":        {"internal/testing/procs", "client", "kv", "wire", "internal/testing/blackbox", "internal/testing/faultdisk", "internal/testing/histories", "internal/base/sleep", "internal/cli/etcdimport", "internal/cli/backups"},
 	"scripts/soak":                 {"internal/testing/soak"},
 	"internal/testing/importrules": {},
 	"scripts/bench":                {"internal/testing/procs", "internal/cli/bench", "internal/cli/kubebench", "client", "kv", "internal/testing/nocloud", "internal/testing/blackbox", "internal/base/sleep"},
@@ -263,7 +265,7 @@ var doors = map[string]map[string]reach{
 	"golang.org/x/sync/semaphore":               {"consensus": anywhere, "replica": anywhere},
 	"golang.org/x/sys":                          {"peer": oneFile, "internal/cli/supervise": oneFile, "cmd/sett": inTests, "internal/storage/dbdir": anywhere, "internal/storage/lthash": oneFile, "internal/testing/faulttest": oneFile, "internal/testing/faultdisk": oneFile, "internal/testing/soak": anywhere, "internal/base/files": oneFile},
 	"github.com/klauspost/compress":             {"backup": anywhere, "internal/storage/table": oneFile},
-	"filippo.io/age":                            {"backup": oneFile, "internal/testing/compat": inTests},
+	"filippo.io/age":                            {"backup": oneFile, "internal/testing/compat": inTests, "internal/testing/faulttest": inTests},
 	"golang.org/x/time/rate":                    {"internal/cli/backups": anywhere, "internal/front/gate": oneFile},
 	"golang.org/x/term":                         {"cmd/sett": oneFile},
 	"github.com/schollz/progressbar":            {"cmd/sett": oneFile},
@@ -287,7 +289,7 @@ var doors = map[string]map[string]reach{
 	"go.uber.org/zap":            {"internal/cli/takeover": inTests, "internal/cli/bench": oneFile, "internal/front/etcdapi": inTests, "internal/testing/soak": anywhere},
 
 	"github.com/hashicorp/go-metrics":       {"consensus": inTests},
-	"github.com/johannesboyne/gofakes3":     {"backup/target": inTests, "cmd/sett": inTests},
+	"github.com/johannesboyne/gofakes3":     {"backup/target": inTests, "cmd/sett": inTests, "internal/testing/faulttest": inTests},
 	"github.com/pb33f/libopenapi":           {"httpapi": inTests},
 	"github.com/pb33f/libopenapi-validator": {"httpapi": inTests},
 	"github.com/prometheus/client_model/go": {everywhere: inTests, "internal/front/etcdapi": oneFile},

@@ -63,9 +63,11 @@ function backup(nodes) {
   const interval = Math.min(...all.map(b => b.interval_s)), failures = all.reduce((n, b) => n + b.failures, 0);
   const last = Math.max(...all.map(b => Date.parse(b.verified_at) || 0)), age = (now() - last) / 1000;
   const failed = failures > 0 && `${count(failures, "failed attempt")}; see the logs`;
+  const saved = Math.max(...all.map(b => Date.parse(b.saved_at) || 0)), behind = (now() - saved) / 1000, overdue = age > 2 * interval + 60;
+  if (saved && behind > 60 + Math.max(...all.map(b => b.changes_interval_s ?? 0))) return [status(`${span(behind)} ago`, "bad"), "Newer changes are not saved; see the logs"];
+  if (saved && !(last && overdue)) return [h("span", {title: date(saved)}, `${span(Math.max(behind, 0))} ago`), `All changes, and a full one every ${span(interval)}`];
   if (!last && nodes.some(node => !node.responded)) return ["Unknown", "A node that is down may have verified one"];
   if (!last) return [status("None yet", failed ? "bad" : "warn"), failed || "None since the nodes started"];
-  const overdue = age > 2 * interval + 60;
   return [h("span", {title: date(last)}, overdue ? status(`${span(age)} ago`, "bad") : `${span(age)} ago`), failed || (overdue ? "Overdue; see the logs" : `One every ${span(interval)}`)];
 }
 

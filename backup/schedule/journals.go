@@ -1,0 +1,190 @@
+package schedule
+
+import (
+	"context"
+	"errors"
+	"reflect"
+	"time"
+
+	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/storage/archive"
+	"github.com/settkv/sett/internal/storage/manifest"
+	"github.com/settkv/sett/kv"
+)
+
+// History is the part of a node that continuous backup needs. Only this module can implement it.
+type History interface {
+	// Leads returns the newest revision, and whether this node leads a cluster whose revisions have exact times.
+	Leads() (newest kv.Revision, ok bool)
+	// Hold keeps the history after rev from being removed, for d at most.
+	Hold(rev kv.Revision, d time.Duration) (release func())
+	// Journal returns the changes after since, or the first of them if more is set. The error matches kv.ErrCompacted if this
+	// node doesn't have them. The caller closes b.
+	Journal(since kv.Revision) (b manifest.Backup, more bool, err error)
+}
+
+const (
+	// leadPoll is how soon a new leader takes over, and the shortest interval.
+	leadPoll = 250 * time.Millisecond
+	// journalStall is stallTimeout for a journal, which the next ones wait for.
+	journalStall = time.Minute
+	// outageHold is how long the leader keeps changes that it can't save, beyond the cluster's own history.
+	outageHold = time.Hour
+	// logEvery bounds the log lines of an outage.
+	logEvery = time.Minute
+)
+
+// errNoChain means that no file at the target can be continued.
+var errNoChain = errors.New("the saved changes can't be continued before the next full backup")
+
+// journalist saves the changes while this node leads.
+type journalist struct {
+	*Schedule
+	last    stored          // the newest journal; its Revision is 0 if the target must be asked
+	setup   *manifest.Setup // the last one that this node has saved since it has asked
+	release func()          // of the history after last
+
+	// If chains keep breaking, full backups must not fill the target. The next one waits until fullAfter.
+	fullAfter time.Time
+	fullPause time.Duration
+}
+
+func (j *journalist) run(ctx context.Context) {
+	defer func() { j.release() }()
+	var logged time.Time
+	for next := time.Now(); sleep.For(ctx, time.Until(next)) && ctx.Err() == nil; {
+		began := time.Now()
+		if _, leads := j.cfg.History.Leads(); !leads {
+			j.release()
+			j.last, next = stored{}, began.Add(leadPoll)
+			continue
+		}
+		more, err := j.extend(ctx)
+		if errors.Is(err, errNoChain) && began.After(j.fullAfter) {
+			more, err = true, j.startChain(ctx)
+		}
+		switch next = began.Add(max(j.cfg.ChangesInterval, leadPoll)); {
+		case ctx.Err() != nil:
+		case err != nil:
+			j.last = stored{}
+			j.failures.Add(1)
+			if time.Since(logged) > logEvery {
+				logged = time.Now()
+				j.cfg.Logger.Error("could not save the newest changes; retrying", "error", err)
+			}
+		case more:
+			next = began
+		default:
+			j.saved.Store(began.Unix())
+			if !logged.IsZero() {
+				logged = time.Time{}
+				j.cfg.Logger.Info("the newest changes are saved again", "revision", j.last.Revision)
+			}
+		}
+	}
+}
+
+// hold keeps the history after rev in place of the history that was held.
+func (j *journalist) hold(rev kv.Revision, d time.Duration) {
+	release := j.cfg.History.Hold(rev, d)
+	j.release()
+	j.release = release
+}
+
+// extend saves a journal that continues the last one, if anything has changed. more reports whether changes are left.
+func (j *journalist) extend(ctx context.Context) (more bool, err error) {
+	ctx, t, end := j.begin(ctx, journalStall)
+	defer end()
+	if j.last.Revision == 0 {
+		if err := j.resume(ctx, t); err != nil {
+			return false, err
+		}
+	}
+	b, more, err := j.cfg.History.Journal(j.last.Revision)
+	if errors.Is(err, kv.ErrCompacted) {
+		return false, errNoChain
+	} else if err != nil {
+		return false, err
+	}
+	defer b.Close()
+	if !b.Manifest.Continues(j.last.Revision, j.last.Time) {
+		return false, errNoChain
+	}
+	if b.Header().Revision == j.last.Revision && reflect.DeepEqual(b.Manifest.Setup, j.setup) {
+		j.hold(j.last.Revision, outageHold)
+		return false, nil
+	}
+	// Reading the last journal back only now also finds a target that was emptied or replaced meanwhile.
+	if j.last.verifiable() {
+		if _, err := t.verify(ctx, j.last); err != nil {
+			return false, err
+		}
+	}
+	if err := j.save(ctx, t, b); err != nil {
+		return false, err
+	}
+	j.fullAfter, j.fullPause = time.Time{}, 0
+	return more, nil
+}
+
+// resume finds the last journal at the target.
+func (j *journalist) resume(ctx context.Context, t *transfer) error {
+	j.setup = nil
+	fulls, err := t.Fulls(ctx)
+	if len(fulls) > 0 {
+		j.last.File, err = t.Last(ctx)
+	}
+	if err == nil && j.last.Revision == 0 {
+		return errNoChain
+	}
+	return err
+}
+
+func (j *journalist) save(ctx context.Context, t *transfer, b manifest.Backup) (err error) {
+	h, setup := b.Header(), b.Manifest.Setup
+	if reflect.DeepEqual(setup, j.setup) {
+		b.Manifest.Setup = nil
+	}
+	f := archive.File{Time: b.Manifest.Time, Base: h.Base, Revision: h.Revision, Setup: b.Manifest.Setup != nil}
+	if j.last, err = t.save(ctx, f, b); err == nil {
+		j.setup = setup
+		j.hold(h.Revision, outageHold)
+	}
+	return err
+}
+
+// startChain saves a full backup, and then the first journal that continues it. If it is interrupted, the next leader finds the
+// same gap.
+func (j *journalist) startChain(ctx context.Context) error {
+	defer func() {
+		j.fullPause = min(max(2*j.fullPause, j.cfg.ChangesInterval), j.retryPause())
+		j.fullAfter = time.Now().Add(j.fullPause)
+	}()
+	if j.last.Revision != 0 {
+		j.gaps.Add(1)
+		j.cfg.Logger.Warn("the saved changes have a gap, because the history was compacted or replaced; making a full backup",
+			"event", "backup-gap", "after_revision", j.last.Revision, "after", j.last.Time)
+	}
+	since, _ := j.cfg.History.Leads()
+	defer j.cfg.History.Hold(since, kv.MaxPinTTL)()
+	// A follower may save a backup under the same name. From the next second on, that one has the revision since too.
+	sleep.For(ctx, time.Second)
+	j.oneFull.Lock()
+	defer j.oneFull.Unlock()
+	ctx, t, end := j.begin(ctx, stallTimeout)
+	defer end()
+	full, err := j.saveFull(ctx, t)
+	if err == nil {
+		err = j.verifyFull(ctx, t, full)
+	}
+	if err != nil {
+		return err
+	}
+	b, _, err := j.cfg.History.Journal(since)
+	if err != nil {
+		return err
+	}
+	defer b.Close()
+	j.setup = nil
+	return j.save(ctx, t, b)
+}

@@ -1,0 +1,157 @@
+package fsm
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/internal/storage/manifest"
+	"github.com/settkv/sett/kv"
+)
+
+// A journal ends with the change block that reaches one of these limits, so that a backlog is saved in steps.
+const (
+	journalRevisions = 250_000
+	journalBytes     = 256 << 20
+)
+
+// Hold keeps the history after rev on this node, even if it is compacted, until release is called or d has passed. It does
+// nothing if that history is gone.
+func (f *FSM) Hold(rev kv.Revision, d time.Duration) (release func()) {
+	if release, ok := f.holds.take(rev, d); ok {
+		return release
+	}
+	return func() {}
+}
+
+// Manifest returns the manifest of an open full backup, for this module.
+func (f *FSM) Manifest(b kv.Backup) (manifest.Manifest, error) {
+	rev := b.Header().Revision
+	im, err := f.reopen(rev, rev)
+	if err != nil {
+		return manifest.Manifest{}, err
+	}
+	defer im.Close()
+	m, err := f.manifestOf(im)
+	return m, f.failIfCorrupt(err)
+}
+
+// manifestOf returns the manifest of im's revision, without ticks.
+func (f *FSM) manifestOf(im *mvcc.Image) (manifest.Manifest, error) {
+	p := f.pub.Load()
+	a := Access{p.access}
+	setup := &manifest.Setup{Settings: p.settings, Closed: a.Enabled(), Policies: a.Policies(), Tokens: a.Tokens()}
+	for _, q := range p.sortedQuotas() {
+		setup.Quotas = append(setup.Quotas, manifest.Quota{Directory: []byte(q.Directory), Quota: q.Quota})
+	}
+	m := manifest.Manifest{Time: codec.TimeOf(im.State.Clock), Setup: setup, Applied: p.Whole()}
+	if im.Newest() {
+		return m, nil
+	}
+	blocks := im.ReadBlocks(im.Rev + 1)
+	defer blocks.Close()
+	next, err := blocks.Next()
+	if next == nil {
+		return m, cmp.Or(err, mvcc.ErrMissing(im.Rev+1))
+	}
+	m.Time = next.Attribution(im.Rev + 1).Time
+	return m, nil
+}
+
+// Journal starts an incremental backup that has every change after revision since, and not only the last one of each key. It is for
+// this module. more reports whether it ends before the newest revision. Journal reads compacted history that is still on this node,
+// and returns compacted if that is gone or since is in the future.
+func (f *FSM) Journal(since kv.Revision, node string) (b manifest.Backup, more bool, err error) {
+	j := &journal{backup: &backup{f: f, release: f.Hold(since, maxBackup)}}
+	im, err := f.reopen(since, since)
+	if err != nil {
+		j.close()
+		return b, false, err
+	}
+	defer im.Close()
+	ticks, err := f.advance(im)
+	if err == nil {
+		b.Manifest, err = f.manifestOf(im)
+	}
+	if err != nil {
+		j.close()
+		return b, false, f.failIfCorrupt(err)
+	}
+	j.walk = mvcc.NewWalk(since, im.Rev, f.reopen)
+	j.header = kv.BackupHeader{ClusterID: f.Info().ClusterID, Node: node, CreatedAt: b.Manifest.Time, Base: since, Revision: im.Rev}
+	b.Backup, b.Manifest.Ticks = j, ticks
+	return b, !im.Newest(), nil
+}
+
+// advance moves im to the last revision of the journal that begins after im's revision. It returns the journal's ticks.
+func (f *FSM) advance(im *mvcc.Image) (ticks []manifest.Tick, err error) {
+	add := func(rev kv.Revision, a kv.Attribution) {
+		if ms := codec.Millis(a.Time); ms != 0 && (ticks == nil || ms > ticks[len(ticks)-1].Millis) {
+			ticks = append(ticks, manifest.Tick{From: rev, Millis: ms})
+		}
+	}
+	since := im.Rev
+	base, err := f.timelineOf(im).Of(since)
+	if err != nil {
+		return nil, err
+	}
+	if !base.Approximate {
+		add(since, base)
+	}
+	blocks := im.ReadBlocks(since + 1)
+	defer blocks.Close()
+	var first, last *mvcc.Block
+	for !im.Newest() && im.Rev-since < journalRevisions && (first == nil || last.Written-first.Written < journalBytes) {
+		if last, err = blocks.Next(); last == nil {
+			return nil, cmp.Or(err, mvcc.ErrMissing(im.Rev+1))
+		}
+		for i := range last.Changes {
+			if rev := last.Changes[i].Rev; rev > since {
+				add(rev, last.Attribution(rev))
+			}
+		}
+		first, im.Rev = cmp.Or(first, last), last.Last
+	}
+	return ticks, nil
+}
+
+// journal has an entry for each change of a walk.
+type journal struct {
+	*backup
+	walk *mvcc.Walk
+}
+
+// Close releases the journal. It is idempotent.
+func (j *journal) Close() {
+	j.walk.Close()
+	j.close()
+}
+
+func (j *journal) Next() bool {
+	if j.closed() {
+		return false
+	}
+	c, err := j.walk.NextChange()
+	if c != nil {
+		err = j.take(c)
+	}
+	if c == nil || err != nil {
+		j.Close()
+		j.err = j.f.failIfCorrupt(err)
+	}
+	return !j.closed()
+}
+
+// take makes c the current entry.
+func (j *journal) take(c *mvcc.Change) error {
+	if c.Kind != kv.EventPut {
+		j.entry = kv.BackupEntry{Item: kv.Item{Key: c.Key, ModRevision: c.Rev}, Deleted: true}
+		return nil
+	}
+	rec, err := j.walk.Image.Changed(&c.KeyChange, c.Rev)
+	if err != nil {
+		return err
+	}
+	return j.setEntry(j.walk.Image, c.Key, rec)
+}

@@ -1,0 +1,49 @@
+package fsm
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/kv"
+)
+
+func TestJournalHasEveryHeldChange(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	since := m.mustTxn(put("a", "1")).Revision
+	release := m.Hold(since, time.Hour)
+	m.mustTxn(put("a", strings.Repeat("x", 100_000)), put("b", "22"))
+	m.mustTxn(kv.Op{Kind: kv.OpDelete, Key: "a"})
+	m.mustTxn(put("a", "333"))
+	m.apply(EncodeCompact(m.mustTxn(put("b", "4444")).Revision))
+	read := func() (text string, err error) {
+		if _, err := m.Trim(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		b, _, err := m.Journal(since, "n1")
+		if err != nil {
+			return "", err
+		}
+		defer b.Close()
+		for b.Next() {
+			e := b.Entry()
+			text += fmt.Sprintln(e.Item.ModRevision, e.Item.Key, len(e.Item.Value), e.Deleted)
+		}
+		return text, b.Err()
+	}
+	if got, err := read(); err != nil || got != "3 a 100000 false\n3 b 2 false\n4 a 0 true\n5 a 3 false\n6 b 4 false\n" {
+		t.Errorf("%s%v", got, err)
+	}
+	release()
+	if _, err := read(); !errors.Is(err, kv.ErrCompacted) {
+		t.Errorf("without the hold: %v", err)
+	}
+	since = m.Info().Revision
+	m.restore(1, kv.Item{Key: "c", Version: 1})
+	if _, err := read(); !errors.Is(err, kv.ErrCompacted) || len(m.holds.revs) != 0 {
+		t.Errorf("across a restore: %v, and %d holds are left", err, len(m.holds.revs))
+	}
+}

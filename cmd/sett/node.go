@@ -9,6 +9,7 @@ import (
 
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/cli/daemon"
+	"github.com/settkv/sett/internal/storage/manifest"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
 )
@@ -134,34 +135,55 @@ The recovered cluster has a new id, so it rejects nodes with data of the old one
 
 func (a *app) nodeRestoreCommand(keyFile *string) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "restore [--data-dir DIR] FILE [INCREMENT...]",
+		Use:   "restore [--data-dir DIR] {FILE [INCREMENT...] | TARGET [--at TIME]}",
 		Short: "Fill the empty data directory of a stopped node from a backup",
 		Long: `Fill the empty data directory of a stopped node from a full backup and those that continue
 it. Then start the node: it is a cluster of one with that data. Others join it with empty
 data directories and without bootstrap-expect.
+
+` + targetHelp + `
+
+Scheduled backups also bring back the tokens, policies, quotas and settings. From a TARGET
+these are the newest ones, also with --at.
 
 The other flags are settings of sett serve, because some of them shape the files on disk.
 Give the node's --id too: it is kept in the directory.`,
 		Args: cobra.MinimumNArgs(1),
 	}
 	config.AddFlags(cmd.Flags())
-	secrets := addSecretFlags(cmd)
+	source := a.addSourceFlags(cmd)
+	keysOnly := cmd.Flags().Bool("keys-only", false, "leave out the tokens, policies, quotas and settings")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		cfg, opts, err := a.offlineConfig(cmd, *keyFile)
 		if err != nil {
 			return err
 		}
-		chain, err := secrets.chain(args)
+		chain, err := source.chain(args)
 		if err != nil {
 			return err
 		}
-		return chain.WithContent(cmd.Context(), func(b kv.BackupFiles) error {
-			res, err := node.RestoreOffline(cmd.Context(), cfg, opts, b)
-			if err == nil {
-				fmt.Fprintf(a.out, "restored %d keys at revision %d; start node %s with this directory\n", res.Keys, res.Revision, cfg.ID)
-			}
+		bar, done := a.progress("restore", -1)
+		var res kv.Restored
+		var setup *manifest.Setup
+		restore := func(b kv.BackupFiles) (err error) {
+			res, err = node.RestoreOffline(cmd.Context(), cfg, opts, b)
 			return err
-		})
+		}
+		if *keysOnly {
+			err = chain.WithContent(cmd.Context(), bar, restore)
+		} else {
+			setup, err = chain.WithSetup(cmd.Context(), bar, restore)
+		}
+		if done(); err != nil {
+			return err
+		}
+		if setup != nil {
+			fmt.Fprintf(a.err, "sett: restored the settings, %d tokens, %d policies and %d quotas\n", len(setup.Tokens), len(setup.Policies), len(setup.Quotas))
+		}
+		if setup == nil || !setup.Closed {
+			fmt.Fprintln(a.err, "sett: the new cluster needs no token until sett auth enable")
+		}
+		return a.printf("restored %d keys at revision %d; start node %s with this directory\n", res.Keys, res.Revision, cfg.ID)
 	}
 	return cmd
 }

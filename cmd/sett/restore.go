@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -18,50 +20,63 @@ import (
 )
 
 func (a *app) snapshotRestoreCommand() *cobra.Command {
-	var dryRun bool
+	var part partialRestore
 	var options client.RestoreOptions
-	var prefix string
 	cmd := &cobra.Command{
-		Use:   "restore FILE [INCREMENT...] [--dry-run] [--prefix PREFIX]",
+		Use:   "restore {FILE [INCREMENT...] | TARGET [--at TIME]} [--dry-run] [--prefix PREFIX]",
 		Short: "Replace the data of a running cluster by a backup",
 		Long: `Replace all data of a running cluster by a full backup and those that continue it. All
 nodes switch at the same moment. Until then the old data is served, and it stays if the
 restore fails. A FILE may be an address s3://BUCKET/KEY, or - for standard input.
 
+` + targetHelp + `
+
 With --prefix only keys with that prefix change: keys that differ from the backup are
-put or deleted in ordinary transactions, and the history of all keys is kept.
+put or deleted in ordinary transactions, and the history of all keys is kept. With
+--missing-only absent keys are added in that way, and no other key changes.
 
 With --keep-revisions the keys keep their revisions, leases can be renewed, and the cluster
 continues at the backup's revision. That must be above the cluster's own, so use a new
 cluster. Use it only for a backup that was saved after the last write.
 
 With --dry-run nothing changes. The command reads the live data and prints how many keys
-would be added, changed and deleted.`,
+would be added, changed and deleted. For a TARGET, or with --list, it names them too.
+
+Tokens, policies, quotas and settings stay as they are; sett node restore brings them back.`,
 		Args: cobra.MinimumNArgs(1),
 	}
 	conn := a.connectionFlags(cmd)
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only print what would change")
-	cmd.Flags().Var((*nonEmpty)(&prefix), "prefix", "restore only the keys with this prefix")
+	cmd.Flags().BoolVar(&part.dryRun, "dry-run", false, "only print what would change")
+	cmd.Flags().Var((*nonEmpty)(&part.prefix), "prefix", "restore only the keys with this prefix")
 	cmd.Flags().BoolVar(&options.KeepRevisions, "keep-revisions", false, "keep revisions and renewable leases, to move the data to a new cluster")
-	secrets := addSecretFlags(cmd)
+	cmd.Flags().BoolVar(&part.missingOnly, "missing-only", false, "restore only the keys that are absent")
+	cmd.Flags().BoolVar(&part.list, "list", false, "with --dry-run: name each key that would change")
+	source := a.addSourceFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if options.KeepRevisions && prefix != "" {
-			return usagef("--keep-revisions replaces all data, so it can't be combined with --prefix")
+		partial := part.prefix != "" || part.missingOnly
+		if part.list && !part.dryRun {
+			return usagef("--list needs --dry-run")
 		}
-		chain, err := secrets.chain(args)
+		if options.KeepRevisions && partial {
+			return usagef("--keep-revisions replaces all data, so it can't be combined with --prefix or --missing-only")
+		}
+		chain, err := source.chain(args)
 		if err != nil {
 			return err
 		}
-		if prefix != "" && !dryRun {
-			remove, err := chain.Spool(cmd.Context(), "--prefix")
+		if !cmd.Flags().Changed("list") { // scripts read the table of a dry run with files
+			part.list = part.dryRun && (chain.Plan != nil || part.missingOnly) && (conn.output == outputDefault || conn.output == outputTable)
+		}
+		if partial && !part.dryRun {
+			remove, err := chain.Spool(cmd.Context(), "a restore of some keys")
 			defer remove()
 			if err != nil {
 				return err
 			}
 		}
 		return conn.stream(func(ctx context.Context, cl *client.Client) error {
-			if dryRun || prefix != "" {
-				return conn.restorePrefix(ctx, cl, chain, prefix, dryRun)
+			if part.dryRun || partial {
+				return conn.restorePrefix(ctx, cl, chain, part)
 			}
 			return conn.restoreAll(ctx, cl, chain, options)
 		})
@@ -105,19 +120,58 @@ func (c *changeCounts) count(k diff.Kind) {
 	}
 }
 
+// partialRestore has the flags of a restore that compares keys.
+type partialRestore struct {
+	prefix                    string
+	dryRun, missingOnly, list bool
+}
+
+var restoreActions = map[diff.Kind]string{diff.Added: "add", diff.Changed: "change", diff.Deleted: "delete"}
+
+// printDifference prints a line for a key that a restore would change.
+func (c *connection) printDifference(key string, kind diff.Kind) error {
+	if c.output != outputJSON {
+		return c.app.printf("%-6s  %s\n", restoreActions[kind], shownName(key))
+	}
+	line := struct {
+		Action string `json:"action"`
+		Key    string `json:"key,omitzero"`
+		Bytes  []byte `json:"key_base64,omitzero"`
+	}{Action: restoreActions[kind], Key: key}
+	if !utf8.ValidString(key) {
+		line.Key, line.Bytes = "", []byte(key)
+	}
+	return c.printJSON(line)
+}
+
 // restorePrefix compares the chain with the live data, undoes the differences unless it is a dry run, and prints them.
-func (c *connection) restorePrefix(ctx context.Context, cl *client.Client, chain *backups.Chain, prefix string, dryRun bool) error {
+func (c *connection) restorePrefix(ctx context.Context, cl *client.Client, chain *backups.Chain, part partialRestore) error {
 	var total changeCounts
 	byPrefix := map[string]*changeCounts{}
-	live, err := chain.RestoreRange(ctx, cl, backups.RangeOptions{Keys: kv.PrefixRange(prefix), DryRun: dryRun, Found: func(key string, kind diff.Kind) {
-		total.count(kind)
-		group(byPrefix, key).count(kind)
-	}})
-	if err != nil {
-		return err
+	bar, done := io.Discard, func() {}
+	if !part.list {
+		bar, done = c.app.progress("read", -1)
+	}
+	var unprinted error
+	live, err := chain.RestoreRange(ctx, cl, backups.RangeOptions{
+		Keys: kv.PrefixRange(part.prefix), DryRun: part.dryRun, MissingOnly: part.missingOnly, Progress: bar,
+		Found: func(key string, kind diff.Kind) {
+			total.count(kind)
+			group(byPrefix, key).count(kind)
+			if part.list && unprinted == nil {
+				unprinted = c.printDifference(key, kind)
+			}
+		},
+		Taken: func(key string) {
+			total.Added--
+			group(byPrefix, key).Added--
+		},
+	})
+	if done(); err != nil || unprinted != nil {
+		return cmp.Or(err, unprinted)
 	}
 	if live+total.Added == 0 {
-		c.app.warnPrefix(prefix)
+		c.app.warnPrefix(part.prefix)
 	}
 	if c.output != outputDefault && c.output != outputTable {
 		return c.printResult(struct {
@@ -136,7 +190,7 @@ func (c *connection) restorePrefix(ctx context.Context, cl *client.Client, chain
 	if err := c.printTable(nil, table); err != nil {
 		return err
 	}
-	if dryRun {
+	if part.dryRun {
 		return c.app.printf("would add %d, change %d and delete %d keys\n", total.Added, total.Changed, total.Deleted)
 	}
 	return c.app.printf("added %d, changed %d and deleted %d keys\n", total.Added, total.Changed, total.Deleted)

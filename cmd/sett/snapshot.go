@@ -15,6 +15,7 @@ import (
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/backups"
+	"github.com/settkv/sett/internal/storage/archive"
 	"github.com/settkv/sett/kv"
 )
 
@@ -40,17 +41,23 @@ func (a *app) restoreCommand() *cobra.Command {
 
 func (a *app) snapshotVerifyCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "verify FILE [INCREMENT...]",
+		Use:   "verify {FILE [INCREMENT...] | TARGET [--at TIME]}",
 		Short: "Check a backup completely, without restoring it",
 		Long: `Read a backup to its end and compare it with its checksums. Several files are checked as
 a chain: each has to continue the one before it. A FILE may be an address s3://BUCKET/KEY,
-or - for standard input.`,
+or - for standard input.
+
+` + targetHelp,
 		Args: cobra.MinimumNArgs(1),
 	}
 	out := a.outputFlag(cmd)
-	secrets := addSecretFlags(cmd)
-	cmd.RunE = func(_ *cobra.Command, args []string) error {
-		r, err := checkBackups(args, secrets, nil)
+	source := a.addSourceFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		chain, err := source.chain(args)
+		if err != nil {
+			return err
+		}
+		r, err := chain.Verify(cmd.Context(), nil)
 		if err != nil {
 			return err
 		}
@@ -106,13 +113,21 @@ func (s *secretFlags) secret() (*backup.Secret, error) {
 
 // chain reads the secret, and returns the chain of the files at the addresses.
 func (s *secretFlags) chain(addresses []string) (*backups.Chain, error) {
-	if cmp.Or(s.passFile, s.keyFile) == input.Stdin && slices.Contains(addresses, input.Stdin) {
-		return nil, usagef("standard input cannot hold both the backup and its secret; name a file for one of them")
-	}
-	secret, err := s.secret()
+	secret, err := s.secretFor(addresses)
 	if err != nil {
 		return nil, err
 	}
+	return s.files(addresses, secret)
+}
+
+func (s *secretFlags) secretFor(addresses []string) (*backup.Secret, error) {
+	if cmp.Or(s.passFile, s.keyFile) == input.Stdin && slices.Contains(addresses, input.Stdin) {
+		return nil, usagef("standard input cannot hold both the backup and its secret; name a file for one of them")
+	}
+	return s.secret()
+}
+
+func (s *secretFlags) files(addresses []string, secret *backup.Secret) (*backups.Chain, error) {
 	taken := false
 	stdin := func() (io.Reader, error) {
 		if taken {
@@ -214,7 +229,8 @@ func (a *app) snapshotListCommand() *cobra.Command {
 default is SETT_BACKUP_TARGET, or else the current directory.
 
 CONTINUES names the file that a restore needs before an incremental backup. The command
-reads only the first header of each file; sett snapshot verify checks the content.`,
+reads only the first header of each file; sett snapshot verify checks the content. For a
+backup-target it also says which moments can be restored.`,
 		Args: cobra.MaximumNArgs(1),
 	}
 	out := a.outputFlag(cmd)
@@ -236,12 +252,16 @@ reads only the first header of each file; sett snapshot verify checks the conten
 		if err != nil {
 			return err
 		}
-		return out.printBackups(list)
+		spans, err := backups.Spans(cmd.Context(), address, secret)
+		if err != nil {
+			a.warnOf("the moments that can be restored are unknown: " + err.Error())
+		}
+		return out.printBackups(list, spans)
 	}
 	return cmd
 }
 
-func (c *printer) printBackups(list []*backups.Listed) error {
+func (c *printer) printBackups(list []*backups.Listed, spans []archive.Span) error {
 	table := [][]string{{"NAME", "KIND", "CREATED", "REVISION", "BYTES", "CLUSTER", "CONTINUES"}}
 	for _, b := range list {
 		var created, revision string
@@ -259,5 +279,11 @@ func (c *printer) printBackups(list []*backups.Listed) error {
 		}
 		table = append(table, []string{backups.Printable(b.Name), b.Kind, created, revision, fmt.Sprint(b.FileBytes), backups.Printable(b.ClusterID), continues})
 	}
-	return c.printTable(map[string][]*backups.Listed{"backups": list}, table)
+	if c.output != outputJSON {
+		defer c.app.printSpans(spans)
+	}
+	return c.printTable(struct {
+		Backups []*backups.Listed `json:"backups"`
+		Spans   []archive.Span    `json:"spans,omitzero"`
+	}{list, spans}, table)
 }

@@ -16,6 +16,8 @@ import (
 	"github.com/settkv/sett/backup/target"
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/advice"
+	"github.com/settkv/sett/internal/storage/archive"
+	"github.com/settkv/sett/internal/storage/manifest"
 	"github.com/settkv/sett/kv"
 )
 
@@ -30,6 +32,10 @@ type backupFile struct {
 type Chain struct {
 	files  []backupFile
 	secret *backup.Secret // opens the encrypted files; may be nil
+	// Plan and archive are nil unless the chain was found at a target.
+	Plan    *archive.Plan
+	archive *archive.Archive
+	setup   *manifest.Setup // the newest one that was read
 }
 
 // Find returns the chain of the files at the addresses. It checks that they exist, so that a misspelled name does not
@@ -200,7 +206,11 @@ func (r *chainReader) openNext() error {
 		return err
 	}
 	r.file = file
-	r.plain, err = backup.Unwrap(file, r.chain.secret)
+	r.plain, err = backup.UnwrapManifests(file, r.chain.secret, func(m *manifest.Manifest) {
+		if m.Setup != nil && r.chain.archive == nil {
+			r.chain.setup = m.Setup
+		}
+	})
 	return err
 }
 
@@ -221,12 +231,16 @@ func (r *chainReader) blame(offset uint64, err error) error {
 		}
 		return &fileError{name, advice.Line(err)}
 	}
-	e := &fileError{name: r.chain.files[len(r.starts)-1].name}
-	e.cause = strings.TrimPrefix(advice.Line(r.err), e.name+": ")
+	return unreadable(r.chain.files[len(r.starts)-1].name, r.err)
+}
+
+// unreadable returns the error for a file that can't be opened, decrypted or decompressed.
+func unreadable(name string, err error) *fileError {
+	e := &fileError{name, strings.TrimPrefix(advice.Line(err), name+": ")}
 	switch {
-	case errors.Is(r.err, backup.ErrEncrypted):
+	case errors.Is(err, backup.ErrEncrypted):
 		e.cause += " (--pass-file or --key-file)"
-	case errors.Is(r.err, io.ErrUnexpectedEOF):
+	case errors.Is(err, io.ErrUnexpectedEOF):
 		e.cause = "the file is truncated"
 	}
 	return e

@@ -11,6 +11,7 @@ import (
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/backup/diff"
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/storage/manifest"
 	"github.com/settkv/sett/kv"
 )
 
@@ -54,10 +55,29 @@ func (c *Chain) Restore(
 	return res, badBackup(err)
 }
 
+// WithSetup is like WithContent, but the content has the cluster's tokens, policies, quotas and settings, if the chain has them.
+// It returns those, or nil.
+func (c *Chain) WithSetup(ctx context.Context, tee io.Writer, use func(kv.BackupFiles) error) (_ *manifest.Setup, err error) {
+	if c.archive != nil {
+		if c.setup, err = c.archive.Setup(ctx); err != nil {
+			return nil, inArchive(err)
+		}
+	}
+	err = c.WithContent(ctx, tee, func(b kv.BackupFiles) error { return use(setupBackup{b, c}) })
+	return c.setup, err
+}
+
+type setupBackup struct {
+	kv.BackupFiles
+	chain *Chain
+}
+
+func (b setupBackup) Setup() *manifest.Setup { return b.chain.setup }
+
 // WithContent calls use with the content of the chain, which must begin with a full backup. If a file is unreadable or
-// corrupt, it returns an error that names the file instead of use's error.
-func (c *Chain) WithContent(ctx context.Context, use func(kv.BackupFiles) error) error {
-	return badBackup(c.read(ctx, true, io.Discard, func(b *backup.Reader) error { return use(b) }))
+// corrupt, it returns an error that names the file instead of use's error. It writes the bytes that it reads to tee.
+func (c *Chain) WithContent(ctx context.Context, tee io.Writer, use func(kv.BackupFiles) error) error {
+	return badBackup(c.read(ctx, true, tee, func(b *backup.Reader) error { return use(b) }))
 }
 
 // RangeOptions are the options of [Chain.RestoreRange].
@@ -66,19 +86,25 @@ type RangeOptions struct {
 	DryRun bool // only compare
 	// Found is called for each key that differs, before any key is changed. It must not be nil.
 	Found func(key string, kind diff.Kind)
+	// MissingOnly leaves the keys that exist alone. Taken is then called for each found key that a client creates first.
+	MissingOnly bool
+	Taken       func(key string)
+	// Progress gets the bytes that are read.
+	Progress io.Writer
 }
 
 // RestoreRange compares the chain with the live data in a range, and undoes the differences in ordinary transactions.
 // It returns the number of live keys that the range had. Unless it is a dry run, it reads the chain twice, so call [Chain.Spool] first.
 func (c *Chain) RestoreRange(ctx context.Context, cl *client.Client, o RangeOptions) (live uint64, err error) {
 	var index *diff.Index
-	if err := c.WithContent(ctx, func(b kv.BackupFiles) (err error) {
+	if err := c.WithContent(ctx, o.Progress, func(b kv.BackupFiles) (err error) {
 		index, err = diff.Open(b, o.Keys, time.Now())
 		return err
 	}); err != nil {
 		return 0, err
 	}
 	defer index.Close()
+	index.MissingOnly = o.MissingOnly
 	s, err := cl.Scan(ctx, o.Keys, client.ScanOptions{})
 	if err != nil {
 		return 0, err
@@ -94,7 +120,12 @@ func (c *Chain) RestoreRange(ctx context.Context, cl *client.Client, o RangeOpti
 	if err != nil || o.DryRun {
 		return live, err
 	}
-	err = c.WithContent(ctx, func(b kv.BackupFiles) error { return load(ctx, cl, index, b) })
+	err = c.WithContent(ctx, o.Progress, func(b kv.BackupFiles) error {
+		if o.MissingOnly {
+			return addMissing(ctx, cl, index.Changes(ctx, b), o.Taken)
+		}
+		return load(ctx, cl, index, b)
+	})
 	if errors.As(err, new(*fileError)) {
 		err = fmt.Errorf("%w; some keys may be restored already, so run the command again", err)
 	}

@@ -1,0 +1,84 @@
+package main
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/cli/backups"
+	"github.com/settkv/sett/internal/storage/archive"
+)
+
+const targetHelp = `A TARGET is the backup-target of a cluster: a directory or s3://BUCKET/PREFIX. The command
+finds the files of the newest saved change there, or with --at those of that moment.`
+
+// sourceFlags are the flags of a command that reads a chain of files, or a moment at a backup target.
+type sourceFlags struct {
+	*secretFlags
+	app         *app
+	at, cluster string
+}
+
+func (a *app) addSourceFlags(cmd *cobra.Command) *sourceFlags {
+	s := &sourceFlags{secretFlags: addSecretFlags(cmd), app: a}
+	cmd.Flags().Var((*nonEmpty)(&s.at), "at", "with a TARGET: take the data as it was at this time, "+timeExamples)
+	cmd.Flags().Var((*nonEmpty)(&s.cluster), "from-cluster", "with a TARGET that several clusters have used: the beginning of one's id")
+	return s
+}
+
+// moment parses the flags. A duration counts back from this machine's clock, because the cluster may be lost.
+func (s *sourceFlags) moment() (m backups.Moment, err error) {
+	if m.Cluster = s.cluster; s.at == "" {
+		return m, nil
+	}
+	if m.At, err = input.Time(s.at, time.Now()); err != nil {
+		return m, usagef("bad value %q for --at: %w", s.at, err)
+	}
+	if time.Until(m.At) > time.Minute {
+		return m, usagef("--at %s is in the future; check the date and the time zone", m.At.Format(time.RFC3339))
+	}
+	return m, nil
+}
+
+// chain returns the chain that the arguments name. For a target it says on standard error what it has found.
+func (s *sourceFlags) chain(args []string) (c *backups.Chain, err error) {
+	m, err := s.moment()
+	if err != nil {
+		return nil, err
+	}
+	secret, err := s.secretFor(args)
+	if err == nil && len(args) == 1 {
+		c, err = backups.FindMoment(s.cmd.Context(), args[0], m, secret)
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case c == nil && m != backups.Moment{}:
+		return nil, usagef("--at and --from-cluster need one TARGET with scheduled backups, and %s is none", backups.Printable(args[0]))
+	case c == nil:
+		return s.files(args, secret)
+	}
+	p := c.Plan
+	fmt.Fprintf(s.app.err, "sett: %s is revision %d: %s and %d files of changes\n",
+		shownMoment(p.End), p.End.Revision, backups.Printable(p.Full.Name()), p.Journals())
+	if p.End.Time.Before(m.At) {
+		fmt.Fprintln(s.app.err, "sett: the target has no later change up to the time of --at")
+	}
+	return c, nil
+}
+
+func shownMoment(p archive.Point) string { return p.Time.Local().Format(archive.TimeFormat) }
+
+// printSpans says on standard error which moments can be restored, because scripts read the list of files.
+func (a *app) printSpans(spans []archive.Span) {
+	for i, s := range spans {
+		if i == 0 || spans[i-1].Cluster != s.Cluster {
+			fmt.Fprintf(a.err, "sett: the cluster %s can be restored to any moment\n", backups.Printable(s.Cluster))
+		} else {
+			fmt.Fprintln(a.err, "  and after a gap")
+		}
+		fmt.Fprintf(a.err, "  from %s to %s (revisions %d to %d)\n", shownMoment(s.From), shownMoment(s.To), s.From.Revision, s.To.Revision)
+	}
+}

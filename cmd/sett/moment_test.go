@@ -1,0 +1,88 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/testing/check"
+)
+
+func TestRestoreFromATarget(t *testing.T) {
+	t.Parallel()
+	target := t.TempDir()
+	_, addr := serveNode(t, t.TempDir(), "--id", "n1", "--backup-target", target, "--backup-changes-interval", "250ms")
+	env := []string{"SETT_ENDPOINTS=" + addr, "SETT_TIMEOUT=1m"}
+	// try checks the exit code of a command line, and returns the matches of a pattern in its output and its messages.
+	try := func(line string, code int, pattern string) ([]string, error) {
+		r := runNoted(t, "", env, strings.Fields(strings.ReplaceAll(line, "TARGET", target))...)
+		found := regexp.MustCompile(pattern).FindStringSubmatch(r.out + r.stderr)
+		if r.code != code || found == nil {
+			return nil, fmt.Errorf("%s: %+v, want exit code %d and %s", line, r, code, pattern)
+		}
+		return found, nil
+	}
+	run := func(line string, code int, pattern string) {
+		t.Helper()
+		_, err := try(line, code, pattern)
+		check.Must(t, err)
+	}
+	await := func(line, pattern string) (found []string) {
+		t.Helper()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		check.Must(t, blackbox.Await(ctx, "the backup", func(context.Context) (err error) {
+			found, err = try(line, exitDone, pattern)
+			return err
+		}))
+		return found
+	}
+	await("snapshot list TARGET", "any moment")
+	for _, put := range []string{"a/1 old", "a/2 old --ttl 1h", "b old"} {
+		run("put "+put, exitDone, "")
+	}
+	restore := "restore TARGET --at " + await("snapshot verify TARGET", `sett: (\S+) is revision 4`)[1]
+	for _, line := range []string{"put a/1 new", "del a/2", "put a/3 new", "del b"} {
+		run(line, exitDone, "")
+	}
+	await("snapshot verify TARGET", "up to revision 8")
+
+	run(restore+" --dry-run", exitDone, "^change +a/1\nadd +a/2\ndelete +a/3\nadd +b\n")
+	run(restore+" --dry-run --missing-only --list -o json", exitDone, `(?s)^{\s*"action": ?"add",\s*"key": ?"a/2".*"added": ?2`)
+	run(restore+" --missing-only --prefix a/", exitDone, "added 1, changed 0 and deleted 0 keys")
+	run("ls -o json", exitDone, `^.*"a/1".*"new".*\n.*"a/2".*"old".*"expires_at".*\n.*"a/3".*\n$`)
+	run("restore TARGET --at 1h", exitOther, "do not reach back that far")
+	run("restore TARGET --at 2999-01-01", exitUsage, "in the future")
+	run("restore TARGET --from-cluster other", exitOther, "choose one of the target's clusters")
+	run("restore "+t.TempDir()+" --at now", exitUsage, "need one TARGET")
+
+	run(restore, exitDone, "restored 3 keys")
+	await("snapshot list TARGET", "after a gap")
+	run(restore+" --dry-run", exitDone, "would add 0, change 0 and delete 0 keys")
+}
+
+// The files of testdata/target must restore in every later version.
+func TestGoldenTarget(t *testing.T) {
+	t.Parallel()
+	const target, admin = "testdata/target", "sett_Co8R4udzrpfPvWTpugT98pSoVIE20pX83zqOIYnjoTg"
+	dir := filepath.Join(t.TempDir(), "data")
+	r := runNoted(t, "", nil, "node", "restore", "--data-dir", dir, "--id", "n1", target, "--at", "2026-12-29T12:37:19.628Z")
+	if r.code != exitDone || !strings.Contains(r.stderr, "2 tokens, 2 policies and 1 quotas") {
+		t.Fatalf("%+v", r)
+	}
+	_, addr := serveNode(t, filepath.Dir(dir), "--id", "n1")
+	env := []string{"SETT_ENDPOINTS=" + addr, "SETT_TIMEOUT=1m"}
+	for line, want := range map[string]string{"get k": "second", "get early": "full", "quota list": "/registry/pods/shop/", "settings get history-retention": "3h"} {
+		if r := runNoted(t, "", env, append(strings.Fields(line), "--token", admin)...); !strings.Contains(r.out, want) {
+			t.Errorf("%s: %+v, want %s", line, r, want)
+		}
+	}
+	if r := runNoted(t, "", env, "get", "k"); r.code == exitDone {
+		t.Errorf("without a token: %+v", r)
+	}
+}

@@ -76,6 +76,7 @@ func (r *run) newNode(i int) (*node, error) {
 	r.addModeFlags(n)
 	if !r.keysOnly {
 		n.AddFlags("--etcd-addr", n.EtcdAddr)
+		n.AddFlags("--backup-target", r.backupTarget(), "--backup-interval", "1m", "--backup-keep", "2", "--backup-changes-interval", "1s")
 	}
 	if i < r.voters {
 		n.AddFlags("--bootstrap-expect", strconv.Itoa(r.voters))

@@ -41,6 +41,12 @@ const (
 	batchRequests    figure = "requests that they shared"
 )
 
+// The run itself counts these two.
+const (
+	targetOutages figure = "outages of the backup target"
+	targetChecks  figure = "comparisons of the continuous backup with the cluster"
+)
+
 var figures = []figure{
 	httpTenures, mutexTenures, serviceTenures, httpRenewals, etcdRenewals, expiries, etcdOperations, etcdEvents, etcdMarks,
 	etcdSnapshots, accountChanges, clientTenures, clientOperations, clientIncrements, batchedCalls, batchRequests,

@@ -177,7 +177,7 @@ func parseOptions(args []string) (options, error) {
 	flags.DurationVar(&o.serveWithin, "serve-within", 10*time.Second, "time in which a healthy majority must serve")
 	flags.StringVar(&o.binary, "binary", "bin/sett-soak", "the sett binary to test")
 	flags.StringVar(&o.checker, "checker", defaultChecker, "the program that checks etcd's model")
-	flags.BoolVar(&o.keysOnly, "keys-only", false, "leave out leases, locks, batches and etcd's API, for a binary that lacks them")
+	flags.BoolVar(&o.keysOnly, "keys-only", false, "leave out leases, locks, batches, backups and etcd's API, for a binary that lacks them")
 	listFlag(flags, "faults", "kinds of fault", &o.faults)
 	listFlag(flags, "modes", "kinds of cluster", &o.modes)
 	err := flags.Parse(args)

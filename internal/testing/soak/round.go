@@ -79,7 +79,8 @@ func (r *run) playRound(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := r.playSteps(ctx, steps, order); err != nil {
+	endOutage := r.disturbTarget(ctx)
+	if err := errors.Join(r.playSteps(ctx, steps, order), endOutage()); err != nil {
 		return errors.Join(r.violations(), err)
 	}
 	if _, err := r.awaitWhole(ctx); err != nil {
@@ -95,6 +96,9 @@ func (r *run) playRound(ctx context.Context) error {
 		err = r.checkRestore(ctx)
 	default:
 		err = r.checkLoad(ctx, r.load)
+	}
+	if err == nil {
+		err = r.checkTarget(ctx)
 	}
 	if err == nil {
 		_, err = r.awaitWhole(ctx) // reading all keys may have made a node rebuild

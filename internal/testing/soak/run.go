@@ -195,7 +195,7 @@ func (r *run) formCluster(ctx context.Context, m mode) error {
 	r.mode, r.content, r.leftLeases, r.oldLease, r.demoted = m, content{}, nil, nil, nil
 	r.accounts = nil
 	r.say("a new cluster: %s", m)
-	if err := r.addNodes(); err != nil {
+	if err := errors.Join(r.emptyTarget(), r.addNodes()); err != nil {
 		return err
 	}
 	for _, n := range r.nodes {
@@ -285,7 +285,7 @@ func (t *tally) print(w io.Writer, enabled []kind) {
 		fmt.Fprintf(w, "%-14s %9d\n", m, t.rounds[m])
 	}
 	fmt.Fprintf(w, "\nchecked: %d acknowledged writes, %d reads, %d watch events, %d increments\n", t.acked, t.reads, t.events, t.increments)
-	for _, f := range figures {
+	for _, f := range slices.Concat(figures, []figure{targetOutages, targetChecks}) {
 		fmt.Fprintf(w, "%9d %s\n", t.figures[f], f)
 	}
 	fmt.Fprintf(w, "etcd's model: %d operations, %d watch events, %d writes that took effect without a response\n",

@@ -148,6 +148,8 @@ func TestUndoOfANamespace(t *testing.T) {
 	informerHas(objects)
 
 	rig.Must(t, api.CoreV1().Namespaces().Delete(t.Context(), "shop", meta.DeleteOptions{}))
+	// The namespace controller takes the kinds in any order. If the owners go first, the garbage collector remembers them.
+	rig.Must(t, api.CoreV1().Secrets("shop").DeleteCollection(t.Context(), meta.DeleteOptions{}, meta.ListOptions{}))
 	rig.Await(t, "the end of the namespace", func(ctx context.Context) error {
 		return gone(api.CoreV1().Namespaces().Get(ctx, "shop", meta.GetOptions{}))
 	})

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"time"
 
 	"github.com/settkv/sett/internal/state/codec"
@@ -16,13 +17,12 @@ const (
 	journalBytes     = 256 << 20
 )
 
-// Hold keeps the history after rev on this node, even if it is compacted, until release is called or d has passed. It does
-// nothing if that history is gone.
+// Hold keeps the history after rev on this node, even if it is compacted, until release is called or d has passed. If some of
+// that history is gone, Hold keeps the rest.
 func (f *FSM) Hold(rev kv.Revision, d time.Duration) (release func()) {
-	if release, ok := f.holds.take(rev, d); ok {
-		return release
-	}
-	return func() {}
+	f.holds.mu.Lock()
+	defer f.holds.mu.Unlock()
+	return f.holds.takeLocked(max(rev, f.holds.floor), d)
 }
 
 // Manifest returns the manifest of an open full backup, for this module.
@@ -42,10 +42,16 @@ func (f *FSM) manifestOf(im *mvcc.Image) (manifest.Manifest, error) {
 	p := f.pub.Load()
 	a := Access{p.access}
 	setup := &manifest.Setup{Settings: p.settings, Closed: a.Enabled(), Policies: a.Policies(), Tokens: a.Tokens()}
+	for i := range setup.Tokens {
+		// The hash of a user with a password signs its logins. A reader of the backup must not be able to sign one.
+		if t := &setup.Tokens[i]; t.Password != "" {
+			t.Hash = [sha256.Size]byte{}
+		}
+	}
 	for _, q := range p.sortedQuotas() {
 		setup.Quotas = append(setup.Quotas, manifest.Quota{Directory: []byte(q.Directory), Quota: q.Quota})
 	}
-	m := manifest.Manifest{Time: codec.TimeOf(im.State.Clock), Setup: setup, Applied: p.Whole()}
+	m := manifest.Manifest{Time: codec.TimeOf(im.State.Clock), Setup: setup, SetupSum: setup.Sum(), Applied: p.Whole()}
 	if im.Newest() {
 		return m, nil
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/kv"
 )
 
@@ -45,5 +46,36 @@ func TestJournalHasEveryHeldChange(t *testing.T) {
 	m.restore(1, kv.Item{Key: "c", Version: 1})
 	if _, err := read(); !errors.Is(err, kv.ErrCompacted) || len(m.holds.revs) != 0 {
 		t.Errorf("across a restore: %v, and %d holds are left", err, len(m.holds.revs))
+	}
+}
+
+func TestRestoreDropsLeasesThatLostTheirKeys(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	m.apply(EncodeLevel(command.ThirdLevel))
+	leased := func(key string, id kv.LeaseID) kv.BackupEntry {
+		return kv.BackupEntry{Item: kv.Item{Key: key, Version: 1, Lease: id}, LeaseTTL: time.Hour}
+	}
+	m.restoreAt(t, 0, leased("a", 1), leased("b", 2), leased("", 3), leased("b", 4), kv.BackupEntry{Item: kv.Item{Key: "a"}, Deleted: true})
+	m.checkSpace()
+	for id, kept := range map[kv.LeaseID]bool{1: false, 2: false, 3: true, 4: true} {
+		if err := m.apply(EncodeRevoke(id))[0].Err; (err == nil) != kept {
+			t.Errorf("revoke %d: %v", id, err)
+		}
+	}
+}
+
+func TestManifestCannotSignLogins(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	user := kv.Token{Name: "root", User: true, Password: "$2a$04$" + strings.Repeat("a", 53), Hash: kv.HashToken("random")}
+	m.apply(EncodeLevel(command.ThirdLevel), EncodeAccess(kv.AccessChange{SetToken: &user}))
+	b, _, err := m.Journal(m.Info().Revision, "n1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer b.Close()
+	if got := b.Manifest.Setup.Tokens; len(got) != 1 || got[0].Password != user.Password || got[0].Hash == user.Hash {
+		t.Errorf("%+v", got)
 	}
 }

@@ -222,12 +222,14 @@ func (b *batch) load(was *restoring, d *codec.Decoder) (rejection *kv.Error, err
 	// A key of several files can occur more than once. The last entry counts, because a commit may change a key only once.
 	entries := map[string]*mvcc.Record{}
 	var keys []string
+	keyless := map[kv.LeaseID]bool{}
 	for len(d.Buf) > 0 {
 		en, exact := command.DecodeRestoreEntry(d)
 		if d.Err != nil {
 			return nil, d.Err
 		}
 		if id := en.Item.Lease; id != 0 {
+			keyless[id] = keyless[id] || en.Item.Key == ""
 			l := &mvcc.Lease{TTL: uint64(en.LeaseTTL.Milliseconds()), Owner: en.LeaseOwner, Final: !exact}
 			if err := b.loadLease(&leases, id, l); err != nil {
 				return nil, err
@@ -255,6 +257,12 @@ func (b *batch) load(was *restoring, d *codec.Decoder) (rejection *kv.Error, err
 		b.loadRecord(&r, key, old, rec)
 		if err := cmp.Or(counters.Count(b.view.image.Reader, b.f.metadata.quotas, key, old, rec), leases.Count(key, old, rec)); err != nil {
 			return nil, err
+		}
+	}
+	// A chain names every lease that its changes have used. One that has lost its keys has probably ended.
+	for id, s := range leases.Slots {
+		if s.Cur.Keys == 0 && !keyless[id] && b.f.state.Level >= command.ThirdLevel {
+			leases.Replace(s, nil)
 		}
 	}
 	if rejection, err = checkLoadedLeases(&leases, &b.f.metadata.settings); err != nil || rejection != nil {
@@ -286,7 +294,7 @@ func (b *batch) loadLease(t *mvcc.LeaseTable, id kv.LeaseID, l *mvcc.Lease) erro
 func checkLoadedLeases(t *mvcc.LeaseTable, settings *kv.ClusterSettings) (*kv.Error, error) {
 	keys, bytes := command.LimitsOf(settings).OfLease()
 	for _, id := range slices.Sorted(maps.Keys(t.Slots)) { // every node must name the same lease
-		if l := t.Slots[id].Cur; int64(l.Keys) > keys || int64(l.KeyBytes) > bytes {
+		if l := t.Slots[id].Cur; l != nil && (int64(l.Keys) > keys || int64(l.KeyBytes) > bytes) {
 			return kv.NotApplied(kv.CodeTooLarge, "the lease %s has more than %d keys, or more than %d bytes of keys; spread them over several leases",
 				id, keys, bytes), nil
 		}

@@ -203,6 +203,10 @@ func (h *holds) take(rev kv.Revision, d time.Duration) (release func(), ok bool)
 	if rev < h.floor {
 		return nil, false
 	}
+	return h.takeLocked(rev, d), true
+}
+
+func (h *holds) takeLocked(rev kv.Revision, d time.Duration) (release func()) {
 	if h.revs == nil {
 		h.revs = map[*hold]struct{}{}
 	}
@@ -212,7 +216,7 @@ func (h *holds) take(rev kv.Revision, d time.Duration) (release func(), ok bool)
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		delete(h.revs, o)
-	}, true
+	}
 }
 
 // keeps reports whether the history after rev is complete. Open the data before calling it, because a trim may run

@@ -91,6 +91,9 @@ func accessChanges(s *manifest.Setup) (changes []kv.AccessChange) {
 		rest = append(rest, kv.AccessChange{SetPolicy: &p})
 	}
 	for _, t := range s.Tokens {
+		if t.Password != "" { // no backup has its hash
+			t.Hash = kv.HashToken(rand.Text())
+		}
 		if t.Policy == "" {
 			changes = append(changes, kv.AccessChange{SetToken: new(t.WithPolicies(stopgap))})
 		} else {

@@ -6,6 +6,7 @@ package manifest
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -33,9 +34,10 @@ type Manifest struct {
 	Time time.Time
 	// Ticks has the times of an incremental backup's revisions, in order. It begins with the base, if that time is known.
 	Ticks []Tick
-	// Setup may be nil. It was in force at the log index Applied.
-	Setup   *Setup
-	Applied uint64
+	// Setup was in force at the log index Applied. It is nil if an earlier file has it. SetupSum identifies it in both cases.
+	SetupSum uint64
+	Setup    *Setup
+	Applied  uint64
 }
 
 // Backup is a backup with its manifest.
@@ -58,6 +60,13 @@ type Setup struct {
 	Policies []kv.Policy `json:"policies"`
 	Tokens   []kv.Token  `json:"tokens"`
 	Quotas   []Quota     `json:"quotas"`
+}
+
+// Sum returns a hash of the setup.
+func (s *Setup) Sum() uint64 {
+	h := sha256.New()
+	_ = json.NewEncoder(h).Encode(s) // Write reports the error
+	return binary.LittleEndian.Uint64(h.Sum(nil))
 }
 
 // Quota has its directory as bytes, because a JSON string can't hold every key.
@@ -85,7 +94,7 @@ func (m *Manifest) Continues(rev kv.Revision, t time.Time) bool {
 // Write writes the manifest's frame to w. docs/backup.md describes the format.
 func (m *Manifest) Write(w io.Writer) error {
 	b := format.Begin()
-	for _, n := range []uint64{uint64(m.Time.UnixMilli()), m.Applied, uint64(len(m.Ticks))} {
+	for _, n := range []uint64{uint64(m.Time.UnixMilli()), m.Applied, m.SetupSum, uint64(len(m.Ticks))} {
 		b = binary.AppendUvarint(b, n)
 	}
 	var last Tick
@@ -140,7 +149,7 @@ func decode(sealed []byte) (*Manifest, error) {
 		return nil, err
 	}
 	d := framing.Decoder{Rest: b}
-	m := &Manifest{Time: time.UnixMilli(int64(d.Uvarint())).UTC(), Applied: d.Uvarint()}
+	m := &Manifest{Time: time.UnixMilli(int64(d.Uvarint())).UTC(), Applied: d.Uvarint(), SetupSum: d.Uvarint()}
 	var t Tick
 	for n := d.Uvarint(); n > 0 && !d.Bad; n-- {
 		t = Tick{t.From + kv.Revision(d.Uvarint()), t.Millis + d.Uvarint()}

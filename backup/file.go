@@ -136,7 +136,10 @@ var ErrEncrypted = errors.New("the backup is encrypted")
 
 // decrypt returns the content of the age file in r. s may be nil.
 func (s *Secret) decrypt(r io.Reader) (io.Reader, error) {
-	if s == nil || len(s.identities) == 0 {
+	if s != nil && len(s.identities) == 0 {
+		return nil, &kv.Error{Code: kv.CodeInvalidArgument, Msg: "the backup is encrypted, and a public key can't open it; give its pass phrase or private key", Err: ErrEncrypted}
+	}
+	if s == nil {
 		return nil, &kv.Error{Code: kv.CodeInvalidArgument, Msg: "the backup is encrypted; give its pass phrase or private key", Err: ErrEncrypted}
 	}
 	plain, err := age.Decrypt(r, s.identities...)

@@ -2665,6 +2665,7 @@ components:
                   failures: {type: integer, format: int64}
                   changes_interval_s: {type: integer, format: int64, description: absent without continuous backup}
                   saved_at: {type: string, format: date-time, description: "when it last had all changes at the target, as the leader"}
+                  failing: {type: boolean, description: "it leads, and its last attempt to save the changes has failed"}
     Settings:
       type: object
       required: [history_retention, history_retention_bytes, max_key_bytes, max_value_bytes, max_request_bytes]

@@ -324,4 +324,6 @@ type BackupStatus struct {
 	// ChangesIntervalS is 0 without continuous backup. SavedAt is when the node, as the leader, last had all changes at the target.
 	ChangesIntervalS int64  `json:"changes_interval_s,omitempty"`
 	SavedAt          string `json:"saved_at,omitempty"`
+	// Failing is set if the node leads, and its last attempt to save the changes has failed.
+	Failing bool `json:"failing,omitempty"`
 }

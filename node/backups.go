@@ -1,7 +1,9 @@
 package node
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -44,6 +46,9 @@ func readBackupKeys(path string) (*backup.Secret, error) {
 	if err == nil {
 		_, err = keys.Encrypt(io.Discard) // age rejects some mixtures of keys
 	}
+	if text, _ := input.Decode(file); err == nil && bytes.Contains(text, []byte("AGE-SECRET-KEY-")) {
+		err = errors.New("the file has a private key, which should not be on a node; age-keygen -y prints its public key")
+	}
 	return keys, err
 }
 
@@ -52,7 +57,7 @@ func (n *Node) backupStatus() *kv.BackupStatus {
 	if n.backups == nil {
 		return nil
 	}
-	s := &kv.BackupStatus{IntervalS: int64(n.cfg.BackupInterval / time.Second), Failures: n.backups.Failures()}
+	s := &kv.BackupStatus{IntervalS: int64(n.cfg.BackupInterval / time.Second), Failures: n.backups.Failures(), Failing: n.backups.Failing()}
 	if at := n.backups.LastVerified(); at != 0 {
 		s.VerifiedAt = time.Unix(at, 0).UTC().Format(time.RFC3339)
 	}
@@ -122,5 +127,8 @@ func (s backupStore) Hold(rev kv.Revision, d time.Duration) (release func()) {
 }
 
 func (s backupStore) Journal(since kv.Revision) (b manifest.Backup, more bool, err error) {
+	if err := s.n.Err(); err != nil { // its data may be wrong
+		return b, false, err
+	}
 	return s.n.fsm.Journal(since, s.n.cfg.ID)
 }

@@ -1,9 +1,9 @@
 package schedule
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"reflect"
 	"time"
 
 	"github.com/settkv/sett/internal/base/sleep"
@@ -16,7 +16,7 @@ import (
 type History interface {
 	// Leads returns the newest revision, and whether this node leads a cluster whose revisions have exact times.
 	Leads() (newest kv.Revision, ok bool)
-	// Hold keeps the history after rev from being removed, for d at most.
+	// Hold keeps the history after rev from being removed, as far as it is there, for d at most.
 	Hold(rev kv.Revision, d time.Duration) (release func())
 	// Journal returns the changes after since, or the first of them if more is set. The error matches kv.ErrCompacted if this
 	// node doesn't have them. The caller closes b.
@@ -32,6 +32,11 @@ const (
 	outageHold = time.Hour
 	// logEvery bounds the log lines of an outage.
 	logEvery = time.Minute
+	// listEvery is how often the leader checks that the target still has a full backup and the last journal.
+	listEvery = time.Minute
+	// lastSave bounds the journal of a node that stops. It saves one if it has led within handOver.
+	lastSave = 3 * time.Second
+	handOver = time.Minute
 )
 
 // errNoChain means that no file at the target can be continued.
@@ -40,9 +45,10 @@ var errNoChain = errors.New("the saved changes can't be continued before the nex
 // journalist saves the changes while this node leads.
 type journalist struct {
 	*Schedule
-	last    stored          // the newest journal; its Revision is 0 if the target must be asked
-	setup   *manifest.Setup // the last one that this node has saved since it has asked
-	release func()          // of the history after last
+	last    stored    // the newest journal that this node knows; its Revision is 0 if there is none
+	listed  time.Time // when the target was asked for it; zero if it must be asked again
+	setup   uint64    // the sum of last's setup; 0 if this node has not written last
+	release func()    // of the history after last
 
 	// If chains keep breaking, full backups must not fill the target. The next one waits until fullAfter.
 	fullAfter time.Time
@@ -51,22 +57,29 @@ type journalist struct {
 
 func (j *journalist) run(ctx context.Context) {
 	defer func() { j.release() }()
-	var logged time.Time
+	var logged, led time.Time
+	leading := false
 	for next := time.Now(); sleep.For(ctx, time.Until(next)) && ctx.Err() == nil; {
 		began := time.Now()
 		if _, leads := j.cfg.History.Leads(); !leads {
 			j.release()
-			j.last, next = stored{}, began.Add(leadPoll)
+			j.failing.Store(false)
+			j.listed, leading, next = time.Time{}, false, began.Add(leadPoll)
 			continue
 		}
+		if !leading { // the target may be unable to say what it needs
+			j.hold(j.last.Revision)
+		}
+		leading, led = true, began
 		more, err := j.extend(ctx)
 		if errors.Is(err, errNoChain) && began.After(j.fullAfter) {
 			more, err = true, j.startChain(ctx)
 		}
+		j.failing.Store(err != nil)
 		switch next = began.Add(max(j.cfg.ChangesInterval, leadPoll)); {
 		case ctx.Err() != nil:
 		case err != nil:
-			j.last = stored{}
+			j.listed = time.Time{}
 			j.failures.Add(1)
 			if time.Since(logged) > logEvery {
 				logged = time.Now()
@@ -82,11 +95,24 @@ func (j *journalist) run(ctx context.Context) {
 			}
 		}
 	}
+	if leading || time.Since(led) < handOver+j.cfg.ChangesInterval {
+		j.finish(ctx)
+	}
+}
+
+// finish saves the last changes of a node that stops, because the whole cluster may be stopping.
+func (j *journalist) finish(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastSave)
+	defer cancel()
+	more, err := j.extend(ctx)
+	if newest, _ := j.cfg.History.Leads(); (more || err != nil) && newest >= j.last.Revision {
+		j.cfg.Logger.Warn("the node stops before the backup target has the newest changes; the next leader saves them", "error", err)
+	}
 }
 
 // hold keeps the history after rev in place of the history that was held.
-func (j *journalist) hold(rev kv.Revision, d time.Duration) {
-	release := j.cfg.History.Hold(rev, d)
+func (j *journalist) hold(rev kv.Revision) {
+	release := j.cfg.History.Hold(rev, outageHold)
 	j.release()
 	j.release = release
 }
@@ -95,7 +121,7 @@ func (j *journalist) hold(rev kv.Revision, d time.Duration) {
 func (j *journalist) extend(ctx context.Context) (more bool, err error) {
 	ctx, t, end := j.begin(ctx, journalStall)
 	defer end()
-	if j.last.Revision == 0 {
+	if time.Since(j.listed) > listEvery {
 		if err := j.resume(ctx, t); err != nil {
 			return false, err
 		}
@@ -110,8 +136,8 @@ func (j *journalist) extend(ctx context.Context) (more bool, err error) {
 	if !b.Manifest.Continues(j.last.Revision, j.last.Time) {
 		return false, errNoChain
 	}
-	if b.Header().Revision == j.last.Revision && reflect.DeepEqual(b.Manifest.Setup, j.setup) {
-		j.hold(j.last.Revision, outageHold)
+	if b.Header().Revision == j.last.Revision && b.Manifest.SetupSum == j.setup {
+		j.hold(j.last.Revision)
 		return false, nil
 	}
 	// Reading the last journal back only now also finds a target that was emptied or replaced meanwhile.
@@ -129,26 +155,30 @@ func (j *journalist) extend(ctx context.Context) (more bool, err error) {
 
 // resume finds the last journal at the target.
 func (j *journalist) resume(ctx context.Context, t *transfer) error {
-	j.setup = nil
+	var last archive.File
 	fulls, err := t.Fulls(ctx)
 	if len(fulls) > 0 {
-		j.last.File, err = t.Last(ctx)
+		last, err = t.Last(ctx)
 	}
-	if err == nil && j.last.Revision == 0 {
-		return errNoChain
+	if last.Revision == 0 {
+		return cmp.Or(err, errNoChain)
 	}
-	return err
+	if j.listed = time.Now(); last.Name() != j.last.Name() {
+		j.last, j.setup = stored{File: last}, 0
+	}
+	return nil
 }
 
-func (j *journalist) save(ctx context.Context, t *transfer, b manifest.Backup) (err error) {
-	h, setup := b.Header(), b.Manifest.Setup
-	if reflect.DeepEqual(setup, j.setup) {
+func (j *journalist) save(ctx context.Context, t *transfer, b manifest.Backup) error {
+	h := b.Header()
+	if b.Manifest.SetupSum == j.setup {
 		b.Manifest.Setup = nil
 	}
 	f := archive.File{Time: b.Manifest.Time, Base: h.Base, Revision: h.Revision, Setup: b.Manifest.Setup != nil}
-	if j.last, err = t.save(ctx, f, b); err == nil {
-		j.setup = setup
-		j.hold(h.Revision, outageHold)
+	saved, err := t.save(ctx, f, b)
+	if err == nil {
+		j.last, j.setup = saved, b.Manifest.SetupSum
+		j.hold(h.Revision)
 	}
 	return err
 }
@@ -162,7 +192,7 @@ func (j *journalist) startChain(ctx context.Context) error {
 	}()
 	if j.last.Revision != 0 {
 		j.gaps.Add(1)
-		j.cfg.Logger.Warn("the saved changes have a gap, because the history was compacted or replaced; making a full backup",
+		j.cfg.Logger.Warn("the saved changes have a gap, because the history or the files at the target are gone; making a full backup",
 			"event", "backup-gap", "after_revision", j.last.Revision, "after", j.last.Time)
 	}
 	since, _ := j.cfg.History.Leads()
@@ -185,6 +215,6 @@ func (j *journalist) startChain(ctx context.Context) error {
 		return err
 	}
 	defer b.Close()
-	j.setup = nil
+	j.setup = 0
 	return j.save(ctx, t, b)
 }

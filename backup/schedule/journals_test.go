@@ -126,9 +126,10 @@ func (m member) Leads() (rev kv.Revision, ok bool) {
 func (member) Hold(kv.Revision, time.Duration) func() { return func() {} }
 
 func (m member) backupOf(base kv.Revision, items []kv.Item, ticks []manifest.Tick) manifest.Backup {
+	setup := &manifest.Setup{Closed: m.closed}
 	return manifest.Backup{
 		Backup:   &listed{header: kv.BackupHeader{ClusterID: "c1", Base: base, Revision: kv.Revision(len(m.times))}, items: items},
-		Manifest: manifest.Manifest{Time: time.Now(), Ticks: ticks, Setup: &manifest.Setup{Closed: m.closed}, Applied: uint64(time.Now().Unix())},
+		Manifest: manifest.Manifest{Time: time.Now(), Ticks: ticks, Setup: setup, SetupSum: setup.Sum(), Applied: uint64(time.Now().Unix())},
 	}
 }
 
@@ -289,7 +290,7 @@ func TestChainWithAGapIsRejected(t *testing.T) {
 }
 
 func TestLeaderMendsTheTarget(t *testing.T) {
-	inWorlds(t, func(_ *testing.T, w *world) {
+	inWorlds(t, func(t *testing.T, w *world) {
 		times := w.write(4)
 		journals := w.files("changes/")
 		w.target.files[journals[len(journals)-1]][60] ^= 1
@@ -297,13 +298,19 @@ func TestLeaderMendsTheTarget(t *testing.T) {
 		clear(w.target.files)
 		w.write(3)
 		w.restores(w.write(2)...)
+		delete(w.target.files, w.files("sett-")[0])
+		pass(2 * time.Minute)
+		w.restores(time.Now())
+		if gaps := w.nodes[0].Gaps(); gaps != 2 {
+			t.Errorf("%d gaps are reported, want 2", gaps)
+		}
 	})
 }
 
 // A node that starts from a copy of its data directory makes other revisions with the same numbers.
 func TestRepeatedRevisionsAreNotMixed(t *testing.T) {
-	inWorlds(t, func(_ *testing.T, w *world) {
-		for _, again := range []int{1, 4} {
+	inWorlds(t, func(t *testing.T, w *world) {
+		for i, again := range []int{1, 4} {
 			w.write(4)
 			w.leading[0].Store(false)
 			pass(10 * time.Second)
@@ -312,6 +319,12 @@ func TestRepeatedRevisionsAreNotMixed(t *testing.T) {
 			w.leading[0].Store(true)
 			pass(10 * time.Second)
 			w.restores(w.write(3)...)
+			spans, err := w.archive().Spans(t.Context())
+			if err != nil || len(spans) != i+2 {
+				t.Fatal(spans, err)
+			}
+			_, err = w.restore(spans[i].To.Time)
+			check.Must(t, err)
 		}
 	})
 }
@@ -348,5 +361,19 @@ func TestSetupIsSavedWithoutAWrite(t *testing.T) {
 			}
 			w.write(4)
 		}
+		delete(w.target.files, w.files("changes/")[1])
+		if s, err := w.archive().Setup(t.Context()); err == nil {
+			t.Errorf("without its file, the setup is %+v", s)
+		}
+	})
+}
+
+func TestStopSavesTheLastChanges(t *testing.T) {
+	inWorlds(t, func(_ *testing.T, w *world) {
+		w.change(func() { w.times = append(w.times, time.Now()) })
+		w.leading[0].Store(false) // it has handed over to a node that stops too
+		pass(6 * time.Second)
+		w.nodes[0].Close()
+		w.restores(time.Now())
 	})
 }

@@ -61,6 +61,7 @@ type Schedule struct {
 
 	verified, saved atomic.Int64
 	failures, gaps  atomic.Uint64
+	failing         atomic.Bool
 }
 
 // Open starts a schedule. The first backup is due at once.
@@ -74,7 +75,7 @@ func Open(cfg Config) *Schedule {
 	return s
 }
 
-// Close stops the schedule and waits for it. A backup in progress is aborted.
+// Close stops the schedule and waits for it. A backup in progress is aborted. A leader saves the last changes first.
 func (s *Schedule) Close() {
 	s.cancel()
 	s.runner.Wait()
@@ -88,6 +89,9 @@ func (s *Schedule) Failures() uint64 { return s.failures.Load() }
 
 // LastSaved returns the last Unix time at which this node, as the leader, had all earlier changes at the target, or 0.
 func (s *Schedule) LastSaved() int64 { return s.saved.Load() }
+
+// Failing reports whether this node leads, and its last attempt to save the changes has failed.
+func (s *Schedule) Failing() bool { return s.failing.Load() }
 
 // Gaps returns how often this node has begun a full backup because it could not continue the saved changes.
 func (s *Schedule) Gaps() uint64 { return s.gaps.Load() }

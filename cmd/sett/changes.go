@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,11 +21,17 @@ import (
 func (a *app) selectionFlags(cmd *cobra.Command, q *kv.Selection) {
 	fs := cmd.Flags()
 	a.timeFlag(cmd, &q.Since, "since", "only changes from this time on, "+timeExamples)
-	a.timeFlag(cmd, &q.Until, "until", "only changes up to this time")
+	a.timeFlag(cmd, &q.Until, "until", "only changes up to this time, its whole second included")
 	fs.StringArrayVar(&q.Prefixes, "prefix", nil, "only keys with this prefix; repeat it for several")
 	fs.StringArrayVar(&q.Patterns, "match", nil, "only keys that match this pattern, in which * is any text, slashes included; repeat it for several")
 	fs.Var((*nonEmpty)(&q.Author), "author", "only changes by this token, user or address")
 	prepare(cmd, func(args []string) error {
+		if !q.Until.IsZero() && q.Until.Nanosecond() == 0 { // the table shows whole seconds
+			q.Until = q.Until.Add(time.Second - time.Millisecond)
+		}
+		if slices.ContainsFunc(q.Prefixes, func(p string) bool { return strings.Contains(p, "*") }) {
+			a.warnOf("in --prefix, * is an ordinary character; --match takes a pattern")
+		}
 		if len(args) > 0 {
 			first, last, isRange := strings.Cut(args[0], "..")
 			if !isRange {

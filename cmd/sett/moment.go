@@ -6,7 +6,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/backups"
 	"github.com/settkv/sett/internal/storage/archive"
 )
@@ -33,7 +32,7 @@ func (s *sourceFlags) moment() (m backups.Moment, err error) {
 	if m.Cluster = s.cluster; s.at == "" {
 		return m, nil
 	}
-	if m.At, err = input.Time(s.at, time.Now()); err != nil {
+	if m.At, err = localTime(s.at, time.Now()); err != nil {
 		return m, usagef("bad value %q for --at: %w", s.at, err)
 	}
 	if time.Until(m.At) > time.Minute {
@@ -56,7 +55,7 @@ func (s *sourceFlags) chain(args []string) (c *backups.Chain, err error) {
 	case err != nil:
 		return nil, err
 	case c == nil && m != backups.Moment{}:
-		return nil, usagef("--at and --from-cluster need one TARGET with scheduled backups, and %s is none", backups.Printable(args[0]))
+		return nil, usagef("--at and --from-cluster need one TARGET, but %s is no directory or bucket with scheduled backups", backups.Printable(args[0]))
 	case c == nil:
 		return s.files(args, secret)
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -58,20 +59,28 @@ func TestRestoreFromATarget(t *testing.T) {
 	run("ls -o json", exitDone, `^.*"a/1".*"new".*\n.*"a/2".*"old".*"expires_at".*\n.*"a/3".*\n$`)
 	run("restore TARGET --at 1h", exitOther, "do not reach back that far")
 	run("restore TARGET --at 2999-01-01", exitUsage, "in the future")
-	run("restore TARGET --from-cluster other", exitOther, "choose one of the target's clusters")
+	run("restore TARGET --from-cluster other", exitOther, "no cluster's id begins")
+	run(restore+" --prefix a/ --prefix b --dry-run", exitDone, "only the last --prefix")
 	run("restore "+t.TempDir()+" --at now", exitUsage, "need one TARGET")
 
 	run(restore, exitDone, "restored 3 keys")
 	await("snapshot list TARGET", "after a gap")
 	run(restore+" --dry-run", exitDone, "would add 0, change 0 and delete 0 keys")
+
+	writeBackupFile(t, target, "sett-staging-20200101T000000Z.backup", backupOf(t, "staging", 0, 5, true))
+	run("restore TARGET --at 1h", exitOther, "choose one of the target's clusters")
+
+	check.Must(t, os.Rename(target, filepath.Join(t.TempDir(), "away")))
+	run("put b unsaved", exitDone, "")
+	await("status", "n1 has saved no changes")
 }
 
 // The files of testdata/target must restore in every later version.
 func TestGoldenTarget(t *testing.T) {
 	t.Parallel()
-	const target, admin = "testdata/target", "sett_Co8R4udzrpfPvWTpugT98pSoVIE20pX83zqOIYnjoTg"
+	const target, admin = "testdata/target", "sett_Do6R3B29mHiJ9iMz9nbXsJXlKa2oQVoEMlBRA5C6Aj8"
 	dir := filepath.Join(t.TempDir(), "data")
-	r := runNoted(t, "", nil, "node", "restore", "--data-dir", dir, "--id", "n1", target, "--at", "2026-12-29T12:37:19.628Z")
+	r := runNoted(t, "", nil, "node", "restore", "--data-dir", dir, "--id", "n1", target, "--at", "2026-12-29T12:56:04.148Z")
 	if r.code != exitDone || !strings.Contains(r.stderr, "2 tokens, 2 policies and 1 quotas") {
 		t.Fatalf("%+v", r)
 	}

@@ -47,7 +47,7 @@ Tokens, policies, quotas and settings stay as they are; sett node restore brings
 	}
 	conn := a.connectionFlags(cmd)
 	cmd.Flags().BoolVar(&part.dryRun, "dry-run", false, "only print what would change")
-	cmd.Flags().Var((*nonEmpty)(&part.prefix), "prefix", "restore only the keys with this prefix")
+	cmd.Flags().Var(lastOnly{(*nonEmpty)(&part.prefix), a}, "prefix", "restore only the keys with this prefix")
 	cmd.Flags().BoolVar(&options.KeepRevisions, "keep-revisions", false, "keep revisions and renewable leases, to move the data to a new cluster")
 	cmd.Flags().BoolVar(&part.missingOnly, "missing-only", false, "restore only the keys that are absent")
 	cmd.Flags().BoolVar(&part.list, "list", false, "with --dry-run: name each key that would change")
@@ -118,6 +118,19 @@ func (c *changeCounts) count(k diff.Kind) {
 	case diff.Deleted:
 		c.Deleted++
 	}
+}
+
+// lastOnly is a prefix that warns if it is repeated, because sett undo takes several.
+type lastOnly struct {
+	*nonEmpty
+	app *app
+}
+
+func (f lastOnly) Set(prefix string) error {
+	if was := f.String(); was != "" && was != prefix {
+		f.app.warnOf("only the last --prefix counts; restore " + shownName(was) + " with another command")
+	}
+	return f.nonEmpty.Set(prefix)
 }
 
 // partialRestore has the flags of a restore that compares keys.

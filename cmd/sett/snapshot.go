@@ -254,7 +254,7 @@ backup-target it also says which moments can be restored.`,
 		}
 		spans, err := backups.Spans(cmd.Context(), address, secret)
 		if err != nil {
-			a.warnOf("the moments that can be restored are unknown: " + err.Error())
+			a.warnOf("not all chains could be followed: " + err.Error())
 		}
 		return out.printBackups(list, spans)
 	}

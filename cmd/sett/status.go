@@ -34,7 +34,7 @@ On a terminal the table has the columns that fit into 100 characters. In a pipe,
 			return err
 		}
 		nodes := surveyor.Nodes(ctx, s, false)
-		warnings := append(s.Conflicts(), survey.Divergences(nodes)...)
+		warnings := slices.Concat(s.Conflicts(), survey.Divergences(nodes), failingBackups(s.Best.Health))
 		reasons := conn.output != outputJSON && conn.output != outputRaw
 		if reasons { // the reasons below the table need no repetition
 			warnings = slices.DeleteFunc(warnings, func(w string) bool {
@@ -48,6 +48,16 @@ On a terminal the table has the columns that fit into 100 characters. In a pipe,
 		defer conn.printReach(nodes)
 		return conn.printReasons(nodes)
 	})
+}
+
+// failingBackups warns of a leader that can't save the changes. h may be nil.
+func failingBackups(h *kv.ClusterHealth) (warnings []string) {
+	for _, n := range cmp.Or(h, new(kv.ClusterHealth)).Nodes {
+		if b := n.Backups; b != nil && b.Failing {
+			warnings = append(warnings, fmt.Sprintf("%s has saved no changes at the backup target since %s; its log says why", n.ID, cmp.Or(b.SavedAt, "its start")))
+		}
+	}
+	return warnings
 }
 
 // printReach says how far back the history goes, unless it is complete. It writes to standard error, because scripts count the

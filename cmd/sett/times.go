@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
+	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -22,8 +24,21 @@ func clusterTime(ctx context.Context, cl *client.Client, text string) (time.Time
 	if err != nil {
 		return now, err
 	}
-	return input.Time(text, now.Local())
+	return localTime(text, now)
 }
+
+// localTime parses a time in this machine's zone. Go takes a zone that it doesn't know for UTC, so a time that depends on it is an error.
+func localTime(text string, now time.Time) (time.Time, error) {
+	t, err := input.Time(text, now.Local())
+	elsewhere, _ := input.Time(text, now.In(time.FixedZone("", 1)))
+	zone := os.Getenv("TZ")
+	if err == nil && !t.Equal(elsewhere) && time.Local.String() == "UTC" && !namesUTC.MatchString(zone) {
+		return t, usagef("the time zone TZ=%s is unknown here; use a name such as Europe/Berlin, or add the offset, as in 14:05+01:00", shownName(zone))
+	}
+	return t, err
+}
+
+var namesUTC = regexp.MustCompile(`^:?((Etc/)?(UTC|GMT)0?|/etc/localtime)?$`)
 
 // connectionOf returns the connection of a client command.
 func (a *app) connectionOf(cmd *cobra.Command) *connection {
@@ -62,7 +77,7 @@ func (a *app) atFlag(cmd *cobra.Command, o *kv.ReadOptions) {
 		}
 		return a.connectionOf(cmd).do(func(ctx context.Context, cl *client.Client) (err error) {
 			if o.Revision, err = cl.RevisionAt(ctx, at, *o); err == nil {
-				fmt.Fprintf(a.err, "sett: %s is revision %d\n", at.Format(time.DateTime), o.Revision)
+				fmt.Fprintf(a.err, "sett: %s is revision %d\n", at.Format(time.DateTime+" MST"), o.Revision)
 			}
 			return err
 		})

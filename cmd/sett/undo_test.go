@@ -36,6 +36,9 @@ func TestChangesAndUndo(t *testing.T) {
 		`^REVISION +TIME +BY +CHANGE\n5 +[-\d]+ [:\d]+ +127\.0\.0\.1 +deleted 2 keys in shop/\n  delete  "shop/\\x1b\[2J"\n  delete  shop/orders\n$`)
 	run("history shop/orders --limit 1", exitDone, `\n6 +put .* "new" .* 127\.0\.0\.1\n$`)
 	run("get shop/orders --at now", exitDone, "^newsett: .* is revision 6\n$")
+	shown := strings.Join(strings.Fields(run("changes 5", exitDone, ""))[5:7], "T")
+	run("changes --since "+shown+" --until "+shown, exitDone, "deleted 2 keys")
+	run("changes --prefix shop/*", exitDone, "--match takes a pattern")
 	run("ls --at 1h --count", exitDone, "^0\n")
 	run("get secret --at 5", exitUsage, "want a time")
 

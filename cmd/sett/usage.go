@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -59,6 +60,9 @@ rejected. A directory that already exceeds it can be read, and can shrink.
 	cmd.AddCommand(
 		a.clientCommand(set, func(ctx context.Context, _ *connection, cl *client.Client, args []string) error {
 			q := kv.DirectoryQuota{Directory: args[0], Quota: kv.Quota{Keys: *keys}}
+			if strings.Contains(q.Directory, "*") {
+				a.warnOf("* is an ordinary character here; a quota is for one directory")
+			}
 			if *bytes != "" {
 				var err error
 				if q.Bytes, err = config.ParseSize(*bytes); err != nil {

@@ -60,6 +60,14 @@ func FindMoment(ctx context.Context, address string, m Moment, secret *backup.Se
 	return c, nil
 }
 
+// findSetup reads the newest setup of the chain's target, if it has one.
+func (c *Chain) findSetup(ctx context.Context) (err error) {
+	if c.archive != nil {
+		c.setup, err = c.archive.Setup(ctx)
+	}
+	return inArchive(err)
+}
+
 // inArchive converts an error in a file of a target to a *fileError.
 func inArchive(err error) error {
 	if e, ok := errors.AsType[*archive.FileError](err); ok {
@@ -87,22 +95,20 @@ func openTarget(ctx context.Context, address string) target.Target {
 
 // choose returns the only cluster that m can mean. It doesn't take the newest: after a loss, that is often an empty one.
 func (m Moment) choose(fulls []archive.File) (cluster string, err error) {
-	var named, begun, all []string
+	var named, all []string
 	for _, id := range clustersOf(fulls) {
 		own := slices.DeleteFunc(slices.Clone(fulls), func(f archive.File) bool { return f.Cluster != id })
 		from, to := own[0].Time.Local().Format(time.DateTime), own[len(own)-1].Time.Local().Format(time.DateTime)
 		all = append(all, fmt.Sprintf("%s (full backups from %s to %s)", Printable(id), from, to))
 		if strings.HasPrefix(id, m.Cluster) {
-			if named = append(named, id); !own[0].Time.After(m.At) {
-				begun = append(begun, id)
-			}
+			named = append(named, id)
 		}
 	}
 	switch {
 	case len(named) == 1:
 		return named[0], nil
-	case len(begun) == 1:
-		return begun[0], nil
+	case len(named) == 0:
+		return "", fmt.Errorf("no cluster's id begins with %q; the target has %s", m.Cluster, strings.Join(all, ", "))
 	}
 	return "", fmt.Errorf("choose one of the target's clusters with --from-cluster: %s", strings.Join(all, ", "))
 }
@@ -128,6 +134,9 @@ func Spans(ctx context.Context, address string, secret *backup.Secret) (all []ar
 		a, failure := archive.Open(ctx, archive.Series{Target: t, Cluster: id}, secret)
 		if failure == nil {
 			spans, failure = a.Spans(ctx)
+		}
+		if len(spans) > 0 {
+			_, failure = a.Setup(ctx)
 		}
 		all, err = append(all, spans...), errors.Join(err, inArchive(failure))
 	}

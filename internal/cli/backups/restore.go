@@ -58,10 +58,8 @@ func (c *Chain) Restore(
 // WithSetup is like WithContent, but the content has the cluster's tokens, policies, quotas and settings, if the chain has them.
 // It returns those, or nil.
 func (c *Chain) WithSetup(ctx context.Context, tee io.Writer, use func(kv.BackupFiles) error) (_ *manifest.Setup, err error) {
-	if c.archive != nil {
-		if c.setup, err = c.archive.Setup(ctx); err != nil {
-			return nil, inArchive(err)
-		}
+	if err := c.findSetup(ctx); err != nil {
+		return nil, err
 	}
 	err = c.WithContent(ctx, tee, func(b kv.BackupFiles) error { return use(setupBackup{b, c}) })
 	return c.setup, err

@@ -50,6 +50,9 @@ func (c *Chain) Verify(ctx context.Context, each func(*kv.BackupEntry)) (r Repor
 		r, err = readBackup(b, each)
 		return err
 	})
+	if err == nil {
+		err = c.findSetup(ctx)
+	}
 	return r, err
 }
 

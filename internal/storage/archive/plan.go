@@ -1,7 +1,9 @@
 package archive
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -91,9 +93,9 @@ func (a *Archive) Plan(ctx context.Context, at time.Time) (*Plan, error) {
 			next = start
 			continue
 		}
-		p := a.follow(full, start, at)
-		if !at.IsZero() && !p.End.Time.Before(at) {
-			return p, p.cut(ctx, at)
+		p, err := a.follow(ctx, full, start, at)
+		if err != nil || p.End.Time.Equal(at) {
+			return p, err
 		}
 		beyond := func(j File) bool { return j.Revision > p.End.Revision && !j.Time.Before(p.End.Time) }
 		if next.Revision != 0 && next.Revision != p.End.Revision || next.Revision == 0 && slices.ContainsFunc(a.journals, beyond) {
@@ -104,32 +106,33 @@ func (a *Archive) Plan(ctx context.Context, at time.Time) (*Plan, error) {
 	return nil, fmt.Errorf("the backups do not reach back that far: the oldest one is of %s", next.Time.Local().Format(TimeFormat))
 }
 
-// follow continues a full backup by whole journals until they pass the time at, unless that is zero, or have a gap.
-func (a *Archive) follow(full File, start Point, at time.Time) *Plan {
+// follow continues a full backup up to the time at, unless that is zero. It ends sooner if no journal continues it.
+func (a *Archive) follow(ctx context.Context, full File, start Point, at time.Time) (*Plan, error) {
 	p := &Plan{Full: full, End: start, a: a}
 	for _, j := range a.journals {
-		if !at.IsZero() && p.End.Time.After(at) {
-			break
-		}
 		if j.Base <= p.End.Revision && p.End.Revision < j.Revision && !j.Time.Before(p.End.Time) {
 			p.parts, p.End = append(p.parts, part{j, p.End, j.Revision}), Point{j.Revision, j.Time}
+			if !at.IsZero() && j.Time.After(at) {
+				return p, p.cut(ctx, at)
+			}
 		}
 	}
-	return p
+	return p, nil
 }
 
 // cut removes the revisions after the time at from the last journal.
 func (p *Plan) cut(ctx context.Context, at time.Time) error {
-	if len(p.parts) == 0 {
-		return nil
-	}
 	last := &p.parts[len(p.parts)-1]
 	_, m, err := p.a.head(ctx, last.File)
 	if err != nil {
 		return err
 	}
+	if !m.Continues(last.from.Revision, last.from.Time) {
+		p.End, p.parts = last.from, p.parts[:len(p.parts)-1]
+		return nil
+	}
 	if later, ok := m.FirstAfter(at); ok {
-		last.to = max(later-1, last.from.Revision)
+		last.to = later - 1
 	}
 	p.End = Point{last.to, at}
 	return nil
@@ -147,39 +150,55 @@ func (a *Archive) Spans(ctx context.Context) (spans []Span, err error) {
 	if len(a.journals) == 0 {
 		return nil, nil
 	}
-	for _, full := range a.fulls {
+	for _, full := range slices.Backward(a.fulls) {
 		start, _, err := a.head(ctx, full)
 		if err != nil {
 			return nil, err
 		}
-		end := a.follow(full, start, time.Time{}).End
-		if n := len(spans); n > 0 && (!start.Time.After(spans[n-1].To.Time) || start.Revision == spans[n-1].To.Revision) {
-			spans[n-1].To = end
-		} else {
-			spans = append(spans, Span{a.Cluster, start, end})
+		var until time.Time
+		if len(spans) > 0 {
+			until = spans[0].From.Time.Add(-time.Millisecond)
+		}
+		if len(spans) > 0 && start.Time.After(until) {
+			continue
+		}
+		switch p, err := a.follow(ctx, full, start, until); {
+		case err != nil:
+			return nil, err
+		case len(spans) > 0 && (p.End.Time.Equal(until) || p.End.Revision == spans[0].From.Revision):
+			spans[0].From = start
+		default:
+			spans = slices.Insert(spans, 0, Span{a.Cluster, start, p.End})
 		}
 	}
 	return spans, nil
 }
 
-// Setup returns the newest setup, or nil if there is none. A restore of an earlier moment takes it too, so that a revoked token
-// stays revoked.
+// Setup returns the newest setup, or nil if the backups of an older version have none. A restore of an earlier moment takes it too,
+// so that a revoked token stays revoked.
 func (a *Archive) Setup(ctx context.Context) (*manifest.Setup, error) {
 	_, newest, err := a.head(ctx, a.fulls[len(a.fulls)-1])
 	if err != nil {
 		return nil, err
 	}
+	known := map[uint64]*manifest.Setup{newest.SetupSum: newest.Setup}
 	for _, j := range slices.Backward(a.journals) {
-		if !j.Setup || j.Time.Before(newest.Time) && newest.Setup != nil {
+		if j.Time.Before(newest.Time) && (!j.Setup || known[newest.SetupSum] != nil) {
 			continue
 		}
 		_, m, err := a.head(ctx, j)
 		if err != nil {
 			return nil, err
 		}
-		if m.Applied > newest.Applied {
+		if cmp.Or(m.Time.Compare(newest.Time), cmp.Compare(m.Applied, newest.Applied)) > 0 {
 			newest = m
 		}
+		if m.SetupSum == newest.SetupSum && m.Setup != nil {
+			known[m.SetupSum] = m.Setup
+		}
 	}
-	return newest.Setup, nil
+	if known[newest.SetupSum] == nil && newest.SetupSum != 0 {
+		return nil, errors.New("the target lacks the file with the newest tokens, policies, quotas and settings; sett node restore needs --keys-only")
+	}
+	return known[newest.SetupSum], nil
 }

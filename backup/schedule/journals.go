@@ -48,11 +48,13 @@ type journalist struct {
 	last    stored    // the newest journal that this node knows; its Revision is 0 if there is none
 	listed  time.Time // when the target was asked for it; zero if it must be asked again
 	setup   uint64    // the sum of last's setup; 0 if this node has not written last
+	start   time.Time // of the full backup with which this node last began a chain; no older one leads to last
 	release func()    // of the history after last
 
 	// If chains keep breaking, full backups must not fill the target. The next one waits until fullAfter.
 	fullAfter time.Time
 	fullPause time.Duration
+	inGap     bool // the gap after last is reported
 }
 
 func (j *journalist) run(ctx context.Context) {
@@ -136,7 +138,8 @@ func (j *journalist) extend(ctx context.Context) (more bool, err error) {
 	if !b.Manifest.Continues(j.last.Revision, j.last.Time) {
 		return false, errNoChain
 	}
-	if b.Header().Revision == j.last.Revision && b.Manifest.SetupSum == j.setup {
+	byOther := j.setup == 0 && j.last.Setup && !b.Manifest.Time.After(j.last.Time) // another leader has saved this very moment
+	if b.Header().Revision == j.last.Revision && (b.Manifest.SetupSum == j.setup || byOther) {
 		j.hold(j.last.Revision)
 		return false, nil
 	}
@@ -157,7 +160,7 @@ func (j *journalist) extend(ctx context.Context) (more bool, err error) {
 func (j *journalist) resume(ctx context.Context, t *transfer) error {
 	var last archive.File
 	fulls, err := t.Fulls(ctx)
-	if len(fulls) > 0 {
+	if n := len(fulls); n > 0 && !fulls[n-1].Time.Before(j.start) {
 		last, err = t.Last(ctx)
 	}
 	if last.Revision == 0 {
@@ -177,7 +180,7 @@ func (j *journalist) save(ctx context.Context, t *transfer, b manifest.Backup) e
 	f := archive.File{Time: b.Manifest.Time, Base: h.Base, Revision: h.Revision, Setup: b.Manifest.Setup != nil}
 	saved, err := t.save(ctx, f, b)
 	if err == nil {
-		j.last, j.setup = saved, b.Manifest.SetupSum
+		j.last, j.setup, j.inGap = saved, b.Manifest.SetupSum, false
 		j.hold(h.Revision)
 	}
 	return err
@@ -190,7 +193,8 @@ func (j *journalist) startChain(ctx context.Context) error {
 		j.fullPause = min(max(2*j.fullPause, j.cfg.ChangesInterval), j.retryPause())
 		j.fullAfter = time.Now().Add(j.fullPause)
 	}()
-	if j.last.Revision != 0 {
+	if j.last.Revision != 0 && !j.inGap {
+		j.inGap = true
 		j.gaps.Add(1)
 		j.cfg.Logger.Warn("the saved changes have a gap, because the history or the files at the target are gone; making a full backup",
 			"event", "backup-gap", "after_revision", j.last.Revision, "after", j.last.Time)
@@ -215,6 +219,6 @@ func (j *journalist) startChain(ctx context.Context) error {
 		return err
 	}
 	defer b.Close()
-	j.setup = 0
+	j.setup, j.start = 0, full.Time.Truncate(time.Second)
 	return j.save(ctx, t, b)
 }

@@ -261,8 +261,9 @@ func TestFullBackupHealsAGap(t *testing.T) {
 				t.Errorf("%d gaps are reported, and the spans are %v, %v", w.nodes[0].Gaps(), spans, err)
 			}
 		}
+		delete(w.target.files, slices.Max(w.files("sett-")))
 		pass(5 * time.Minute)
-		w.restores(before...)
+		w.restores(append(before, time.Now())...)
 	})
 }
 

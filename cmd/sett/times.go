@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	_ "time/tzdata" // the image has no files of time zones
 
 	"github.com/spf13/cobra"
 

@@ -14,6 +14,7 @@ ARG GO_IMAGE=golang:1.26-bookworm
 FROM scratch AS empty
 WORKDIR /empty
 
+# scripts/image/sett.json has the same settings for the image of a release.
 FROM scratch AS base
 COPY --from=empty --chown=65532:65532 /empty /data
 COPY --from=empty --chown=65532:65532 /empty /tmp
@@ -47,7 +48,8 @@ WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
-ARG VERSION=dev
+# Without it, the version is that of cmd/sett/VERSION.
+ARG VERSION=
 RUN CGO_ENABLED=0 go build -trimpath -ldflags "-s -w -X main.version=${VERSION}" -o /out/sett ./cmd/sett
 
 FROM base

@@ -193,7 +193,7 @@ func (a *app) nodeUpgradeCommand(keyFile *string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "upgrade [--data-dir DIR]",
 		Short: "Convert a data directory of format 1 into that of a cluster of one",
-		Long: `Convert a data directory of format 1, which versions up to commit 7fe84ff wrote.
+		Long: `Convert a data directory of format 1, which version 0.0.1 wrote.
 
 Stop all clients, and wait until sett status of the old version shows the same revision on
 every node. Stop all nodes with SIGTERM, and run this command on one of them, as the user

@@ -1,8 +1,11 @@
 package main
 
 import (
+	"cmp"
+	_ "embed"
 	"runtime"
 	"runtime/debug"
+	"strings"
 
 	"github.com/spf13/cobra"
 )
@@ -23,17 +26,23 @@ func buildVersion() string {
 	if version != "" {
 		return version
 	}
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return "dev"
+	info, _ := debug.ReadBuildInfo()
+	return versionOf(cmp.Or(info, new(debug.BuildInfo)).Main.Version)
+}
+
+//go:embed VERSION
+var releaseFile string
+
+// release returns the version that this source is, or will be.
+func release() string { return "v" + strings.TrimSpace(releaseFile) }
+
+// versionOf returns the version of a build to which Go has given that module version.
+func versionOf(module string) string {
+	if commit, ok := strings.CutPrefix(module, "v0.0.0-"); ok { // the history has no tag
+		return release() + "-0." + commit
 	}
-	if v := info.Main.Version; v != "" && v != "(devel)" {
-		return v
+	if strings.HasPrefix(module, "v") {
+		return module
 	}
-	for _, s := range info.Settings {
-		if s.Key == "vcs.revision" && len(s.Value) >= 12 {
-			return "dev-" + s.Value[:12]
-		}
-	}
-	return "dev"
+	return release()
 }

@@ -2,9 +2,9 @@ apiVersion: v2
 name: sett
 description: A replicated key-value store with an HTTP API and etcd's API
 type: application
-# A release sets both versions with helm package; docs/kubernetes.md has the command.
+# Both follow cmd/sett/VERSION; a test compares them.
 version: 0.1.0
-appVersion: dev
+appVersion: v0.1.0
 # The pods have no shell, so their preStop hook is Kubernetes' own sleep.
 kubeVersion: ">=1.30.0-0"
 keywords: [key-value, raft, etcd]

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -10,6 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/backup/diff"
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/cli/backups"
 	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/check"
 )
@@ -93,5 +97,29 @@ func TestGoldenTarget(t *testing.T) {
 	}
 	if r := runNoted(t, "", env, "get", "k"); r.code == exitDone {
 		t.Errorf("without a token: %+v", r)
+	}
+}
+
+func TestMissingOnlySparesAKeyThatWasJustCreated(t *testing.T) {
+	t.Parallel()
+	_, addr := serveNode(t, t.TempDir(), "--id", "n1")
+	run := func(line string) string {
+		return runNoted(t, "", []string{"SETT_ENDPOINTS=" + addr, "SETT_TIMEOUT=1m"}, strings.Fields(line)...).out
+	}
+	file := filepath.Join(t.TempDir(), "file")
+	for _, line := range []string{"put k1 old", "put k2 old", "put k3 old", "backup " + file, "del --prefix k"} {
+		run(line)
+	}
+	chain, err := backups.Find(t.Context(), []string{file}, nil, nil)
+	check.Must(t, err)
+	cl, err := client.New(client.Config{Endpoints: []string{addr}, Timeout: time.Minute})
+	check.Must(t, err)
+	defer cl.Close()
+	taken := ""
+	_, err = chain.RestoreRange(t.Context(), cl, backups.RangeOptions{
+		MissingOnly: true, Progress: io.Discard, Found: func(string, diff.Kind) { run("put k2 new") }, Taken: func(key string) { taken += key },
+	})
+	if got := run("get k1") + run("get k2") + run("get k3"); err != nil || got != "oldnewold" || taken != "k2" {
+		t.Errorf("the values are %s, and %q was spared: %v", got, taken, err)
 	}
 }

@@ -1,14 +1,16 @@
 # The everyday commands. `make help` lists them.
 
 GO       ?= go
-VERSION  ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
+VERSION  ?= $(shell bash scripts/version.sh)
 GOLANGCI := bin/golangci-lint
 NFPM     := bin/nfpm
+NOTICES  := bin/cyclonedx-gomod
 # The output of `make build`, and linker flags that leave its symbols out.
 BINARY      := bin/sett
 STRIP_FLAGS :=
 # What `make release` builds, and where it puts it.
 TARGETS := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
+IMAGES  := sett sett-etcd
 DIST    := dist
 # Arguments of `make bench`; see docs/benchmarks.md.
 BENCH      ?= -clients 1,64 -value-size 256 -duration 10s
@@ -25,16 +27,25 @@ CONFORMANCE        ?= ./...
 CONFORMANCE_SERVER ?= $(CURDIR)/bin/etcd
 
 .DEFAULT_GOAL := help
-.PHONY: help build release package-test cross run check lint test test-long race fault soak conformance mutants smoke chart-test bench bench-etcd image clean
+.PHONY: help build release release-test publish ci lint-workflows package-test cross run check lint test test-long race fault soak conformance mutants smoke chart-test bench bench-etcd image clean
 
 help: ## list the commands
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 build: ## compile bin/sett, static
 	CGO_ENABLED=0 GOOS=$(GOOS) GOARCH=$(GOARCH) $(GO) build -trimpath -buildvcs=false -ldflags "$(STRIP_FLAGS) -X main.version=$(VERSION)" -o $(BINARY) ./cmd/sett
 
-release: $(NFPM) ## binaries, archives, .deb and .rpm, and their checksums, in dist/
-	GO="$(GO)" NFPM=$(NFPM) VERSION="$(VERSION)" TARGETS="$(TARGETS)" DIST="$(DIST)" bash scripts/release.sh
+release: $(NFPM) $(NOTICES) ## binaries, archives, .deb, .rpm and images, and their checksums, in dist/
+	GO="$(GO)" NFPM=$(NFPM) VERSION="$(VERSION)" TARGETS="$(TARGETS)" IMAGES="$(IMAGES)" DIST="$(DIST)" bash scripts/release.sh
+
+release-test: ## run the archives and the images in dist/; needs root and Docker
+	VERSION="$(VERSION)" DIST="$(DIST)" bash scripts/release-test.sh
+
+publish: ## sign and upload the files in dist/; the release workflow calls it
+	VERSION="$(VERSION)" DIST="$(DIST)" bash scripts/publish.sh
+
+$(NOTICES): scripts/notices/go.mod
+	CGO_ENABLED=0 GOOS= GOARCH= $(GO) -C scripts/notices build -trimpath -buildvcs=false -ldflags "-s -w" -o ../../bin/ tool
 
 $(NFPM): scripts/nfpm/go.mod
 	CGO_ENABLED=0 GOOS= GOARCH= $(GO) -C scripts/nfpm build -trimpath -buildvcs=false -ldflags "-s -w" -o ../../$(NFPM) github.com/goreleaser/nfpm/v2/cmd/nfpm
@@ -58,6 +69,12 @@ check: lint ## everything that must hold before a commit
 	$(GO) vet ./...
 	TMPDIR="$(CHECK_TMPDIR)" $(MAKE) race
 	TMPDIR="$(CHECK_TMPDIR)" bash scripts/mutants.sh --since $(BASE)
+
+ci: ## every step of .ci/run; it takes an hour
+	bash .ci/run
+
+lint-workflows: ## actionlint on the workflows for GitHub
+	$(GO) run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 
 # The suites are linted with the flags of `make conformance`, so that Kubernetes is compiled only once.
 lint: $(GOLANGCI) ## golangci-lint, staticcheck included

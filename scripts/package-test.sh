@@ -15,7 +15,7 @@ has() { [[ $2 == *"$3"* ]] || fail "$1 lacks '$3': $2"; }
 
 versions_sort_as_their_commits() {
   local name version before=
-  for name in 1234567 abc1234-dirty dev 'release/x y' v1.2.3-rc.1 v1.2.3-rc.1-2-gabc v1.2.3 v1.2.3-dirty $new v1.2.3-10-g0123 v1.2.4+meta 1.10; do
+  for name in 1234567 abc1234-dirty dev 'release/x y' v1.2.3-dev.9.gf12 v1.2.3-dev.10.g012 v1.2.3-dev.10.g012-dirty v1.2.3-rc.1 v1.2.3-rc.1-2-gabc v1.2.3 v1.2.3-dirty $new v1.2.3-10-g0123 v1.2.4+meta 1.10; do
     version=$(bash scripts/package-version.sh "$name")
     [[ $version =~ ^[0-9][A-Za-z0-9.+~]*$ ]] || fail "$name gives the invalid version $version"
     if [ -n "$before" ]; then
@@ -27,7 +27,7 @@ versions_sort_as_their_commits() {
 }
 
 build() {
-  release() { make -s release TARGETS=linux/amd64 VERSION="$1" DIST="$work/$2" >/dev/null; }
+  release() { make -s release TARGETS=linux/amd64 IMAGES= VERSION="$1" DIST="$work/$2" >/dev/null; }
   release $old old
   release $new new
   if [ -n "${TEST_LONG:-}" ]; then
@@ -140,6 +140,7 @@ life_cycle() {
   "$1_install" "old/sett-$old-linux-amd64.$1"
   nothing_runs "the installation of the .$1"
   has "sett version" "$(sett version)" "sett $old "
+  has "the licences" "$(cat /usr/share/*/sett/sett.licenses.txt)" "https://github.com/hashicorp/raft"
   systemctl --quiet enable sett
   sett secret new --file /etc/sett/secret
   chown sett /etc/sett/secret

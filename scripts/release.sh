@@ -13,7 +13,7 @@ for target in $TARGETS; do
   [[ $target =~ ^(linux|darwin|windows)/[a-z0-9]+$ ]] || { echo "TARGETS has $target; use OS/ARCH, such as linux/amd64" >&2; exit 2; }
 done
 mkdir -p "$DIST"
-dist=$(cd "$DIST" && pwd) nfpm=$PWD/$NFPM
+dist=$(cd "$DIST" && pwd) nfpm=$PWD/$NFPM root=$PWD tag=${VERSION//[^A-Za-z0-9.-]/_}
 work=$(mktemp -d)
 trap 'wait; rm -rf "$work"' EXIT
 mkdir "$work/out"
@@ -41,6 +41,31 @@ package() {
   PACKAGE_VERSION=$package_version PACKAGE_ARCH=$2 "$nfpm" package --config package/nfpm.yml --target "$work/out/$1" >/dev/null
 }
 
+# notices OS/ARCH BINARY PACKAGE VERSION DIR writes the licences and the SBOM of a program of the current module.
+notices() { GOOS=${1%/*} GOARCH=${1#*/} bash "$root/scripts/notices/write.sh" "${@:2}"; }
+
+# image NAME ARCH FILES writes an image with the binary and the notices in the directory FILES.
+image() (
+  files=$3.$1 doc=$3.$1/usr/share/doc/sett
+  mkdir -p "$files/"{tmp,usr/local/bin} "$doc"
+  cp "$3/"{sett,LICENSE} "$files"
+  cp "$3/third-party/"* "$doc"
+  ln -s /sett "$files/usr/local/bin/etcd"
+  if [ "$1" = sett ]; then
+    mkdir "$files/"{data,secret}
+  else
+    cd scripts/conformance # it has the versions of etcd's tools that the tests run
+    for tool in etcdctl etcdutl; do
+      module=go.etcd.io/etcd/$tool/v3 binary=$files/usr/local/bin/$tool
+      CGO_ENABLED=0 GOOS=linux GOARCH=$2 $GO build -trimpath -buildvcs=false -ldflags "-s -w" -o "$binary" "$module"
+      notices "linux/$2" "$binary" "$module" "$($GO list -m -f '{{.Version}}' "$module")" "$doc"
+    done
+  fi
+  cd "$root"
+  $GO run ./scripts/image -root "$files" -config "scripts/image/$1.json" -name "$1" -arch "$2" -version "$tag" \
+    -revision "$(git rev-parse HEAD 2>/dev/null)" -created "$SOURCE_DATE_EPOCH" >"$work/out/$1-$tag-linux-$2.oci.tar"
+)
+
 package_version=$(bash scripts/package-version.sh "$VERSION")
 
 # The files that all targets share. Copies by cat have the same mode in every checkout.
@@ -54,6 +79,9 @@ for shell in bash zsh fish powershell; do
 done
 "bin/release/$host/sett" man "$work/shared/man/man1"
 gzip -9n "$work/shared/man/man1/"*
+gzip -9n <CHANGELOG.md >"$work/shared/package/changelog.gz"
+printf 'sett (%s-1) stable; urgency=medium\n\n  * See changelog.gz.\n\n -- %s  %s\n' "$package_version" "$(sed -n 's/^maintainer: //p' deploy/package/nfpm.yml)" \
+  "$(printf '%(%a, %d %b %Y %T +0000)T' "$SOURCE_DATE_EPOCH")" | gzip -9n >"$work/shared/package/changelog.Debian.gz"
 
 for target in $TARGETS; do
   os=${target%/*} arch=${target#*/}
@@ -61,9 +89,11 @@ for target in $TARGETS; do
   [ "$target" = "$host" ] || build "$target"
   cp -R "$work/shared" "$work/$name"
   install -m 755 "bin/release/$target/sett" "$work/$name/sett"
+  notices "$target" "$work/$name/sett" ./cmd/sett "$VERSION" "$work/$name/third-party"
+  [ "$os" != linux ] || for kind in ${IMAGES:-}; do image "$kind" "$arch" "$work/$name"; done
   (
     cd "$work/$name"
-    texts=(LICENSE README.md CHANGELOG.md) unix=(sett man completions/sett.{bash,zsh,fish})
+    texts=(LICENSE README.md CHANGELOG.md third-party) unix=(sett man completions/sett.{bash,zsh,fish})
     case $os in
     linux)
       cp sett "$work/out/sett-linux-$arch"

@@ -5,7 +5,7 @@ version_schema: none
 release: "1"
 arch: ${PACKAGE_ARCH}
 section: database
-maintainer: The Sett maintainers <https://github.com/settkv/sett>
+maintainer: The Sett maintainers <settkv@users.noreply.github.com>
 homepage: https://github.com/settkv/sett
 license: Apache-2.0
 description: |-
@@ -23,7 +23,12 @@ contents:
   - {src: completions/sett.fish, dst: /usr/share/fish/vendor_completions.d/sett.fish}
   - {packager: deb, src: completions/sett.zsh, dst: /usr/share/zsh/vendor-completions/_sett}
   - {packager: rpm, src: completions/sett.zsh, dst: /usr/share/zsh/site-functions/_sett}
-  - {packager: deb, src: LICENSE, dst: /usr/share/doc/sett/copyright}
+  - {type: config|noreplace, packager: deb, src: package/needrestart.conf, dst: /etc/needrestart/conf.d/sett.conf}
+  - {packager: deb, src: package/lintian, dst: /usr/share/lintian/overrides/sett}
+  - {packager: deb, src: package/copyright, dst: /usr/share/doc/sett/copyright}
+  - {packager: deb, src: package/changelog*.gz, dst: /usr/share/doc/sett/}
+  - {packager: deb, src: third-party/*, dst: /usr/share/doc/sett/}
+  - {packager: rpm, src: third-party/*, dst: /usr/share/licenses/sett/}
   - {packager: rpm, type: dir, dst: /usr/share/licenses/sett, file_info: {mode: 0755}}
   - {packager: rpm, type: license, src: LICENSE, dst: /usr/share/licenses/sett/LICENSE}
 scripts:

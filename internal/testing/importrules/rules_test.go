@@ -177,6 +177,7 @@ var ours = map[string][]string{
 	"scripts/soak":                 {"internal/testing/soak"},
 	"internal/testing/importrules": {},
 	"scripts/bench":                {"internal/testing/procs", "internal/cli/bench", "internal/cli/kubebench", "client", "kv", "internal/testing/nocloud", "internal/testing/blackbox", "internal/base/sleep"},
+	"scripts/image":                {},
 	"scripts/smoke":                {"internal/testing/procs", "internal/testing/blackbox", "client", "kv"},
 }
 

@@ -1,0 +1,23 @@
+name: nightly
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  make:
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [ci, soak]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    steps:
+      # The tests of compatibility build earlier versions from the history.
+      - uses: actions/checkout@v5
+        with: {fetch-depth: 0, persist-credentials: false}
+      - uses: actions/setup-go@v6
+        with: {go-version: "1.26", check-latest: true, cache: false}
+      # Most faults need root. The soak test draws a new seed, and prints it.
+      - run: sudo env "PATH=$PATH" make ${{ matrix.target }} SOAK='-duration 2h'

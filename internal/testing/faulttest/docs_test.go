@@ -1,6 +1,8 @@
 package faulttest
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -8,11 +10,14 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/settkv/sett/internal/testing/procs"
 )
 
 // example is a command of the documentation with the documented output.
 type example struct {
-	line    int
+	place   string // the file and the line
 	command string
 	output  []string
 }
@@ -41,7 +46,7 @@ func examples(t *testing.T, path string) (list []example) {
 			list[len(list)-1].command += "\n" + line
 			more = goesOn(list[len(list)-1].command)
 		case strings.HasPrefix(line, "$ "):
-			list = append(list, example{line: i + 1, command: line[2:]})
+			list = append(list, example{place: fmt.Sprint(filepath.Base(path), ":", i+1), command: line[2:]})
 			more = goesOn(line)
 		case len(list) == 0:
 			t.Fatalf("%s:%d: output without a command", path, i+1)
@@ -76,14 +81,39 @@ func pattern(output []string) *regexp.Regexp {
 // documented output.
 func TestAPIExamples(t *testing.T) {
 	t.Parallel()
+	checkPage(t, "api.md", 30, func() []string { return newClusterOf(t, mustBinary(t)).URLs() })
+}
+
+// TestTutorial does the same for docs/tutorial.md, on the cluster of sett dev.
+func TestTutorial(t *testing.T) {
+	t.Parallel()
+	c := emptyCluster(t)
+	checkPage(t, "tutorial.md", 15, func() (urls []string) {
+		dev := procs.Spawn(t, procs.Command(mustBinary(t), "dev", "--http-base", "0", "--data-dir", t.TempDir()))
+		t.Cleanup(func() { _ = dev.Stop() }) // it waits for its nodes
+		c.await(time.Minute, "sett dev", func(context.Context) error {
+			if out := dev.Output(); !strings.Contains(out, "Ctrl-C") {
+				return errors.New(out)
+			}
+			return nil
+		})
+		for _, m := range regexp.MustCompile(`node\d  (http://\S+)`).FindAllStringSubmatch(dev.Output(), 3) {
+			urls = append(urls, m[1])
+		}
+		return urls
+	})
+}
+
+// checkPage runs the examples of a page, which has at least so many. start returns the URLs of a new cluster.
+func checkPage(t *testing.T, page string, least int, start func() []string) {
 	program(t, "bash")
 	program(t, "curl")
-	list := examples(t, filepath.Join("..", "..", "..", "docs", "api.md"))
-	if len(list) < 30 {
+	list := examples(t, filepath.Join("..", "..", "..", "docs", page))
+	if len(list) < least {
 		t.Fatalf("only %d examples were found", len(list))
 	}
 	for attempt := 1; ; attempt++ {
-		problems, disturbed := runExamples(t, list)
+		problems, disturbed := runExamples(t, list, start())
 		if len(problems) == 0 {
 			break
 		}
@@ -97,9 +127,8 @@ func TestAPIExamples(t *testing.T) {
 
 // runExamples runs the examples on a new cluster and returns how they differ from the page. disturbed is true if a pause of
 // the machine can explain the first difference: the example has a time limit, or the cluster was unavailable.
-func runExamples(t *testing.T, list []example) (problems []string, disturbed bool) {
+func runExamples(t *testing.T, list []example, urls []string) (problems []string, disturbed bool) {
 	t.Helper()
-	c := newClusterOf(t, mustBinary(t))
 	unavailable := regexp.MustCompile(`"code":"(no-leader|not-ready|timeout|outcome-unknown)"`)
 	const mark = "--- end of example"
 	var script strings.Builder
@@ -109,10 +138,12 @@ func runExamples(t *testing.T, list []example) (problems []string, disturbed boo
 		fmt.Fprintf(&script, "%s\necho \"%s $?\"\n", e.command, mark)
 	}
 	text := script.String()
-	for i, n := range c.Nodes {
-		text = strings.ReplaceAll(text, fmt.Sprintf("http://127.0.0.1:%d", 8080+i), n.URL)
+	for i, url := range urls {
+		text = strings.ReplaceAll(text, fmt.Sprintf("http://127.0.0.1:%d", 8080+i), url)
 	}
 	cmd := exec.CommandContext(t.Context(), "bash", "-c", text)
+	cmd.Env = append(procs.Command("sett").Env, "SETT_CACERT="+os.Getenv("SETT_CACERT"), "SETT_ENDPOINTS="+urls[0], "SETT_TIMEOUT=1m",
+		"XDG_CONFIG_HOME="+t.TempDir(), "PATH="+filepath.Dir(mustBinary(t))+":"+os.Getenv("PATH"))
 	cmd.Dir = t.TempDir() // an example writes a file
 	out, err := cmd.CombinedOutput()
 	if err != nil {
@@ -131,10 +162,10 @@ func runExamples(t *testing.T, list []example) (problems []string, disturbed boo
 		}
 		// --max-time ends a watch with an exit status other than 0, which is expected.
 		if ends[i][1] != "0" && !limited {
-			problems = append(problems, fmt.Sprintf("docs/api.md:%d: %s\nended with status %s", e.line, e.command, ends[i][1]))
+			problems = append(problems, fmt.Sprintf("%s: %s\nended with status %s", e.place, e.command, ends[i][1]))
 		}
 		if !pattern(e.output).MatchString(got[i]) {
-			problems = append(problems, fmt.Sprintf("docs/api.md:%d: %s\nprinted\n%s\nwant\n%s", e.line, e.command, got[i], strings.Join(e.output, "\n")))
+			problems = append(problems, fmt.Sprintf("%s: %s\nprinted\n%s\nwant\n%s", e.place, e.command, got[i], strings.Join(e.output, "\n")))
 		}
 	}
 	return problems, disturbed

@@ -400,7 +400,7 @@ func (x *consoleTest) showsCluster() {
 			blackbox.Fetch(ctx, []string{"PUT", "GET", "GET", "GET"}[i%4], x.c.Nodes[2].URL+"/v1/kv/jobs/heartbeat") // the charts tell whether it worked
 		}
 	})
-	x.see(".tiles", "3 of 3 nodes ready", "One every 1 min", " ago")
+	x.see(".tiles", "3 of 3 nodes ready", "All changes, and a full one every 1 min", " ago")
 	x.see("table", "n1", "n2", "n3", "Leader", "Follower", " free")
 	x.await("all('.legend dd').length === 7 && all('.legend dd').slice(0, 2).every(e => parseFloat(e.textContent) > 1) && all('.legend dd').slice(3).every(e => /\\d m?s/.test(e.textContent))")
 	if os.Getenv("SETT_CONSOLE_SCREENSHOTS") != "" {

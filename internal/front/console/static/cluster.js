@@ -78,7 +78,7 @@ function tiles(feed) {
     tile("Health", status(...summary(feed)), `${members.filter(m => healthOf(feed.data, m)[1] === "good").length} of ${count(members.length, "node")} ready`),
     tile("Leader", leaderOf(feed.data) || "None", `Term ${number(term)}`),
     newest.disk && tile("Keys", number(newest.keys), `${size(newest.disk.live_bytes)} at revision ${newest.revision}`),
-    tile("Last verified backup", ...backup(health.nodes)));
+    tile("Last backup", ...backup(health.nodes)));
 }
 
 function transfer(feed, member) {

@@ -7,6 +7,9 @@ cd "$(dirname "$0")/.."
 [ "$TAG" = "$VERSION" ] || { echo "the tag is $TAG, but this checkout is $VERSION; correct cmd/sett/VERSION, and tag that commit" >&2; exit 1; }
 notes=$(awk -v version="${TAG#v}" '/^## / { inside = $2 == version; next } inside' CHANGELOG.md)
 [ -n "$notes" ] || { echo "CHANGELOG.md has no section ${TAG#v}" >&2; exit 1; }
+notes=${notes//](docs/](https://github.com/settkv/sett/blob/$TAG/docs}
+candidate=false
+[[ $TAG != *-* ]] || candidate=true
 
 cd "$DIST"
 sha256sum --quiet --check SHA256SUMS
@@ -21,4 +24,4 @@ if [ -n "${REGISTRY:-}" ]; then
   done
 fi
 mapfile -t files < <(awk '{ print $2 }' SHA256SUMS)
-gh release create "$TAG" --verify-tag --title "Sett ${TAG#v}" --notes "$notes" "${files[@]}" SHA256SUMS SHA256SUMS.bundle
+gh release create "$TAG" --verify-tag --prerelease=$candidate --title "Sett ${TAG#v}" --notes "$notes" "${files[@]}" SHA256SUMS SHA256SUMS.bundle

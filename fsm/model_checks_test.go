@@ -80,8 +80,13 @@ func (r *modelRun) compareUsage() {
 		}
 		got, q.From = append(got, list...), next
 	}
+	level := strings.Count(q.Directory, "/")
+	deepest := level + q.Depth
+	if level < kv.MaxDirectoryLevels { // such a query reads only counters
+		deepest = min(deepest, kv.MaxDirectoryLevels)
+	}
 	for _, dir := range modelDirectories {
-		if u := usageOf(r.o.keys, dir); u.Keys > 0 && strings.HasPrefix(dir, q.Directory) && strings.Count(dir, "/")-strings.Count(q.Directory, "/") <= q.Depth {
+		if u := usageOf(r.o.keys, dir); u.Keys > 0 && strings.HasPrefix(dir, q.Directory) && strings.Count(dir, "/") <= deepest {
 			u.Quota = r.o.quotas[dir]
 			want = append(want, u)
 		}

@@ -10,6 +10,7 @@ import (
 	"reflect"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -287,6 +288,11 @@ func (r *modelRun) entry() {
 			c := kv.DirectoryQuota{Directory: modelDirectories[r.rng.IntN(len(modelDirectories))]}
 			if r.rng.IntN(3) == 0 {
 				c.Quota = kv.Quota{Keys: r.rng.Uint64N(5), Bytes: r.rng.Uint64N(3) * r.rng.Uint64N(100_000)}
+			}
+			_, had := o.quotas[c.Directory]
+			if o.restore != nil && had == (c.Quota == kv.Quota{}) && strings.Count(c.Directory, "/") > kv.MaxDirectoryLevels {
+				cmd, res = EncodeQuota(c), o.reject(kv.ErrConflict)
+				break
 			}
 			if c.Quota == (kv.Quota{}) {
 				delete(o.quotas, c.Directory)

@@ -20,7 +20,7 @@ import (
 // modelKeys includes prefixes of other keys, keys at the bounds of ranges, and adjacent keys.
 var modelKeys = []string{"a", "a\x00", "a/1", "a/2", "b/", "b/1", "b0", "\xff", "\xff\xff", "c", "d/x", "d/y/z", "d/y//w/v", "d/" + strings.Repeat("l", kv.MaxDirectoryBytes) + "/v"}
 
-var modelDirectories = []string{"", "a/", "b/", "d/", "d/y/", "d/y//"}
+var modelDirectories = []string{"", "a/", "b/", "d/", "d/y/", "d/y//", "d/y//w/"}
 
 // model is a simple implementation of the state machine, with which its state and results are compared.
 type model struct {

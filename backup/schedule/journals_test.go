@@ -184,7 +184,7 @@ func (w *world) restore(at time.Time) (map[string]string, error) {
 	if err := plan.WriteChanges(w.t.Context(), &changes); err != nil {
 		return nil, err
 	}
-	full, err := backup.Unwrap(bytes.NewReader(w.target.files[plan.Full.Name()]), w.secret)
+	full, err := backup.Unwrap(bytes.NewReader(w.content(plan.Full.Name())), w.secret)
 	check.Must(w.t, err)
 	b, err := backup.NewReader(io.MultiReader(full, &changes))
 	check.Must(w.t, err)
@@ -215,7 +215,29 @@ func (w *world) hasGap(at time.Time) {
 	}
 }
 
+func (w *world) content(name string) []byte {
+	w.target.mu.Lock()
+	defer w.target.mu.Unlock()
+	return bytes.Clone(w.target.files[name])
+}
+
+func (w *world) replace(name string, content []byte) {
+	w.target.mu.Lock()
+	defer w.target.mu.Unlock()
+	w.target.files[name] = content
+}
+
+func (w *world) remove(names ...string) {
+	w.target.mu.Lock()
+	defer w.target.mu.Unlock()
+	for _, name := range names {
+		delete(w.target.files, name)
+	}
+}
+
 func (w *world) files(prefix string) []string {
+	w.target.mu.Lock()
+	defer w.target.mu.Unlock()
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(w.target.files)), func(name string) bool { return !strings.HasPrefix(name, prefix) })
 }
 
@@ -238,8 +260,8 @@ func TestChainOutlastsLeadersAndOutages(t *testing.T) {
 		if !slices.Equal(files, w.files("")) || len(w.files("sett-")) != 1 || time.Now().Unix()-w.nodes[1].LastSaved() > 5 {
 			t.Errorf("an idle cluster went from %q to %q, and has saved at %d", files, w.files(""), w.nodes[1].LastSaved())
 		}
-		for name, content := range w.target.files {
-			if bytes.HasPrefix(content, []byte("age-")) != (w.secret != nil) {
+		for _, name := range files {
+			if content := w.content(name); bytes.HasPrefix(content, []byte("age-")) != (w.secret != nil) {
 				t.Errorf("%s begins with %.20q", name, content)
 			}
 		}
@@ -261,7 +283,7 @@ func TestFullBackupHealsAGap(t *testing.T) {
 				t.Errorf("%d gaps are reported, and the spans are %v, %v", w.nodes[0].Gaps(), spans, err)
 			}
 		}
-		delete(w.target.files, slices.Max(w.files("sett-")))
+		w.remove(slices.Max(w.files("sett-")))
 		pass(5 * time.Minute)
 		w.restores(append(before, time.Now())...)
 	})
@@ -271,18 +293,18 @@ func TestChainWithAGapIsRejected(t *testing.T) {
 	inWorlds(t, func(t *testing.T, w *world) {
 		times := w.write(12)
 		name := w.files("changes/")[2]
-		content := w.target.files[name]
-		delete(w.target.files, name)
+		content := w.content(name)
+		w.remove(name)
 		w.hasGap(time.Time{})
 		w.hasGap(times[11])
 		w.restores(times[0])
 
-		damaged := [][]byte{w.target.files[w.files("changes/")[1]]}
+		damaged := [][]byte{w.content(w.files("changes/")[1])}
 		for i := 0; i < len(content); i += 13 {
 			damaged = append(damaged, content[:i], slices.Concat(content[:i], []byte{^content[i]}, content[i+1:]))
 		}
 		for i, other := range damaged {
-			w.target.files[name] = other
+			w.replace(name, other)
 			if _, err := w.restore(time.Time{}); err == nil || !strings.Contains(err.Error(), name) {
 				t.Errorf("damage %d: %v", i, err)
 			}
@@ -294,12 +316,15 @@ func TestLeaderMendsTheTarget(t *testing.T) {
 	inWorlds(t, func(t *testing.T, w *world) {
 		times := w.write(4)
 		journals := w.files("changes/")
-		w.target.files[journals[len(journals)-1]][60] ^= 1
+		last := journals[len(journals)-1]
+		damaged := w.content(last)
+		damaged[60] ^= 1
+		w.replace(last, damaged)
 		w.restores(append(times, w.write(3)...)...)
-		clear(w.target.files)
+		w.remove(w.files("")...)
 		w.write(3)
 		w.restores(w.write(2)...)
-		delete(w.target.files, w.files("sett-")[0])
+		w.remove(w.files("sett-")[0])
 		pass(2 * time.Minute)
 		w.restores(time.Now())
 		if gaps := w.nodes[0].Gaps(); gaps != 2 {
@@ -362,7 +387,7 @@ func TestSetupIsSavedWithoutAWrite(t *testing.T) {
 			}
 			w.write(4)
 		}
-		delete(w.target.files, w.files("changes/")[1])
+		w.remove(w.files("changes/")[1])
 		if s, err := w.archive().Setup(t.Context()); err == nil {
 			t.Errorf("without its file, the setup is %+v", s)
 		}

@@ -447,6 +447,7 @@ func TestArgumentsWithADash(t *testing.T) {
 		"put k --abc":      `unknown flag: --abc; see "sett put --help"`,
 		"get -x":           `; if -x is not a flag, put -- before the arguments: sett get -- KEY; see "sett get --help"`,
 		"del -x":           `; if -x is not a flag, put -- before the arguments: sett del -- KEY; see "sett del --help"`,
+		"lock x sh -c ls":  `; if -c is for the command, put -- before the command: sett lock NAME [-- COMMAND [ARG...]]; see "sett lock --help"`,
 		"status --x":       `unknown flag: --x; see "sett status --help"`,
 		"ls --limit x a b": `; see "sett ls --help"`,
 	} {

@@ -171,6 +171,9 @@ func dashHint(cmd *cobra.Command, err error) string {
 	if !ok {
 		return ""
 	}
+	if strings.Contains(cmd.Use, "-- COMMAND") {
+		return fmt.Sprintf("; if %s is for the command, put -- before the command: %s %s", arg, cmd.Parent().CommandPath(), cmd.Use)
+	}
 	var names []string // of the arguments, in capitals in cmd.Use
 	for _, word := range strings.Fields(cmd.Use)[1:] {
 		if word == "|" || word != strings.ToUpper(word) {

@@ -75,11 +75,17 @@ func Load(src Sources) (*Loaded, error) {
 
 // DataDir returns the data directory that Load would return. It does not check whether a node could run with the settings.
 func DataDir(src Sources) (string, error) {
+	dir, _, err := DataDirAndKeyFile(src)
+	return dir, err
+}
+
+// DataDirAndKeyFile is like DataDir, and also returns the file with the keys that encrypt the directory.
+func DataDirAndKeyFile(src Sources) (dir, keyFile string, err error) {
 	l, err := readSources(src)
 	if err != nil {
-		return "", err
+		return "", "", err
 	}
-	return l.Config.DataDir, nil
+	return l.Config.DataDir, l.Config.Badger.EncryptionKeyFile, nil
 }
 
 // readSources gives each setting the value of its highest source.

@@ -37,20 +37,21 @@ func (a *app) offlineConfig(cmd *cobra.Command, keyFile string) (config.Config, 
 	return cfg, o, nil
 }
 
-// addDataDirFlags adds --data-dir and --config. The result returns the directory that sett serve would use.
-func (a *app) addDataDirFlags(cmd *cobra.Command) func() (string, error) {
+// addDataDirFlags adds --data-dir and --config. The result returns the directory and the encryption keys that sett serve
+// would use. --data-dir alone may name the directory of another node, so the settings are not read then.
+func (a *app) addDataDirFlags(cmd *cobra.Command, keyFile *string) func() (string, [][]byte, error) {
 	var dir string
 	cmd.Flags().Var((*nonEmpty)(&dir), "data-dir", "the data directory (default that of sett serve: from SETT_DATA_DIR or --config, or ./sett-data)")
-	cmd.Flags().String("config", "", "YAML `file` of the node's settings, for its data-dir (environment: SETT_CONFIG)")
-	return func() (string, error) {
-		if dir != "" {
-			return dir, nil
+	cmd.Flags().String("config", "", "YAML `file` of the node's settings, for its data-dir and encryption key (environment: SETT_CONFIG)")
+	return func() (_ string, keys [][]byte, err error) {
+		var servedDir, servedKeyFile string
+		if dir == "" || cmd.Flags().Changed("config") {
+			if servedDir, servedKeyFile, err = config.DataDirAndKeyFile(config.Sources{Flags: cmd.Flags(), Environ: a.environ}); err != nil {
+				return "", nil, asUsage(err)
+			}
 		}
-		dir, err := config.DataDir(config.Sources{Flags: cmd.Flags(), Environ: a.environ})
-		if err != nil {
-			return "", asUsage(err)
-		}
-		return dir, nil
+		keys, err = config.ReadKeyFile(cmp.Or(*keyFile, servedKeyFile))
+		return cmp.Or(dir, servedDir), keys, err
 	}
 }
 
@@ -67,15 +68,13 @@ After a crash the write-ahead logs are replayed in a temporary directory (TMPDIR
 needs space for a copy of them and of the Raft log.`,
 		Args: cobra.NoArgs,
 	}
-	dataDir := a.addDataDirFlags(cmd)
+	dataDir := a.addDataDirFlags(cmd, keyFile)
 	cmd.RunE = func(*cobra.Command, []string) error {
-		dir, err := dataDir()
+		dir, keys, err := dataDir()
 		if err != nil {
 			return err
 		}
-		if what.EncryptionKeys, err = config.ReadKeyFile(*keyFile); err != nil {
-			return err
-		}
+		what.EncryptionKeys = keys
 		return node.Inspect(a.out, dir, what)
 	}
 	cmd.Flags().BoolVar(&what.Keys, "keys", false, "print every key of the data store too: records, history, changes, outcomes")
@@ -103,13 +102,9 @@ The recovered cluster has a new id, so it rejects nodes with data of the old one
 ` + neverOldData,
 		Args: cobra.NoArgs,
 	}
-	dataDir := a.addDataDirFlags(cmd)
+	dataDir := a.addDataDirFlags(cmd, keyFile)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		dir, err := dataDir()
-		if err != nil {
-			return err
-		}
-		keys, err := config.ReadKeyFile(*keyFile)
+		dir, keys, err := dataDir()
 		if err != nil {
 			return err
 		}

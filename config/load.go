@@ -73,13 +73,8 @@ func Load(src Sources) (*Loaded, error) {
 	return l, cmp.Or(l.check(), l.checkTLS(), l.checkStdin(), stranded)
 }
 
-// DataDir returns the data directory that Load would return. It does not check whether a node could run with the settings.
-func DataDir(src Sources) (string, error) {
-	dir, _, err := DataDirAndKeyFile(src)
-	return dir, err
-}
-
-// DataDirAndKeyFile is like DataDir, and also returns the file with the keys that encrypt the directory.
+// DataDirAndKeyFile returns the data directory and the file of its encryption keys, as Load would. It does not check whether a
+// node could run with the settings.
 func DataDirAndKeyFile(src Sources) (dir, keyFile string, err error) {
 	l, err := readSources(src)
 	if err != nil {

@@ -46,6 +46,9 @@ type Config struct {
 	// LeaderCommand returns the command that a new leader proposes first. The leader is ready for requests once
 	// it has applied that command. After an error LeaderCommand is called again while the node leads.
 	LeaderCommand func(ctx context.Context, term uint64) ([]byte, error)
+	// FoundingCommands is called after the leader has applied that command. If it returns commands, the leader commits them
+	// in one entry, and is ready only afterwards. It may be nil.
+	FoundingCommands func(ctx context.Context) [][]byte
 	// Resolve returns the current address of a server. If it is nil or ok is false, the address in the Raft
 	// configuration is used.
 	Resolve func(serverID string) (addr string, ok bool)

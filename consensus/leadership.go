@@ -144,7 +144,8 @@ func (c *Consensus) lead(ctx context.Context, term uint64) {
 	<-ctx.Done()
 }
 
-// proposeLeaderCommand proposes the first command of term and waits until this node has applied it.
+// proposeLeaderCommand proposes the first command of term, then the FoundingCommands, and waits until this node has
+// applied them.
 //
 // Invariant (confirmed reads): a new leader serves reads only after it has applied an entry of its own term.
 // raft's Barrier does not help here: its entry never reaches the state machine, so waiting until the state
@@ -154,10 +155,21 @@ func (c *Consensus) proposeLeaderCommand(ctx context.Context, term uint64) error
 	if err != nil {
 		return fmt.Errorf("make leader command: %w", err)
 	}
+	if err := c.applyInTerm(ctx, term, [][]byte{cmd}); err != nil || c.cfg.FoundingCommands == nil {
+		return err
+	}
+	if cmds := c.cfg.FoundingCommands(ctx); len(cmds) > 0 {
+		return c.applyInTerm(ctx, term, cmds)
+	}
+	return nil
+}
+
+// applyInTerm proposes cmds as one entry of term, and waits until this node has applied it.
+func (c *Consensus) applyInTerm(ctx context.Context, term uint64, cmds [][]byte) error {
 	if c.raft.CurrentTerm() != term {
 		return errTermEnded
 	}
-	future := c.raft.Apply(c.cfg.Envelope.Batch([][]byte{cmd}), c.enqueueTimeout(ctx))
+	future := c.raft.Apply(c.cfg.Envelope.Batch(cmds), c.enqueueTimeout(ctx))
 	if err := c.waitFuture(ctx, future.Error); err != nil {
 		return err
 	}

@@ -171,7 +171,7 @@ func (n *Node) openConsensus(l net.Listener) (err error) {
 	n.consensus, err = consensus.Open(consensus.Config{
 		ServerID: n.identity.ServerID, Streams: n.port.Streams(peer.Raft),
 		Logs: n.logs.Logs(), Stable: n.logs.Stable(), Snapshots: n.store.Raft(), FSM: fsm.RaftFSM{FSM: n.fsm},
-		Envelope: n.fsm, LeaderCommand: n.leaderCommand, Resolve: n.resolve,
+		Envelope: n.fsm, LeaderCommand: n.leaderCommand, FoundingCommands: n.foundingCommands, Resolve: n.resolve,
 		HeartbeatTimeout: n.opts.HeartbeatTimeout,
 		SnapshotInterval: n.cfg.SnapshotInterval, SnapshotThreshold: n.cfg.SnapshotThreshold,
 		SnapshotThresholdBytes: n.cfg.SnapshotThresholdBytes, TrailingLogsBytes: n.cfg.TrailingLogsBytes,
@@ -306,6 +306,11 @@ func (n *Node) resolve(serverID string) (string, bool) {
 		return "", false
 	}
 	return n.cluster.Resolve(serverID)
+}
+
+// foundingCommands runs only after leaderCommand has succeeded, so the replica exists.
+func (n *Node) foundingCommands(ctx context.Context) [][]byte {
+	return n.replica.Load().FoundingCommands(ctx)
 }
 
 func (n *Node) leaderCommand(ctx context.Context, _ uint64) ([]byte, error) {

@@ -20,6 +20,9 @@ func (r *Replica) LeaderCommand(ctx context.Context) ([]byte, error) {
 	return r.jobs.LeaderCommand(ctx)
 }
 
+// FoundingCommands returns the commands that a new cluster needs before its first request. Other clusters need none.
+func (r *Replica) FoundingCommands(ctx context.Context) [][]byte { return r.jobs.FoundingCommands(ctx) }
+
 // DifferentDigests returns how many other servers had different data at the last comparison.
 func (r *Replica) DifferentDigests() int { return r.jobs.DifferentDigests() }
 

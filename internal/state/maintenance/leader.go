@@ -70,7 +70,6 @@ func (j *Jobs) lead(ctx context.Context) {
 	defer compact.Stop()
 	full := 0
 	var behind backlog
-	j.logFailure("initialise the cluster", j.initCluster(ctx))
 	j.wg.Go(func() { j.watchVoters(ctx) })
 	j.wg.Go(func() { j.compareClocks(ctx) })
 	for {
@@ -79,7 +78,6 @@ func (j *Jobs) lead(ctx context.Context) {
 			return
 		case <-expiry.C:
 			expiry.Reset(sleep.UntilTick(expiryPeriod))
-			j.logFailure("initialise the cluster", j.initCluster(ctx))
 			j.logFailure("expire keys", j.expire(ctx, &behind))
 		case <-compact.C:
 			j.logFailure("compact history", j.compact(ctx, &full))
@@ -114,60 +112,6 @@ func (j *Jobs) logFailure(what string, err error) {
 	if err != nil && !errors.Is(err, context.Canceled) && !errors.Is(err, kv.ErrNoLeader) && j.life.Err() == nil {
 		j.cfg.Logger.Warn("could not "+what, "error", err)
 	}
-}
-
-// initCluster gives a new cluster its identity, and its settings from the configuration of this node, which is
-// the first leader.
-func (j *Jobs) initCluster(ctx context.Context) error {
-	if j.cfg.FSM.Info().ClusterID != "" {
-		return nil
-	}
-	s := j.cfg.Settings
-	s.UndoWindow, s.UndoWindowBytes = 0, 0 // see initSettings
-	j.founder.Store(true)
-	if _, err := j.propose(ctx, fsm.EncodeInit(j.cfg.Cluster.ClusterID(), j.cfg.ClusterName, s)); err != nil {
-		return err
-	}
-	return j.raiseLevel(ctx, j.cfg.Cluster.Statuses(ctx))
-}
-
-// raiseLevel raises the cluster's feature level to the highest level that the versions of all servers support.
-// The level does not rise while a server does not respond.
-func (j *Jobs) raiseLevel(ctx context.Context, servers []cluster.ServerStatus) error {
-	level := uint64(fsm.Level)
-	for _, s := range servers {
-		level = min(level, s.Level)
-	}
-	if level > j.cfg.FSM.Info().Level {
-		if _, err := j.propose(ctx, fsm.EncodeLevel(level)); err != nil {
-			return err
-		}
-		j.cfg.Logger.Info("the cluster's feature level has risen, because all members support the new one", "feature_level", level)
-	}
-	return j.initSettings(ctx, servers)
-}
-
-// initSettings gives the settings of the third feature level their first values, once the cluster has it. Every server
-// applies every delete, so the lowest MaxRevisionKeys that they report counts. Only a new cluster gets an undo window:
-// an upgrade must not keep deleted data for longer than the operator has set.
-func (j *Jobs) initSettings(ctx context.Context, servers []cluster.ServerStatus) error {
-	info := j.cfg.FSM.Info()
-	if info.ClusterID == "" || info.Settings.MaxRevisionKeys != 0 || len(servers) == 0 {
-		return nil
-	}
-	first := kv.ClusterSettings{MaxRevisionKeys: kv.MaxRevisionKeysBound, UndoWindowBytes: j.cfg.Settings.UndoWindowBytes}
-	if j.founder.Load() || info.Revision == 1 {
-		first.UndoWindow = j.cfg.Settings.UndoWindow
-	}
-	for _, s := range servers {
-		first.MaxRevisionKeys = min(first.MaxRevisionKeys, s.MaxRevisionKeys)
-	}
-	cmd := fsm.EncodeInit(info.ClusterID, info.ClusterName, first)
-	if first.MaxRevisionKeys == 0 || fsm.CommandLevel(cmd) > info.Level {
-		return nil
-	}
-	_, err := j.propose(ctx, cmd)
-	return err
 }
 
 // backlog is the number of expired keys that were deleted since the expiry last had nothing left to delete.

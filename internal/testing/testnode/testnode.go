@@ -60,7 +60,7 @@ func Open(dir string, change ...func(*config.Config, *node.Options)) (*node.Node
 	for r := n.Replica(); ; sleep.For(ctx, soon) {
 		// A linearizable read makes the node notice at once that it has caught up.
 		_, err := r.Own().Pins(ctx, kv.ReadOptions{}, &kv.Trace{})
-		checks, formed := r.Ready(), err == nil && n.FSM().Info().Settings.MaxRevisionKeys != 0 // it is set last
+		checks, formed := r.Ready(), err == nil && n.FSM().Info().Settings.MaxRevisionKeys != 0 // an upgrade sets it last
 		if l, _ := r.Leader(); formed && l.HTTPAddr != "" && !slices.ContainsFunc(checks, func(c kv.Check) bool { return !c.OK }) {
 			return n, nil
 		}

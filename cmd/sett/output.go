@@ -196,7 +196,7 @@ func (a *app) progress(what string, size int64) (w io.Writer, done func()) {
 
 // keysBar returns a bar that counts keys. total is -1 if it is unknown.
 func (a *app) keysBar(total int64) *progressbar.ProgressBar {
-	return a.progressBar("keys", total, progressbar.OptionShowCount())
+	return a.progressBar("keys", total, progressbar.OptionShowBytes(false))
 }
 
 // progressBar returns a bar on standard error, or an invisible one if that is no terminal. unit says how it shows its number.
@@ -207,6 +207,8 @@ func (a *app) progressBar(what string, size int64, unit progressbar.Option) *pro
 	}
 	return progressbar.NewOptions64(size, unit,
 		progressbar.OptionSetWriter(w),
+		progressbar.OptionShowCount(),
+		progressbar.OptionShowTotalBytes(size >= 0),
 		progressbar.OptionSetDescription(what),
 		progressbar.OptionThrottle(100*time.Millisecond),
 		progressbar.OptionClearOnFinish(),

@@ -166,6 +166,9 @@ func (c *Consensus) proposeLeaderCommand(ctx context.Context, term uint64) error
 
 // applyInTerm proposes cmds as one entry of term, and waits until this node has applied it.
 func (c *Consensus) applyInTerm(ctx context.Context, term uint64, cmds [][]byte) error {
+	if ctx.Err() != nil { // cmds may be incomplete
+		return context.Cause(ctx)
+	}
 	if c.raft.CurrentTerm() != term {
 		return errTermEnded
 	}

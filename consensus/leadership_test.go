@@ -288,6 +288,32 @@ func TestLeadershipEvents(t *testing.T) {
 	})
 }
 
+// FoundingCommands may be incomplete if their context ends, so they must not reach the log.
+func TestInterruptedFoundingProposesNothing(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		interrupted, interrupt := context.WithCancel(t.Context())
+		defer interrupt()
+		tc := newCluster(t, 1, func(_ string, cfg *Config) {
+			cfg.FoundingCommands = func(ctx context.Context) [][]byte {
+				if ctx != interrupted {
+					return nil
+				}
+				interrupt()
+				return [][]byte{[]byte("incomplete")}
+			}
+		})
+		n := tc.leader()
+		if err := n.c.proposeLeaderCommand(interrupted, n.c.raft.CurrentTerm()); !errors.Is(err, context.Canceled) {
+			t.Errorf("got %v, want the error of the context", err)
+		}
+		tc.put("later")
+		if got := n.fsm.applied(); slices.Contains(got, "incomplete") {
+			t.Errorf("applied %q", got)
+		}
+	})
+}
+
 // TestReadinessWaitsForLeaderCommand: a new leader accepts no command and no read of a client before it has
 // applied a command of its term.
 func TestReadinessWaitsForLeaderCommand(t *testing.T) {

@@ -17,8 +17,7 @@ import (
 //
 // Invariant (one formation): a founder forms and joins no cluster of another token.
 const (
-	tokenHashBytes   = 4
-	tokenUUIDVersion = 8
+	tokenHashBytes = 4
 
 	otherToken = "it has another --initial-cluster-token than this node"
 )
@@ -30,17 +29,6 @@ func hashToken(token string) string {
 	}
 	sum := sha256.Sum256([]byte(token))
 	return hex.EncodeToString(sum[:tokenHashBytes])
-}
-
-// newClusterID returns a random cluster id that ends in the hash of a token, unless that is "".
-func newClusterID(hash string) string {
-	id := uuid.New()
-	if hash == "" {
-		return id.String()
-	}
-	id[6] = id[6]&0x0f | tokenUUIDVersion<<4
-	text := id.String()
-	return text[:len(text)-len(hash)] + hash
 }
 
 // tokenOf returns the hash of the token in a cluster id, or "" if the id has none.

@@ -27,7 +27,6 @@ func (j *Jobs) FoundingCommands(ctx context.Context) [][]byte {
 	if j.cfg.FSM.Info().ClusterID != "" {
 		return nil
 	}
-	j.founder.Store(true)
 	s := j.cfg.Settings
 	s.UndoWindow, s.UndoWindowBytes = 0, 0 // see levelCommands
 	identity := fsm.EncodeInit(j.cfg.Cluster.ClusterID(), j.cfg.ClusterName, s)
@@ -87,8 +86,11 @@ func (j *Jobs) levelCommands(servers []cluster.ServerStatus) (cmds [][]byte) {
 	if info.Settings.MaxRevisionKeys != 0 || first.MaxRevisionKeys == 0 {
 		return cmds
 	}
-	if j.founder.Load() || info.Revision == 1 {
+	if j.cfg.Cluster.FormedWithUndo() || info.Revision == 1 {
 		first.UndoWindow = j.cfg.Settings.UndoWindow
+		if info.ClusterID != "" { // a retention that was lowered meanwhile lowers the window too
+			first.UndoWindow = kv.SettingsChange{HistoryRetention: &info.Settings.HistoryRetention}.Apply(j.cfg.Settings).UndoWindow
+		}
 	}
 	if cmd := fsm.EncodeInit(j.cfg.Cluster.ClusterID(), j.cfg.ClusterName, first); fsm.CommandLevel(cmd) <= max(level, info.Level) {
 		cmds = append(cmds, cmd)

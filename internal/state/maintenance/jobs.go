@@ -48,7 +48,6 @@ type Jobs struct {
 	life       context.Context
 	differ     atomic.Int64  // see DifferentDigests
 	handedOver atomic.Int64  // when this node last tried to transfer leadership, in UnixNano
-	founder    atomic.Bool   // this process has proposed the identity of its cluster
 	windowRoom atomic.Uint64 // at the last Survey
 	// restart is the time in the last LeaderCommand, if that came from the wall clocks.
 	restart atomic.Pointer[clockReading]

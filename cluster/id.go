@@ -1,0 +1,27 @@
+package cluster
+
+import "github.com/google/uuid"
+
+// A cluster id is a UUID whose version says how the cluster began. Every member has the id, at any feature level and in
+// any version of Sett. The ids from before 0.1.0, of converted data and of recovered clusters have version 4.
+const (
+	plainUUIDVersion = 5 // formed without a token
+	tokenUUIDVersion = 8 // formed with a token
+)
+
+// newClusterID returns a random cluster id that ends in the hash of a token, unless that is "".
+func newClusterID(hash string) string {
+	id, version := uuid.New(), byte(tokenUUIDVersion)
+	if hash == "" {
+		version = plainUUIDVersion
+	}
+	id[6] = id[6]&0x0f | version<<4
+	text := id.String()
+	return text[:len(text)-len(hash)] + hash
+}
+
+// FormedWithUndo reports whether the cluster was formed by a version of Sett that has undo.
+func (c *Cluster) FormedWithUndo() bool {
+	id, err := uuid.Parse(c.ClusterID())
+	return err == nil && (id.Version() == plainUUIDVersion || id.Version() == tokenUUIDVersion)
+}

@@ -8,12 +8,15 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
 
 	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/cli/advice"
+	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
 )
 
@@ -46,8 +49,24 @@ func (p Process) Options(c config.Config) node.Options {
 func (p Process) Serve(ctx context.Context, loaded *config.Loaded) error {
 	o := p.Options(loaded.Config)
 	return serve(ctx, loaded, o, func(ctx context.Context, n *node.Node) {
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		wg.Go(func() { warnOfOverridden(ctx, n, loaded, o.Logger) })
 		p.systemd(o.Logger).follow(ctx, n.Replica().Ready, leaderPatience)
 	})
+}
+
+// warnOfOverridden logs the cluster's settings that override the node's own. It first waits until the node has all of them,
+// which needs feature level 3, or until ctx ends.
+func warnOfOverridden(ctx context.Context, n *node.Node, loaded *config.Loaded, log *slog.Logger) {
+	for slices.ContainsFunc(n.Replica().Ready(), func(c kv.Check) bool { return !c.OK }) || n.Replica().Settings().MaxRevisionKeys == 0 {
+		if !sleep.For(ctx, time.Second) {
+			return
+		}
+	}
+	for _, w := range loaded.Overridden(n.Replica().Settings()) {
+		log.Warn("setting", "warning", w)
+	}
 }
 
 // fatal prints err as one line and ends the process. The goroutine that finds the error must call

@@ -3,6 +3,7 @@
 package soak
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -210,10 +211,14 @@ func (n *node) ready(ctx context.Context) error { return blackbox.Ready(ctx, n.U
 func (r *run) awaitWhole(ctx context.Context) ([]*node, error) {
 	var view blackbox.Cluster
 	err := r.await(ctx, "all nodes to be ready voters", func(ctx context.Context) (err error) {
-		if view, err = blackbox.FetchCluster(ctx, urls(r.nodes)); err != nil {
-			return err
+		var errs []error
+		for _, n := range r.nodes { // a single node may not know of the last change yet
+			if view, err = blackbox.FetchCluster(ctx, []string{n.URL}); err == nil {
+				err = r.checkWhole(ctx, view)
+			}
+			errs = append(errs, err)
 		}
-		return r.checkWhole(ctx, view)
+		return cmp.Or(errs...)
 	})
 	if err != nil {
 		return nil, err

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/settkv/sett/internal/base/sleep"
@@ -34,15 +35,49 @@ func WithCondition(ctx context.Context, check func(context.Context) error) conte
 	return context.WithValue(ctx, conditionKey{}, check)
 }
 
-// lockChange waits until no other membership change runs on this node, and then collects
-// the leader's knowledge. The caller must call unlockChange if err is nil.
+// readMembers calls read on a leader that a quorum has confirmed, until read has seen a committed configuration.
+// A Consensus without the method ReadMembers must show no other one.
+func (c *Cluster) readMembers(ctx context.Context, read func() error) error {
+	confirmed := func(ctx context.Context) error {
+		if _, err := c.cfg.Consensus.ReadIndex(ctx); err != nil {
+			return err
+		}
+		return read()
+	}
+	if r, ok := c.cfg.Consensus.(interface {
+		ReadMembers(context.Context, func(context.Context) error) error
+	}); ok {
+		return r.ReadMembers(ctx, confirmed)
+	}
+	return confirmed(ctx)
+}
+
+// committedWorld returns the leader's knowledge once it is current and committed. A request that finds its work done
+// there succeeds without a log entry, so nothing else would show that the leader is deposed or the work unfinished.
+func (c *Cluster) committedWorld(ctx context.Context) (w *world, err error) {
+	err = c.readMembers(ctx, func() (err error) {
+		w, err = c.recon.world()
+		return err
+	})
+	switch {
+	case errors.Is(err, kv.ErrNoLeader):
+		return nil, c.noLeader()
+	case err != nil:
+		return nil, kv.NotApplied(kv.CodeTimeout,
+			"a quorum has not confirmed the current members in time, and an earlier change may still be in progress; try again")
+	}
+	return w, nil
+}
+
+// lockChange waits until no other membership change runs on this node, and then returns
+// committedWorld. The caller must call unlockChange if err is nil.
 func (c *Cluster) lockChange(ctx context.Context) (w *world, err error) {
 	select {
 	case c.change <- struct{}{}:
 	case <-ctx.Done():
 		return nil, kv.NotApplied(kv.CodeTimeout, "another membership change is in progress; try again")
 	}
-	w, err = c.recon.world()
+	w, err = c.committedWorld(ctx)
 	if check, ok := ctx.Value(conditionKey{}).(func(context.Context) error); ok && err == nil {
 		err = check(ctx)
 	}

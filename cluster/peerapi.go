@@ -214,13 +214,14 @@ func (c *Cluster) onRemoved(ctx context.Context, in removedRequest) (empty, erro
 	return empty{}, c.verifyRemoval(ctx, in.From)
 }
 
-// onMembership responds only on a leader that a quorum of voters confirms, because the caller acts on the response.
-func (c *Cluster) onMembership(ctx context.Context, in membershipRequest) (membershipResponse, error) {
-	if _, err := c.cfg.Consensus.ReadIndex(ctx); err != nil {
-		return membershipResponse{}, err
-	}
-	r, _ := c.cfg.Directory.Record(in.ServerID)
-	return membershipResponse{Member: c.inConfiguration(in.ServerID), Removed: r.Removed, Name: c.describe(in.ServerID).ID}, nil
+// onMembership responds only on a confirmed leader and with committed facts, because the caller acts on the response.
+func (c *Cluster) onMembership(ctx context.Context, in membershipRequest) (out membershipResponse, err error) {
+	err = c.readMembers(ctx, func() error {
+		r, _ := c.cfg.Directory.Record(in.ServerID)
+		out = membershipResponse{Member: c.inConfiguration(in.ServerID), Removed: r.Removed, Name: c.describe(in.ServerID).ID}
+		return nil
+	})
+	return out, err
 }
 
 // request is a call to another node. Without a body it is a GET, otherwise a POST.

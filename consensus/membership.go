@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
 )
@@ -97,7 +98,44 @@ func (c *Consensus) changeServer(ctx context.Context, id, addr string, change fu
 	}
 	// raft may block already while it accepts the request.
 	err := c.waitFuture(ctx, func() error { return change(timeout).Error() })
-	return proposalError(err, "the configuration change was proposed, but may not have been committed; list the members before trying again")
+	return proposalError(err, "the configuration change was proposed, but may not have been committed; retry the request, which is safe")
+}
+
+// changePoll is the pause between two attempts of ReadMembers.
+const changePoll = 10 * time.Millisecond
+
+// ReadMembers repeats read until every Configuration that it has seen is committed, or it fails. read must begin as a
+// linearizable read does: with ReadIndex on the leader, or by catching up with the leader's index on another server.
+// If ctx ends between two attempts, the error has kv.CodeTimeout.
+//
+// Invariant (committed members): no acknowledgement and no linearizable read rests on a configuration that is not committed.
+// raft uses a configuration as soon as it is in the log, where the next leader can still replace it. The log of a server that
+// has caught up loses entries only in a later term.
+func (c *Consensus) ReadMembers(ctx context.Context, read func(context.Context) error) error {
+	for {
+		term := c.Term()
+		if err := read(ctx); err != nil {
+			return err
+		}
+		if !c.mayBeChanging() && c.Term() == term {
+			return nil
+		}
+		if !sleep.For(ctx, changePoll) {
+			return readError(kv.CodeTimeout, context.Cause(ctx), "a change of the members is not committed yet; try again")
+		}
+	}
+}
+
+// mayBeChanging reports whether an uncommitted entry of the log is a configuration, or can't be read.
+func (c *Consensus) mayBeChanging() bool {
+	last, err := c.logs.LastIndex() // a follower's raft uses a configuration before it updates its own last index
+	for i := c.committed().index + 1; i <= last && err == nil; i++ {
+		var l raft.Log
+		if err = c.logs.GetLog(i, &l); l.Type == raft.LogConfiguration {
+			return true
+		}
+	}
+	return err != nil
 }
 
 func (c *Consensus) checkChange(id, addr string) error {

@@ -23,14 +23,21 @@ func (s *Session) ChangeRoster(ctx context.Context, c kv.RosterChange, w *kv.Tra
 }
 
 // Roster returns the servers and the unstarted members. With kv.Linearizable it includes every change that was acknowledged
-// before the call. With any other level it returns what this node knows.
+// before the call, and none that is not committed. With any other level it returns what this node knows.
 func (s *Session) Roster(ctx context.Context, level kv.Consistency) ([]kv.RosterEntry, error) {
-	if level == kv.Linearizable {
-		if err := s.r.whileServing(ctx, s.r.catchUp); err != nil {
-			return nil, err
-		}
+	if level != kv.Linearizable {
+		return s.r.cluster.Roster(), nil
 	}
-	return s.r.cluster.Roster(), nil
+	var roster []kv.RosterEntry
+	err := s.r.consensus.ReadMembers(ctx, func(ctx context.Context) error {
+		err := s.r.whileServing(ctx, s.r.catchUp)
+		roster = s.r.cluster.Roster()
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return roster, nil
 }
 
 // MemberRecord returns the record of a server. Only its ServerID is set if this node has applied none.

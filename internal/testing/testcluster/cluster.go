@@ -50,6 +50,8 @@ type Node struct {
 	skew      atomic.Int64  // difference of its wall clock from the real time, in nanoseconds
 	slow      atomic.Int64  // see SlowLog
 
+	beforeAppend atomic.Pointer[func()] // if set, it is called before each append to the Raft log
+
 	mu  sync.Mutex
 	n   *node.Node
 	out *faultnet.Stream // the source of its outgoing connections
@@ -161,6 +163,9 @@ func (n *Node) StartWithin(ctx context.Context) error {
 		Phase: func(phase string, begin bool) {
 			if phase == "append" && begin {
 				sleep.For(context.Background(), time.Duration(n.slow.Load()))
+				if hook := n.beforeAppend.Load(); hook != nil {
+					(*hook)()
+				}
 			}
 		},
 		HeartbeatTimeout: n.heartbeat,

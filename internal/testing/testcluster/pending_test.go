@@ -1,0 +1,125 @@
+package testcluster
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/kv"
+)
+
+// memberChange asks the node n for a change of the member m.
+type memberChange func(ctx context.Context, n, m *Node) error
+
+func removeMember(ctx context.Context, n, m *Node) error {
+	return own(n).RemoveMember(ctx, m.ID, false, &kv.Trace{})
+}
+
+func demoteMember(ctx context.Context, n, m *Node) error {
+	_, err := own(n).Demote(ctx, m.ID, false, &kv.Trace{})
+	return err
+}
+
+func addMember(ctx context.Context, n, m *Node) error {
+	_, _, err := own(n).AddMember(ctx, kv.MemberSpec{ID: m.ID, RaftAddr: m.cfg.RaftAdvertise, HTTPAddr: m.cfg.HTTPAdvertise}, &kv.Trace{})
+	return err
+}
+
+// finish repeats the change until it succeeds or ctx ends.
+func (change memberChange) finish(ctx context.Context, n, m *Node) error {
+	return blackbox.Await(ctx, "the change", func(ctx context.Context) error { return change(ctx, n, m) })
+}
+
+// abandon asks for the change, and gives up once the new configuration is in the leader's log. The stalled node
+// responds to heartbeats for some seconds, but does not store that entry until release is called.
+func (change memberChange) abandon(t *testing.T, leader, m, stalled *Node) (release func()) {
+	t.Helper()
+	l, id := leader.Running(), m.Running().ServerID()
+	record, servers := l.Replica().MemberRecord(id), l.Consensus().Configuration()
+	stall, release := context.WithCancel(t.Context())
+	stalled.beforeAppend.Store(new(func() { // the leader applies the record before it proposes the configuration
+		if now := l.Replica().MemberRecord(id); now.Removed != record.Removed || now.Nonvoter != record.Nonvoter {
+			<-stall.Done()
+		}
+	}))
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	ctx, giveUp := context.WithCancel(t.Context())
+	defer giveUp()
+	wg.Go(func() {
+		if change.finish(ctx, leader, m) == nil {
+			t.Error("the change has succeeded without a quorum")
+		}
+	})
+	m.cluster.until(time.Minute, "the proposal", func() bool { return !slices.Equal(servers, l.Consensus().Configuration()) })
+	return release
+}
+
+// The next leader may discard a change that is not committed. Whoever took a removal for done would switch off a voter.
+func TestUncommittedMemberChangeIsNotReported(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		change  memberChange
+		outside bool // the member is removed first
+		members int  // after the change
+	}{
+		"removal":  {change: removeMember, members: 2},
+		"demotion": {change: demoteMember, members: 3},
+		"addition": {change: addMember, outside: true, members: 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := startSteady(t, 3, seedOf(t))
+			leader := c.Leader()
+			m, stalled := c.except(leader)[0], c.except(leader)[1]
+			if test.outside {
+				must(t, memberChange(removeMember).finish(within(t, time.Minute), leader, m))
+				c.until(time.Minute, "the node to learn of its removal", m.Running().Removed)
+			}
+			release := test.change.abandon(t, leader, m, stalled)
+
+			ctx := within(t, 2500*time.Millisecond)
+			var wg sync.WaitGroup
+			for _, n := range []*Node{leader, m} {
+				wg.Go(func() {
+					hasChange := slices.Equal(n.Running().Consensus().Configuration(), leader.Running().Consensus().Configuration())
+					if list, err := own(n).Roster(ctx, kv.Linearizable); err == nil && hasChange {
+						t.Errorf("%s lists the change before the commit: %+v", n.ID, list)
+					}
+				})
+			}
+			if test.change(ctx, leader, m) == nil {
+				t.Error("a retry has succeeded before the commit")
+			}
+			wg.Wait()
+			if !test.outside && m.Running().Removed() {
+				t.Error("the node has left before the commit")
+			}
+
+			release()
+			ctx = within(t, time.Minute)
+			must(t, test.change.finish(ctx, leader, m))
+			if list, err := own(stalled).Roster(ctx, kv.Linearizable); err != nil || len(list) != test.members {
+				t.Errorf("after the commit the members are %+v, %v; want %d", list, err, test.members)
+			}
+		})
+	}
+}
+
+// A leader that is cut off can't know whether its successor has demoted a voter.
+func TestIsolatedLeaderConfirmsNoMember(t *testing.T) {
+	t.Parallel()
+	c := startSteady(t, 3, seedOf(t))
+	leader := c.Leader()
+	followers := c.except(leader)
+	promotion := Request{Method: http.MethodPost, Path: "/v1/cluster/members/" + followers[0].ID + "/promote"}
+	c.must(leader, promotion)
+	c.Net.Isolate(leader.ID, followers[0].ID, followers[1].ID)
+	defer c.Net.Heal()
+	promotion.Path += "?timeout=1s"
+	c.must(leader, promotion, http.StatusGatewayTimeout, http.StatusServiceUnavailable)
+}

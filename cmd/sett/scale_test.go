@@ -10,6 +10,7 @@ import (
 
 	"github.com/settkv/sett/internal/cli/survey"
 	"github.com/settkv/sett/internal/testing/faultnet"
+	"github.com/settkv/sett/kv"
 )
 
 // scalerAt returns a scaler of the nodes s-0 and so on. hosts stands in for DNS.
@@ -51,6 +52,19 @@ func TestScaleDownWithoutQuorumNeedsProofThatNoNodeLeaves(t *testing.T) {
 			if members, err := s.Down(ctx); members != nil || (err == nil) != (hosts == nil) {
 				t.Errorf("%s, at %s: %v, %v", name, endpoint, members, err)
 			}
+		}
+	}
+}
+
+// A member is missing from the list as soon as its removal is proposed.
+func TestScaleDownEndsOnlyAfterTheLeaderHasConfirmed(t *testing.T) {
+	t.Parallel()
+	for removal, done := range map[kv.Code]bool{"": true, kv.CodeNotFound: true, kv.CodeForbidden: true, kv.CodeConflict: false} {
+		s := scalerAt(t, viewer{id: "s-0", cluster: "c", leader: "s-0", members: []string{"s-0"}, removal: removal}.start(t), 1, nil)
+		ctx, cancel := context.WithCancel(t.Context())
+		s.Log = cancelingLog(cancel)
+		if _, err := s.Down(ctx); (err == nil) != done {
+			t.Errorf("a removal fails with %q: %v", removal, err)
 		}
 	}
 }

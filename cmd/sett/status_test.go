@@ -23,6 +23,7 @@ type viewer struct {
 	id, cluster, leader string
 	members             []string
 	removed             bool
+	removal             kv.Code // if set, the error of each removal
 }
 
 func (v viewer) start(t *testing.T) string {
@@ -55,6 +56,8 @@ func (v viewer) start(t *testing.T) string {
 			_ = json.NewEncoder(w).Encode(status(v.id))
 		case path == "/v1/cluster":
 			_ = json.NewEncoder(w).Encode(view)
+		case r.Method == http.MethodDelete && v.removal != "":
+			refuse(v.removal, "the removal is refused")
 		case path == "/v1/pins":
 			refuse(kv.CodeForbidden, "the token lacks the permission members")
 		case path == "/v1/snapshot":

@@ -33,6 +33,8 @@ type Scaler struct {
 	// joined has the nodes that up has seen as members. It never adds them again, because a later scale down may have
 	// removed them on purpose.
 	joined map[string]bool
+	// confirmed is true if the last round of down ended with a successful confirm.
+	confirmed bool
 }
 
 const (
@@ -107,6 +109,8 @@ func (s *Scaler) view(ctx context.Context) (View, *client.Client, error) {
 
 // down removes one member.
 func (s *Scaler) down(ctx context.Context) (bool, error) {
+	confirmed := s.confirmed
+	s.confirmed = false
 	// DNS is asked first, because a survey of nodes that hang takes all of ctx.
 	absent := s.Domain != "" && s.absent(ctx, s.Count) && s.absent(ctx, s.Count+1)
 	v, at, err := s.view(ctx)
@@ -120,14 +124,32 @@ func (s *Scaler) down(ctx context.Context) (bool, error) {
 	}
 	defer at.Close()
 	id, err := s.nextRemoval(v)
-	if err != nil || id == "" {
-		return err == nil, err
+	if err != nil {
+		return false, err
+	}
+	if id == "" {
+		if confirmed {
+			return true, nil
+		}
+		return false, s.confirm(ctx, at)
 	}
 	if err := at.RemoveMember(ctx, id, client.MemberOptions{}); err != nil {
 		return false, fmt.Errorf("remove %s: %w", id, err)
 	}
 	fmt.Fprintln(s.Log, "sett: removed "+id)
 	return false, nil
+}
+
+// confirm repeats a removal, because a list also lacks a member whose removal is not committed. The leader responds only
+// once all earlier changes are committed or discarded, and the next list shows which. A token that may not remove members
+// has no removal to confirm.
+func (s *Scaler) confirm(ctx context.Context, at *client.Client) error {
+	err := at.RemoveMember(ctx, s.id(s.Count), client.MemberOptions{})
+	if err != nil && !errors.Is(err, kv.ErrNotFound) && !errors.Is(err, kv.ErrForbidden) {
+		return fmt.Errorf("confirm the removals: %w", err)
+	}
+	s.confirmed = true
+	return nil
 }
 
 // absent reports whether DNS says that a node does not exist. A failure of DNS does not say that.

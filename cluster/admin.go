@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/settkv/sett/internal/base/sleep"
@@ -33,40 +32,6 @@ type conditionKey struct{}
 // fails with it. check runs just before the change starts, which can be minutes after the request.
 func WithCondition(ctx context.Context, check func(context.Context) error) context.Context {
 	return context.WithValue(ctx, conditionKey{}, check)
-}
-
-// readMembers calls read on a leader that a quorum has confirmed, until read has seen a committed configuration.
-// A Consensus without the method ReadMembers must show no other one.
-func (c *Cluster) readMembers(ctx context.Context, read func() error) error {
-	confirmed := func(ctx context.Context) error {
-		if _, err := c.cfg.Consensus.ReadIndex(ctx); err != nil {
-			return err
-		}
-		return read()
-	}
-	if r, ok := c.cfg.Consensus.(interface {
-		ReadMembers(context.Context, func(context.Context) error) error
-	}); ok {
-		return r.ReadMembers(ctx, confirmed)
-	}
-	return confirmed(ctx)
-}
-
-// committedWorld returns the leader's knowledge once it is current and committed. A request that finds its work done
-// there succeeds without a log entry, so nothing else would show that the leader is deposed or the work unfinished.
-func (c *Cluster) committedWorld(ctx context.Context) (w *world, err error) {
-	err = c.readMembers(ctx, func() (err error) {
-		w, err = c.recon.world()
-		return err
-	})
-	switch {
-	case errors.Is(err, kv.ErrNoLeader):
-		return nil, c.noLeader()
-	case err != nil:
-		return nil, kv.NotApplied(kv.CodeTimeout,
-			"a quorum has not confirmed the current members in time, and an earlier change may still be in progress; try again")
-	}
-	return w, nil
 }
 
 // lockChange waits until no other membership change runs on this node, and then returns
@@ -219,7 +184,7 @@ func (c *Cluster) removeAbsent(ctx context.Context, w *world, id string) error {
 		known = true
 		if !r.Removed {
 			r.Removed = true
-			if err := c.cfg.Directory.PutRecord(ctx, r); err != nil {
+			if err := c.putRecord(ctx, r); err != nil {
 				return err
 			}
 		}
@@ -307,7 +272,7 @@ func (c *Cluster) recordNonvoter(ctx context.Context, w *world, serverID string,
 		return nil
 	}
 	r.Nonvoter, r.Learner, r.Removed = stay, false, false
-	return c.cfg.Directory.PutRecord(ctx, r)
+	return c.putRecord(ctx, r)
 }
 
 // Demote makes a voter a permanent nonvoter; leader only. As with RemoveMember, the quorum

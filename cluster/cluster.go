@@ -194,11 +194,12 @@ type Cluster struct {
 	form   *bootstrapper
 	recon  *reconciler
 
-	change chan struct{} // a semaphore: one membership change at a time on this node
-	poke   chan struct{} // wakes the reconciler
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
-	closed sync.Once
+	change    chan struct{}   // a semaphore: one membership change at a time on this node
+	abandoned abandonedRecord // guarded by change
+	poke      chan struct{}   // wakes the reconciler
+	cancel    context.CancelFunc
+	wg        sync.WaitGroup
+	closed    sync.Once
 
 	rejection  atomic.Pointer[rejection]   // the last reason for which a leader refused this node
 	displaced  atomic.Pointer[reservation] // see Displaced

@@ -16,7 +16,7 @@
 //     replaces a server that lost its data. A pure function (plan.go) plans the steps,
 //     and the reconciler makes one membership change at a time.
 //   - Administration: add, remove, promote, demote and transfer. The quorum guard refuses
-//     a change that would leave too few live voters.
+//     a change that would leave too few live voters. Requests are judged by the committed members (committed.go).
 //   - An operator can name members before their nodes start (listed.go), and change
 //     members by their numbers, as etcd's API does (roster.go).
 //   - Calls between nodes (peerapi.go): JSON over HTTP on connections of package peer,

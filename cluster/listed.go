@@ -190,7 +190,7 @@ func (c *Cluster) enroll(ctx context.Context, w *world, r kv.MemberRecord) error
 			return err
 		}
 	}
-	return c.cfg.Directory.PutRecord(ctx, r)
+	return c.putRecord(ctx, r)
 }
 
 // checkNumbers returns an error if the feature level does not allow numbers and URLs in records. The caller may retry.
@@ -209,7 +209,7 @@ func (c *Cluster) forgetPeerURLs(ctx context.Context, s kv.Server) error {
 		return nil
 	}
 	r.PeerURLs = ""
-	return c.cfg.Directory.PutRecord(ctx, r)
+	return c.putRecord(ctx, r)
 }
 
 // keepNumber turns the number and the role of a replaced server into an unstarted member, which its successor takes over.
@@ -222,5 +222,5 @@ func (c *Cluster) keepNumber(ctx context.Context, old kv.MemberRecord, successor
 	if !leadsTo(old.Listed().PeerURLs, successor.RaftAddr) {
 		r.PeerURLs = ""
 	}
-	return c.cfg.Directory.PutRecord(ctx, r)
+	return c.putRecord(ctx, r)
 }

@@ -162,7 +162,7 @@ func (r *reconciler) exec(ctx context.Context, w *world, s step) error {
 	}
 	switch s.kind {
 	case stepRecord:
-		return c.cfg.Directory.PutRecord(ctx, s.record)
+		return c.putRecord(ctx, s.record)
 	case stepTell:
 		r.tell(ctx, s.peer, pathRemoved, removedRequest{From: w.self})
 	case stepRefuse:
@@ -303,7 +303,7 @@ func (c *Cluster) addServer(ctx context.Context, id identity, how admission) err
 	rec.ServerID, rec.ID, rec.HTTPAddr, rec.GossipAddr = id.ServerID, id.ID, id.HTTPAddr, id.GossipAddr
 	rec.Nonvoter = rec.Nonvoter || how.nonvoter
 	if old, ok := c.cfg.Directory.Record(id.ServerID); !ok || old != rec {
-		if err := c.cfg.Directory.PutRecord(ctx, rec); err != nil {
+		if err := c.putRecord(ctx, rec); err != nil {
 			return interrupted(err, id)
 		}
 	}
@@ -370,7 +370,7 @@ func (c *Cluster) removeServer(ctx context.Context, w *world, s kv.Server, why s
 	c.recon.mu.Unlock()
 	rec := w.records[s.ID]
 	rec.ServerID, rec.ID, rec.Removed = s.ID, w.name(s.ID), true
-	if err := c.cfg.Directory.PutRecord(ctx, rec); err != nil {
+	if err := c.putRecord(ctx, rec); err != nil {
 		return err
 	}
 	return c.logChange(memberRemoved, s, why, c.cfg.Consensus.Remove(ctx, s.ID))

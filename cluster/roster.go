@@ -101,7 +101,7 @@ func (c *Cluster) putPeerURLs(ctx context.Context, w *world, r kv.MemberRecord) 
 	if err := w.checkNumbers(); err != nil {
 		return err
 	}
-	return c.cfg.Directory.PutRecord(ctx, r)
+	return c.putRecord(ctx, r)
 }
 
 func (c *Cluster) promoteLearner(ctx context.Context, w *world, r kv.MemberRecord) error {

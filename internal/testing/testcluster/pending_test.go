@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/kv"
 )
@@ -41,11 +42,16 @@ func (change memberChange) abandon(t *testing.T, leader, m, stalled *Node) (rele
 	l, id := leader.Running(), m.Running().ServerID()
 	record, servers := l.Replica().MemberRecord(id), l.Consensus().Configuration()
 	stall, release := context.WithCancel(t.Context())
-	stalled.beforeAppend.Store(new(func() { // the leader applies the record before it proposes the configuration
-		if now := l.Replica().MemberRecord(id); now.Removed != record.Removed || now.Nonvoter != record.Nonvoter {
-			<-stall.Done()
-		}
-	}))
+	proposal, proposed := context.WithCancel(t.Context())
+	defer proposed()
+	// m waits too, because raft counts it for the old quorum for a moment after it has sent the entry.
+	for n, until := range map[*Node]context.Context{stalled: stall, m: proposal} {
+		n.beforeAppend.Store(new(func() { // the leader applies the record before it proposes the configuration
+			if now := l.Replica().MemberRecord(id); now.Removed != record.Removed || now.Nonvoter != record.Nonvoter {
+				<-until.Done()
+			}
+		}))
+	}
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	ctx, giveUp := context.WithCancel(t.Context())
@@ -86,7 +92,11 @@ func TestUncommittedMemberChangeIsNotReported(t *testing.T) {
 			var wg sync.WaitGroup
 			for _, n := range []*Node{leader, m} {
 				wg.Go(func() {
-					hasChange := slices.Equal(n.Running().Consensus().Configuration(), leader.Running().Consensus().Configuration())
+					// raft makes only one attempt to send a removed node its removal, so n may never get the change.
+					hasChange := false
+					for !hasChange && sleep.For(ctx, time.Millisecond) {
+						hasChange = slices.Equal(n.Running().Consensus().Configuration(), leader.Running().Consensus().Configuration())
+					}
 					if list, err := own(n).Roster(ctx, kv.Linearizable); err == nil && hasChange {
 						t.Errorf("%s lists the change before the commit: %+v", n.ID, list)
 					}
@@ -107,6 +117,38 @@ func TestUncommittedMemberChangeIsNotReported(t *testing.T) {
 				t.Errorf("after the commit the members are %+v, %v; want %d", list, err, test.members)
 			}
 		})
+	}
+}
+
+// etcd's clients repeat a MemberAdd that has timed out, and each call gets another number.
+func TestRepeatedMemberAddMakesOneMember(t *testing.T) {
+	t.Parallel()
+	c := startSteady(t, 3, seedOf(t))
+	leader := c.Leader()
+	add := func(number uint64, url string, limit time.Duration) ([]kv.RosterEntry, error) {
+		change := kv.RosterChange{Action: kv.RosterAdd, Member: kv.ListedMember{Number: number, PeerURLs: []string{url}}}
+		return own(leader).ChangeRoster(within(t, limit), change, &kv.Trace{})
+	}
+	insist := func(number uint64, url string) (list []kv.RosterEntry) {
+		c.Await(time.Minute, "the addition of "+url, func() (err error) {
+			list, err = add(number, url, 10*time.Second)
+			return err
+		})
+		return list
+	}
+	insist(1, "http://first:70")
+	stall, release := context.WithCancel(t.Context())
+	for _, n := range c.except(leader) {
+		n.beforeAppend.Store(new(func() { <-stall.Done() }))
+	}
+	for i, limit := range []time.Duration{300 * time.Millisecond, 2 * time.Second} {
+		if _, err := add(uint64(2+i), "http://repeated:70", limit); err == nil {
+			t.Error("a member was added without a quorum")
+		}
+	}
+	release()
+	if list := insist(4, "http://last:70"); len(list) > len(c.Nodes)+3 {
+		t.Errorf("two members have one peer URL: %+v", list)
 	}
 }
 

@@ -20,7 +20,7 @@ func (c *Cluster) putRecord(ctx context.Context, r kv.MemberRecord) error {
 	switch {
 	case ctx.Err() != nil && errors.Is(err, kv.ErrOutcomeUnknown):
 		c.abandoned = abandonedRecord{r, term}
-	case err == nil || errors.Is(err, kv.ErrOutcomeUnknown): // the earlier records are applied, or the term is over
+	case err == nil || errors.Is(err, kv.ErrOutcomeUnknown): // a record that can't be stored must not block all changes
 		c.abandoned = abandonedRecord{}
 	}
 	return err

@@ -3,6 +3,7 @@ package survey
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -140,11 +141,11 @@ func (s *Scaler) down(ctx context.Context) (bool, error) {
 	return false, nil
 }
 
-// confirm repeats a removal, because a list also lacks a member whose removal is not committed. The leader responds only
-// once all earlier changes are committed or discarded, and the next list shows which. A token that may not remove members
-// has no removal to confirm.
+// confirm waits for earlier removals, because a list also lacks a member whose removal is not committed. It asks to remove
+// an id that no member has. The leader responds only once all earlier changes are committed or discarded, and the next list
+// shows which. A token that may not remove members has no removal to confirm.
 func (s *Scaler) confirm(ctx context.Context, at *client.Client) error {
-	err := at.RemoveMember(ctx, s.id(s.Count), client.MemberOptions{})
+	err := at.RemoveMember(ctx, "nobody-"+rand.Text(), client.MemberOptions{})
 	if err != nil && !errors.Is(err, kv.ErrNotFound) && !errors.Is(err, kv.ErrForbidden) {
 		return fmt.Errorf("confirm the removals: %w", err)
 	}

@@ -83,7 +83,12 @@ func etcdError(err error) error {
 
 // etcdError is like the function, but reports a read that a limit has rejected as Unavailable, which is the only code after
 // which etcd's clients retry. A write keeps "too many requests", which says that it was not applied.
+//
+// A wait for a leader that the client's deadline has ended is a timeout. The response can overtake the client's own timer.
 func (x *exchange) etcdError(err error) error {
+	if errors.Is(err, kv.ErrNoLeader) && errors.Is(x.ctx.Err(), context.DeadlineExceeded) {
+		return rpctypes.ErrGRPCTimeout
+	}
 	if e, ok := errors.AsType[*kv.Error](err); ok && e.Code == kv.CodeOverloaded && (!x.method.Write || x.readOnly) {
 		return status.Error(codes.Unavailable, "sett: "+e.Msg)
 	}

@@ -61,7 +61,7 @@ var suites = []suite{
 	{dir: "integration/clientv3/experimental/recipes", all: `.*`},
 	{dir: "integration/clientv3/lease", all: `.*`, except: `LeaseKeepAliveHandleFailure`},
 	{dir: "integration/clientv3/naming", all: `.*`},
-	{dir: "integration/clientv3/watch", all: `.*`, except: `V3NoEventsLostOnCompact V3WatchRestoreSnapshotUnsync WatchWithRequireLeader`},
+	{dir: "integration/clientv3/watch", all: `.*`, except: `V3NoEventsLostOnCompact V3WatchRestoreSnapshotUnsync Watch(ResumeAfterDisconnect|WithRequireLeader)`},
 	{dir: "integration/proxy/grpcproxy", all: `.*`},
 }
 

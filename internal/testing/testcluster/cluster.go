@@ -48,7 +48,6 @@ type Node struct {
 	log       *logBuffer
 	heartbeat time.Duration // Raft's heartbeat timeout
 	skew      atomic.Int64  // difference of its wall clock from the real time, in nanoseconds
-	slow      atomic.Int64  // see SlowLog
 
 	beforeAppend atomic.Pointer[func()] // if set, it is called before each append to the Raft log
 
@@ -161,11 +160,8 @@ func (n *Node) StartWithin(ctx context.Context) error {
 		Network:   network{net: n.cluster.Net, id: n.ID, out: out},
 		WallClock: func() time.Time { return time.Now().Add(time.Duration(n.skew.Load())) },
 		Phase: func(phase string, begin bool) {
-			if phase == "append" && begin {
-				sleep.For(context.Background(), time.Duration(n.slow.Load()))
-				if hook := n.beforeAppend.Load(); hook != nil {
-					(*hook)()
-				}
+			if hook := n.beforeAppend.Load(); hook != nil && phase == "append" && begin {
+				(*hook)()
 			}
 		},
 		HeartbeatTimeout: n.heartbeat,
@@ -190,7 +186,9 @@ func (n *Node) StartWithin(ctx context.Context) error {
 func (n *Node) SetClock(off time.Duration) { n.skew.Store(int64(off)) }
 
 // SlowLog makes each append to the node's Raft log take longer by d.
-func (n *Node) SlowLog(d time.Duration) { n.slow.Store(int64(d)) }
+func (n *Node) SlowLog(d time.Duration) {
+	n.beforeAppend.Store(new(func() { sleep.For(context.Background(), d) }))
+}
 
 // Running returns the node, or nil while it is stopped.
 func (n *Node) Running() *node.Node {

@@ -26,6 +26,11 @@ type Cut struct {
 
 var errFailed = errors.New("the disk has failed")
 
+// superblockEnd is the offset at which ext4's superblock ends. A power cut treats all bytes before it as one sector.
+// The superblock has one checksum for two sectors of 512 bytes, and the kernel checks it before it replays the journal.
+// So a file system with a torn superblock can't be mounted.
+const superblockEnd = 2048
+
 // write is a write in the cache.
 type write struct {
 	offset int64
@@ -120,15 +125,17 @@ func (d *device) CutPower(c Cut, lostBytes *int) error {
 	defer d.mu.Unlock()
 	cache := d.cache
 	d.cache, d.flushes, d.off = nil, 0, true
-	survives, sectorBytes := []float64{0, 0.5, 0.5, 0.8}[rng.IntN(4)], []int{512, 4096}[rng.IntN(2)]
+	survives, sectorBytes := []float64{0, 0.5, 0.5, 0.8}[rng.IntN(4)], []int64{512, 4096}[rng.IntN(2)]
 	for _, w := range cache {
-		for at := 0; at < len(w.data); at += sectorBytes {
-			sector := w.data[at:min(at+sectorBytes, len(w.data))]
+		for len(w.data) > 0 {
+			size := min(max(sectorBytes, superblockEnd-w.offset), int64(len(w.data)))
+			sector := w.data[:size]
 			if rng.Float64() >= survives {
 				*lostBytes += len(sector)
-			} else if _, err := d.image.WriteAt(sector, w.offset+int64(at)); err != nil {
+			} else if _, err := d.image.WriteAt(sector, w.offset); err != nil {
 				return err
 			}
+			w = write{w.offset + size, w.data[size:]}
 		}
 	}
 	return nil

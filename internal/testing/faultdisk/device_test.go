@@ -46,6 +46,23 @@ func TestPowerCutLosesOnlyUnflushedSectors(t *testing.T) {
 	}
 }
 
+func TestPowerCutKeepsOrLosesTheWholeSuperblock(t *testing.T) {
+	ones, superblock := bytes.Repeat([]byte{1}, partBytes), make([]byte, 1024)
+	outcomes := map[int]bool{}
+	for seed := range uint64(40) {
+		d := newDevice(t)
+		check.Must(t, d.write(ones, 0), d.CutPower(Cut{Seed: seed}, new(int)), d.Set(Failure{}, new(int)), d.read(superblock, 1024))
+		kept := bytes.Count(superblock, []byte{1})
+		if kept != 0 && kept != len(superblock) {
+			t.Errorf("seed %d: %d bytes of the superblock are kept, want all or none", seed, kept)
+		}
+		outcomes[kept] = true
+	}
+	if !outcomes[0] || !outcomes[len(superblock)] {
+		t.Error("want a cut that keeps the superblock, and one that loses it")
+	}
+}
+
 func TestOnlySelectedRequestsFail(t *testing.T) {
 	d := newDevice(t)
 	var failed int

@@ -173,7 +173,7 @@ var ours = map[string][]string{
 	"internal/testing/compat":      {"client", "kv", "internal/base/sleep", "internal/testing/blackbox"},
 	"internal/testing/faulttest":   {"client", "internal/base/sleep", "internal/testing/blackbox", "internal/testing/histories"},
 	"internal/testing/faultdisk":   {"internal/base/sleep"},
-	"internal/testing/soak":        {"internal/testing/procs", "client", "kv", "wire", "internal/testing/blackbox", "internal/testing/faultdisk", "internal/testing/histories", "internal/base/sleep", "internal/cli/etcdimport", "internal/cli/backups"},
+	"internal/testing/soak":        {"internal/testing/procs", "backup", "client", "kv", "wire", "internal/testing/blackbox", "internal/testing/faultdisk", "internal/testing/histories", "internal/base/sleep", "internal/cli/etcdimport", "internal/cli/backups"},
 	"scripts/soak":                 {"internal/testing/soak"},
 	"internal/testing/importrules": {},
 	"scripts/bench":                {"internal/testing/procs", "internal/cli/bench", "internal/cli/kubebench", "client", "kv", "internal/testing/nocloud", "internal/testing/blackbox", "internal/base/sleep"},

@@ -3,6 +3,8 @@
 package soak
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/internal/testing/blackbox"
 )
 
@@ -86,6 +89,8 @@ func (r *run) grow() ending {
 
 const restorePath = "/v1/snapshot?timeout=15s"
 
+var errCorruptBackup = errors.New("corrupt backup")
+
 // restoring is the state of a round with a restore.
 type restoring struct {
 	backup []byte
@@ -93,13 +98,47 @@ type restoring struct {
 	acked  bool
 }
 
-// prepareRestore saves a backup and then changes the content, so that a restore makes a difference.
-func (r *run) prepareRestore(ctx context.Context, prefix string) error {
-	backup, err := r.insist(ctx, http.MethodGet, "/v1/snapshot", nil)
+// save returns a backup from the node, and a listing at the backup's revision.
+func (n *node) save(ctx context.Context) ([]byte, listing, error) {
+	file, err := call(ctx, http.MethodGet, n.URL+"/v1/snapshot", nil)
 	if err != nil {
+		return nil, listing{}, err
+	}
+	b, err := backup.NewReader(bytes.NewReader(file))
+	if err != nil {
+		return nil, listing{}, fmt.Errorf("%w from %s: %w", errCorruptBackup, n.ID, err)
+	}
+	defer b.Close()
+	keys, err := n.listWith(ctx, fmt.Sprint("&revision=", b.Header().Revision))
+	return file, keys, err
+}
+
+// saveBackup sets r.restoring. The backup may differ from the last check only by writes of unknown outcome that arrived since.
+func (r *run) saveBackup(ctx context.Context) error {
+	s, try := restoring{saved: r.content}, 0
+	var last error
+	err := r.await(ctx, "a backup and the keys at its revision", func(ctx context.Context) error {
+		try++
+		if s.backup, s.saved.listing, last = r.nodes[try%r.voters].save(ctx); errors.Is(last, errCorruptBackup) {
+			return nil // a retry would hide it
+		}
+		return last
+	})
+	if err := cmp.Or(err, last); err != nil {
 		return err
 	}
-	r.restoring = &restoring{backup: backup, saved: r.content}
+	if err := r.content.unchanged(s.saved.listing, loosePrefix); err != nil {
+		return fmt.Errorf("at the revision of a backup, keys are lost or wrong:\n%w", err)
+	}
+	r.restoring = &s
+	return nil
+}
+
+// prepareRestore saves a backup and then changes the content, so that a restore makes a difference.
+func (r *run) prepareRestore(ctx context.Context, prefix string) error {
+	if err := r.saveBackup(ctx); err != nil {
+		return err
+	}
 	l := r.startLoad(ctx, prefix)
 	defer l.stop()
 	if err := r.await(ctx, "writes after the backup", func(ctx context.Context) error { return blackbox.AwaitAcked(ctx, l.ledger, 20) }); err != nil {
@@ -110,13 +149,13 @@ func (r *run) prepareRestore(ctx context.Context, prefix string) error {
 
 // beginRestore sends the backup to a node. The restore runs beside the following faults.
 func (r *run) beginRestore(ctx context.Context, t target) (ending, error) {
-	done, backup := make(chan error, 1), r.restoring.backup
+	done, file := make(chan error, 1), r.restoring.backup
 	go func() {
 		// A node that is down gets some time to come back.
 		tries, cancel := context.WithTimeout(ctx, 3*time.Second)
 		defer cancel()
 		_ = retry(tries, "the node", t.nodes[0].ready) // the restore then reports the cause
-		_, err := call(ctx, http.MethodPut, t.nodes[0].URL+restorePath, backup)
+		_, err := call(ctx, http.MethodPut, t.nodes[0].URL+restorePath, file)
 		done <- err
 	}()
 	return func(context.Context) (string, error) {

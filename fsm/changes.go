@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/settkv/sett/internal/base/undo"
@@ -18,16 +19,38 @@ const clockSlack = time.Minute
 type timeline struct {
 	mvcc.Attributions
 	f *FSM
+	// replaced are the earlier data sets that RevisionAt searches too.
+	replaced dataSets
 }
 
 func (f *FSM) timelineOf(im *mvcc.Image) *timeline {
-	t := &timeline{mvcc.Attributions{Image: im}, f}
-	for _, r := range f.pub.Load().restored {
-		if r.Revision == im.State.Base {
-			t.Base = kv.Attribution{Time: codec.TimeOf(r.Clock), Author: r.Author, Cause: kv.CauseRestore}
-		}
+	t := &timeline{Attributions: mvcc.Attributions{Image: im}, f: f}
+	if clock, author, ok := f.pub.Load().restoreAt(im.State.Base); ok {
+		t.Base = kv.Attribution{Time: codec.TimeOf(clock), Author: author, Cause: kv.CauseRestore}
 	}
 	return t
+}
+
+// RevisionAt is like mvcc.Attributions.RevisionAt, in the data set that was current at the cluster time ms.
+func (t *timeline) RevisionAt(ms uint64) (kv.Revision, error) {
+	for _, im := range slices.Backward(t.replaced) {
+		if ms < im.State.Clock {
+			return t.f.timelineOf(im).RevisionAt(ms)
+		}
+	}
+	return t.Attributions.RevisionAt(ms)
+}
+
+// resolve returns the filter of a selection, which may reach back beyond restores, and the data sets of im's commit.
+func (f *FSM) resolve(im *mvcc.Image, q *kv.Selection, visible func(key string) bool) (mvcc.Filter, dataSets, error) {
+	sets, err := dataSetsOf(im)
+	if err != nil {
+		return mvcc.Filter{}, nil, err
+	}
+	t := f.timelineOf(im)
+	t.replaced = sets[1:]
+	filter, err := t.filter(q, visible)
+	return filter, sets, err
 }
 
 // at returns the newest revision that was made by the time at. It is below the oldest revision if the history begins later.
@@ -122,37 +145,63 @@ func (f *FSM) Attribute(events []*kv.Event, authors bool) error {
 // admit is called for each revision of the page.
 func (f *FSM) Changes(q kv.ChangesQuery, visible func(key string) bool, admit kv.Admit) (kv.Changes, error) {
 	return readOne(f, func(im *mvcc.Image) (page kv.Changes, err error) {
-		s, t := &im.State, f.timelineOf(im)
-		oldest, unreadable := t.Of(s.Compact)
-		filter, err := t.filter(&q.Selection, visible)
-		if err := cmp.Or(unreadable, err); err != nil {
+		filter, sets, err := f.resolve(im, &q.Selection, visible)
+		if err != nil {
 			return page, err
 		}
-		restore := oldest.Cause == kv.CauseRestore && filter.From <= s.Base && s.Base <= filter.To &&
-			len(q.Kinds) == 0 && (q.Author == "" || q.Author == oldest.Author)
-		filter.From = max(filter.From, s.Compact+1)
-		page = kv.Changes{Revision: s.Rev, OldestRevision: s.Compact, OldestTime: oldest.Time}
-		switch page.Revisions, page.Next, err = im.Summaries(filter, &q, admit); {
-		case !restore || page.Next != 0:
-		case len(page.Revisions) == q.Limit:
-			page.Next = s.Base
-		default:
-			page.Revisions = append(page.Revisions, kv.RevisionSummary{Revision: s.Base, Attribution: oldest})
+		first := sets.unbroken()
+		oldest, err := f.timelineOf(first).Of(first.State.Compact)
+		page = kv.Changes{Revision: im.State.Rev, OldestRevision: first.State.Compact, OldestTime: oldest.Time}
+		for ; err == nil && len(sets) > 0 && page.Next == 0 && filter.From <= sets[0].State.Rev; sets = sets[1:] {
+			err = f.timelineOf(sets[0]).extend(&page, filter, q, admit)
 		}
 		return page, err
 	})
 }
 
+// extend adds the selected revisions of t's data set to a page, the restore that made the data set included.
+func (t *timeline) extend(page *kv.Changes, filter mvcc.Filter, q kv.ChangesQuery, admit kv.Admit) error {
+	s := &t.Image.State
+	q.Limit -= len(page.Revisions)
+	if q.Limit == 0 && len(page.Revisions) > 0 {
+		page.Next = s.Rev
+		return nil
+	}
+	base, err := t.Of(s.Base)
+	if err != nil {
+		return err
+	}
+	undoable := slices.ContainsFunc(t.f.pub.Load().replaced, func(r replaced) bool { return r.Until == s.Base })
+	restore := base.Cause == kv.CauseRestore && (s.Compact == s.Base || undoable) &&
+		filter.From <= s.Base && s.Base <= filter.To && len(q.Kinds) == 0 && (q.Author == "" || q.Author == base.Author)
+	filter.From, filter.To = max(filter.From, s.Compact+1), min(filter.To, s.Rev)
+	list, next, err := t.Image.Summaries(filter, &q, admit)
+	switch {
+	case !restore || next != 0:
+	case len(list) == q.Limit:
+		next = s.Base
+	default:
+		list = append(list, kv.RevisionSummary{Revision: s.Base, Attribution: base})
+	}
+	page.Revisions, page.Next = append(page.Revisions, list...), next
+	return err
+}
+
 // PlanUndo returns the plan of an undo of the keys that visible accepts, for the front ends of this module. It returns compacted
 // unless the history has all selected revisions, and the state before them.
 func (f *FSM) PlanUndo(q kv.Undo, permit Permit, visible func(key string) bool) (undo.Plan, error) {
+	var base kv.Revision
 	filter, err := readOne(f, func(im *mvcc.Image) (mvcc.Filter, error) {
-		t := f.timelineOf(im)
-		filter, err := t.filter(&q.Selection, visible)
+		filter, sets, err := f.resolve(im, &q.Selection, visible)
 		if err != nil {
 			return filter, err
 		}
-		return filter, t.keeps(filter.From-1, q.Since.Location())
+		base = im.State.Base
+		if q.Author != "" && filter.From <= base && len(sets) > 1 {
+			return filter, kv.AsError(im.State.Compacted(filter.From-1)).Restate(
+				"an undo by author does not reach back to the restore at revision %d; leave the author out", base)
+		}
+		return filter, f.timelineOf(sets.at(filter.From-1)).keeps(filter.From-1, q.Since.Location())
 	})
 	if err != nil {
 		return undo.Plan{}, err
@@ -162,13 +211,20 @@ func (f *FSM) PlanUndo(q kv.Undo, permit Permit, visible func(key string) bool) 
 		return ms
 	}}
 	p.Owns, p.Settings = caller{f.Access(), permit}.owns, f.pub.Load().settings
+	each := p.Each
+	if filter.From <= min(base, filter.To) {
+		each = restoreUndo{f: f, planner: &p, base: base}.Each
+	}
 	return undo.Plan{From: filter.From, To: filter.To, Each: func(ctx context.Context, visit func(*undo.Step) error) error {
+		if filter.From > filter.To {
+			return nil
+		}
 		// The undo's own writes can push its history out of the undo window. If that is gone already, Reopen fails.
 		if release, ok := f.holds.take(filter.From-1, maxBackup); ok {
 			defer release()
 		}
 		var visitErr error // it may report the corruption of another node
-		err := p.Each(ctx, func(s *undo.Step) error {
+		err := each(ctx, func(s *undo.Step) error {
 			visitErr = visit(s)
 			return visitErr
 		})

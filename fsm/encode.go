@@ -139,6 +139,18 @@ func EncodeRestoreExact(id, seq uint64, rev kv.Revision, sum [sha256.Size]byte) 
 	return command.Restore{Step: command.RestoreExact, ID: id, Seq: seq, Rev: rev, SHA256: sum}.Encode()
 }
 
+// EncodeRestoreAbove is like EncodeRestoreSwitch, but the cluster continues at revision rev, or at its next one if that
+// is higher. It needs the fourth feature level.
+func EncodeRestoreAbove(id, seq uint64, rev kv.Revision, sum [sha256.Size]byte) []byte {
+	return command.Restore{Step: command.RestoreAbove, ID: id, Seq: seq, Rev: rev, SHA256: sum}.Encode()
+}
+
+// EncodeForgetReplaced encodes a command that discards the data before revision rev that restores have replaced. It
+// needs the fourth feature level.
+func EncodeForgetReplaced(rev kv.Revision) []byte {
+	return command.Restore{Step: command.RestoreForget, Rev: rev}.Encode()
+}
+
 // RestoredBytes returns by how many bytes a command of a restore enlarges the store.
 func RestoredBytes(cmd []byte) (n uint64, ok bool) { return command.RestoredBytes(cmd) }
 

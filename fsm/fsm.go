@@ -296,6 +296,8 @@ type Info struct {
 	// Floor is the oldest revision that etcd's clients can read, and UndoBytes the part of HistoryBytes up to it.
 	Floor     kv.Revision
 	UndoBytes uint64
+	// ReplacedBytes is the size of the data that restores have replaced, and that is kept for their undo.
+	ReplacedBytes uint64
 }
 
 // Info returns the published state.
@@ -305,7 +307,7 @@ func (f *FSM) Info() Info {
 		Revision: p.Rev, Oldest: p.Compact, Applied: p.Whole(), Term: p.Term, Keys: p.Keys,
 		LiveBytes: p.Live, HistoryBytes: p.History, Clock: codec.TimeOf(p.State.Clock),
 		Level: p.Level, Settings: p.settings, ClusterID: p.clusterID, ClusterName: p.clusterName, EtcdID: p.etcdID,
-		Floor: max(p.floor, p.Compact), UndoBytes: min(p.hidden.bytes, p.History),
+		Floor: max(p.floor, p.Compact), UndoBytes: min(p.hidden.bytes, p.History), ReplacedBytes: p.replacedBytes(),
 	}
 }
 

@@ -27,6 +27,7 @@ const (
 
 	metaCompacted = "compacted" // needs the second feature level
 	metaTerms     = "terms"     // needs the third feature level
+	metaReplaced  = "replaced"  // needs the fourth feature level
 )
 
 // metadata is the replicated state other than keys. It is stored in the data store and cached in memory.
@@ -39,6 +40,7 @@ type metadata struct {
 	pins        []pin                      // in the order in which they were made
 	restore     *restoring                 // in progress, or nil; replaced, never changed
 	restored    []restored                 // the last complete ones, in their order
+	replaced    []replaced                 // the oldest first; the slice is never changed
 	access      *access
 	quotas      map[string]kv.Quota   // by directory; replaced, never changed
 	floor       kv.Revision           // revision of the last command.KindCompactOnce
@@ -80,6 +82,8 @@ func loadMetadata(r *engine.Reader) (*metadata, *integrity.Checkpoint, error) {
 			s.restore, d.Err = decodeRestoring(v)
 		case name == metaRestored:
 			s.restored = codec.FromJSON[[]restored](d)
+		case name == metaReplaced:
+			s.replaced = codec.FromJSON[[]replaced](d)
 		case strings.HasPrefix(name, metaQuotas):
 			s.quotas[strings.TrimPrefix(name, metaQuotas)] = codec.FromJSON[kv.Quota](d)
 		case name == metaAccess:

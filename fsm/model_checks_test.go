@@ -189,12 +189,25 @@ func (m *machine) dump() string {
 		m.t.Fatal(err)
 	}
 	defer im.Close()
+	kept, err := replacedIn(im)
+	if err != nil {
+		m.t.Fatal(err)
+	}
 	var out strings.Builder
+	untrimmed := map[mvcc.DataSet]bool{} // each node keeps the compacted history that it had at the restore
+	for _, r := range kept {
+		untrimmed[r.Set] = true
+		r.History = 0
+		fmt.Fprintf(&out, "%+v\n", r)
+	}
 	it := im.Reader.Scan(engine.ScanOptions{})
 	defer it.Close()
 	for it.Next() {
 		k, v := it.Key(), it.Value()
+		set, _ := mvcc.SplitKey(k)
 		switch {
+		case string(k) == string(mvcc.MetadataKey(metaReplaced)):
+		case untrimmed[set] && (k[0] == mvcc.SpaceChanges || k[0] == mvcc.SpaceHistory || k[0] == mvcc.SpacePieces):
 		case k[0] == mvcc.SpaceChanges:
 			b, err := mvcc.DecodeBlock(k, v, true)
 			if err != nil {

@@ -84,6 +84,8 @@ func (b *batch) applyRestore(d *codec.Decoder) (res Result, err error) {
 	switch {
 	case d.Err != nil:
 		return res, d.Err
+	case c.Step == command.RestoreForget:
+		b.forgetReplaced(c.Rev)
 	case done >= 0 && c.Step != command.RestoreLoad:
 		res.Restored = f.metadata.restored[done].report()
 	case c.Step == command.RestoreAbort:
@@ -107,7 +109,7 @@ func (b *batch) applyRestore(d *codec.Decoder) (res Result, err error) {
 	case c.Step == command.RestoreLoad:
 		res.Err, err = b.load(r, d)
 	default:
-		res.Restored, res.Err = b.switchTo(r, c.Rev, restored{ID: c.ID, Keys: r.keys, SHA256: c.SHA256}, c.Step == command.RestoreExact)
+		res.Restored, res.Err = b.switchTo(r, c)
 	}
 	res.Txn.Succeeded = res.Err == nil
 	return res, err
@@ -132,33 +134,38 @@ func (b *batch) endRestore() {
 // ends returns the cluster time after which the restore ends if no command comes for it.
 func (r *restoring) ends() uint64 { return r.touched + restoreIdle }
 
-// switchTo replaces the data set of the clients by that of a restore. rev is the revision of the backup. If the last
-// restore had the same files and nothing was written since, switchTo keeps the data. If exact is set, the new data set
-// begins at rev.
-func (b *batch) switchTo(r *restoring, rev kv.Revision, next restored, exact bool) (kv.Restored, *kv.Error) {
+// switchTo replaces the data set of the clients by that of a restore, whose last command is c. If the last restore had
+// the same files and nothing was written since, switchTo keeps the data.
+func (b *batch) switchTo(r *restoring, c command.Restore) (kv.Restored, *kv.Error) {
 	f, s := b.f, &b.f.state
+	next := restored{ID: c.ID, Keys: r.keys, SHA256: c.SHA256}
+	exact := c.Step == command.RestoreExact
 	b.endRestore()
 	if n := len(f.metadata.restored); n > 0 {
-		if last := f.metadata.restored[n-1]; last.SHA256 == next.SHA256 && last.Revision == s.Rev && (!exact || rev == s.Rev) {
+		if last := f.metadata.restored[n-1]; last.SHA256 == next.SHA256 && last.Revision == s.Rev && (!exact || c.Rev == s.Rev) {
 			last.ID, last.Repeated = next.ID, true
 			return b.remember(last), nil
 		}
 	}
 	next.Revision = s.Rev + 1
-	if exact {
-		if err := kv.CheckKeptRevision(rev, s.Rev); err != nil {
+	switch rev := min(c.Rev, kv.MaxRestoredCount); {
+	case exact:
+		if err := kv.CheckKeptRevision(c.Rev, s.Rev); err != nil {
 			return kv.Restored{}, err
 		}
 		next.Revision = rev
-	} else if rev = min(rev, kv.MaxRestoredCount); rev > s.Rev { // this cluster replaces the one that made the backup
+	case c.Step == command.RestoreAbove:
+		next.Revision = max(next.Revision, rev)
+	case rev > s.Rev: // this cluster replaces the one that made the backup
 		next.Revision = rev + lostRevisions
 	}
 	if s.Level >= command.ThirdLevel {
 		next.Clock, next.Author = s.Clock, strings.Clone(b.author.Name)
 	}
+	b.keepReplaced(next.Revision)
 	s.Rev, s.Set, s.Base, s.Compact, s.Trimmed = next.Revision, r.set, next.Revision, next.Revision, next.Revision
 	s.Keys, s.Live, s.History = r.keys, r.live, 0
-	b.dropPins(codec.Never) // the history that they held is gone
+	b.dropPins(codec.Never) // their revisions can't be read any more
 	f.digest = new(r.digest)
 	f.digest.Base = s.Base
 	f.checkpoint(b.w)

@@ -107,9 +107,16 @@ func (t *trimmer) step() (more bool, err error) {
 	return true, t.commit(append(g.Keys, g.Blocks...), g.Bytes, g.Trimmed)
 }
 
-// removeUnused removes some keys of the data sets that were replaced, or whose restore has ended without an effect.
+// removeUnused removes some keys of the data sets that are no longer kept, or whose restore has ended without an effect.
 func (t *trimmer) removeUnused(im *mvcc.Image) (more bool, err error) {
-	used := []mvcc.DataSet{im.State.Set}
+	sets, err := dataSetsOf(im)
+	if err != nil {
+		return false, err
+	}
+	var used []mvcc.DataSet
+	for _, set := range sets {
+		used = append(used, set.State.Set)
+	}
 	v, found, err := im.Reader.Get(mvcc.MetadataKey(metaRestore))
 	if err != nil {
 		return false, err
@@ -176,7 +183,7 @@ func (t *trimmer) commit(keys [][]byte, freed uint64, trimmed kv.Revision) error
 
 // needed estimates how many bytes the data store has to keep. It is called with mu held.
 func (f *FSM) needed() uint64 {
-	n := f.state.Live + f.state.History + f.state.ResultBytes
+	n := f.state.Live + f.state.History + f.state.ResultBytes + f.metadata.replacedBytes()
 	if r := f.metadata.restore; r != nil {
 		n += r.live
 	}

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"time"
 
@@ -34,6 +35,7 @@ const (
 type costs interface {
 	Cost(t kv.Txn, enough int64) (fsm.Cost, error)
 	Backlogged() bool
+	Info() fsm.Info
 }
 
 // admit reserves the disk space and the memory that c needs on the voters. It rejects writes that enlarge the store
@@ -41,22 +43,33 @@ type costs interface {
 func (r *Replica) admit(ctx context.Context, c command) (release func(error), err error) {
 	full, quorumFull := r.cfg.Disk.Full(), r.disks.quorumFull.Load()
 	if restored, ok := fsm.RestoredBytes(c.body); ok && (full || quorumFull || r.disks.left() < int64(min(restored, math.MaxInt64)/restoreShare)) {
-		return nil, kv.NotApplied(kv.CodeDiskFull, "a restore needs disk space for the old and the new data on every voter: free space there (sett status shows where)")
+		return nil, r.errDiskFull("a restore needs disk space for the old and the new data on every voter: " +
+			"free space there (sett status shows where)")
 	}
 	if !hasOps(c.txn) { // also every command that is not a transaction
 		return unclaimed, nil
 	}
 	switch worst := fsm.MaxCost(c.txn); {
 	case worst.GrowthBytes > 0 && full:
-		return nil, kv.NotApplied(kv.CodeDiskFull, "the leader's disk is nearly full: free space or delete keys; reads and deletes are still served")
+		return nil, r.errDiskFull("the leader's disk is nearly full: " +
+			"free space or delete keys; reads and deletes are still served")
 	case worst.GrowthBytes > 0 && quorumFull:
-		return nil, kv.NotApplied(kv.CodeDiskFull, "the disks of too many voters are nearly full: free space there (sett status shows where) or delete keys; reads and deletes are still served")
+		return nil, r.errDiskFull("the disks of too many voters are nearly full: " +
+			"free space there (sett status shows where) or delete keys; reads and deletes are still served")
 	case !full && !quorumFull && worst.MemoryBytes <= smallMemoryBytes:
 		if release, ok := r.disks.claimSpare(worst); ok {
 			return release, nil
 		}
 	}
 	return r.awaitSpace(ctx, c.txn)
+}
+
+// errDiskFull returns a rejection with the message msg. It names replaced data, which only an administrator discards.
+func (r *Replica) errDiskFull(msg string) error {
+	if kept := r.costs.Info().ReplacedBytes; kept > 0 {
+		msg += fmt.Sprintf("; %d MiB are kept for the undo of a restore, and sett compact now discards them", kept>>20+1)
+	}
+	return kv.NotApplied(kv.CodeDiskFull, "%s", msg)
 }
 
 func hasOps(t kv.Txn) bool {

@@ -18,6 +18,8 @@ import (
 // fakeCosts takes the limit of a range for the number of its keys. Each costs a KiB of disk space and of memory.
 type fakeCosts struct{ backlogged atomic.Bool }
 
+func (*fakeCosts) Info() fsm.Info { return fsm.Info{} }
+
 func (f *fakeCosts) Backlogged() bool { return f.backlogged.Load() }
 
 func (*fakeCosts) Cost(t kv.Txn, _ int64) (fsm.Cost, error) {

@@ -65,8 +65,7 @@ func (s *Session) restore(ctx context.Context, b kv.BackupFiles, exact bool, w *
 	loads, err := s.restoreEntries(ctx, id, b, exact)
 	rev, encodeSwitch := b.Header().Revision, fsm.EncodeRestoreExact
 	if err == nil && !exact {
-		encodeSwitch = fsm.EncodeRestoreSwitch
-		rev, err = s.restoreRevision(ctx, id, b.Header())
+		rev, encodeSwitch, err = s.restoreRevision(ctx, id, b.Header())
 	}
 	if err != nil {
 		_, _ = s.restoreAbort(id) // the state machine ends the restore after a while
@@ -85,34 +84,6 @@ func (s *Session) restore(ctx context.Context, b kv.BackupFiles, exact bool, w *
 	}
 	s.r.log.Info("a backup was restored", "event", "data-restored", "revision", res.Restored.Revision, "keys", res.Restored.Keys, "repeated", res.Restored.Repeated)
 	return res.Restored, nil
-}
-
-// restoreRevision returns the revision to put into the last command of a restore. The state machine skips revisions
-// only if it is above the cluster's, so a backup of another cluster gets a higher one. The proposer computes it, so
-// that nodes of all versions apply the command alike.
-func (s *Session) restoreRevision(ctx context.Context, id uint64, h kv.BackupHeader) (kv.Revision, error) {
-	if h.ClusterID == s.r.ClusterID() {
-		return h.Revision, nil
-	}
-	res, err := s.restoreStep(ctx, fsm.EncodeRestoreKeep(id), &kv.Trace{}) // this node's own revision may be behind
-	return foreignRevision(h, res.Txn.Revision, time.Now()), err
-}
-
-// foreignRevision returns the revision for restoring a backup of another cluster. It is higher than any revision that
-// the backup's cluster can have reached by now. It is also higher than any that this cluster, which is at current, can
-// reach during one more command.
-//
-// No cluster creates more than one revision per microsecond, so the result grows by one for each microsecond of the
-// backup's age. Two clusters that are restored from the same backup, one after the other, then share no revision
-// either.
-func foreignRevision(h kv.BackupHeader, current kv.Revision, now time.Time) kv.Revision {
-	const (
-		oneCommand = kv.Revision(2 * restoreStep / time.Microsecond)
-		// oldest keeps revisions below 2^53, which JSON numbers hold exactly, even if the backup's clock was wrong.
-		oldest = 20 * 365 * 24 * time.Hour
-	)
-	age := min(max(now.Sub(h.CreatedAt), 0), oldest)
-	return max(min(h.Revision, kv.MaxRestoredCount), current+oneCommand) + kv.Revision(age/time.Microsecond)
 }
 
 // restoreBegin executes the first command of a restore. If another restore is in progress, it waits a little, because

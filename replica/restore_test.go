@@ -25,22 +25,35 @@ func TestUnchanged(t *testing.T) {
 func TestForeignRevisionIsAboveAllThatWereUsed(t *testing.T) {
 	made := time.Unix(1_800_000_000, 0)
 	h := kv.BackupHeader{Revision: 5_000_000_000, CreatedAt: made}
-	for _, current := range []kv.Revision{0, h.Revision, 2 * h.Revision} {
-		for _, now := range []time.Time{made.Add(-time.Hour), made, made.Add(time.Hour)} {
-			if got := foreignRevision(h, current, now); got < h.Revision || got < current+1_000_000 {
-				t.Errorf("at revision %d and %v: %d", current, now, got)
-			}
+	for _, now := range []time.Time{{}, made.Add(-time.Hour), made, made.Add(time.Hour)} {
+		if got := foreignRevision(h, now); got < h.Revision+1_000_000 {
+			t.Errorf("at %v: %d", now, got)
 		}
 	}
 	// The first cluster makes 100,000 revisions a second for an hour, and is lost too.
-	first, second := foreignRevision(h, 0, made.Add(time.Hour)), foreignRevision(h, 0, made.Add(2*time.Hour))
+	first, second := foreignRevision(h, made.Add(time.Hour)), foreignRevision(h, made.Add(2*time.Hour))
 	if second <= first+3600*100_000 {
 		t.Errorf("two restores of one backup continue at %d and %d", first, second)
 	}
-	if got := foreignRevision(kv.BackupHeader{}, 0, made); got >= 1<<53 {
+	if got := foreignRevision(kv.BackupHeader{}, made); got >= 1<<53 {
 		t.Errorf("a backup without a time: %d", got)
 	}
-	if got := foreignRevision(kv.BackupHeader{Revision: math.MaxUint64}, 0, made); got < kv.MaxRestoredCount {
+	if got := foreignRevision(kv.BackupHeader{Revision: math.MaxUint64}, made); got < kv.MaxRestoredCount {
 		t.Errorf("the highest revision overflows to %d", got)
+	}
+}
+
+func TestLaterRestoreOfAnyBackupHasAHigherRevision(t *testing.T) {
+	now := time.Unix(1_800_000_000, 0)
+	backups := []kv.BackupHeader{{Revision: 5, CreatedAt: now.Add(-24 * time.Hour)}, {Revision: 9, CreatedAt: now}}
+	var used kv.Revision
+	for _, i := range []int{0, 1, 3, 0, 5, 2, 7, 1} {
+		now = now.Add(time.Second)
+		rev := foreignRevision(backups[i], now)
+		if rev <= used {
+			t.Fatalf("backup %d continues at %d, after a cluster has reached %d", i, rev, used)
+		}
+		used = rev + 100_000
+		backups = append(backups, kv.BackupHeader{Revision: rev, CreatedAt: now})
 	}
 }

@@ -65,6 +65,12 @@ func (s *Session) executeTxn(ctx context.Context, c command, w *kv.Trace) (kv.Tx
 // Compact discards the history before rev, except the part that pins hold.
 func (s *Session) Compact(ctx context.Context, rev kv.Revision, w *kv.Trace) (kv.Compaction, error) {
 	res, err := s.command(ctx, has(kv.PermissionCompact), command{body: fsm.EncodeCompact(rev)}, idempotent, w)
+	if err == nil && s.r.FeatureLevel() >= replacedLevel {
+		_, err = s.command(ctx, has(kv.PermissionCompact), command{body: fsm.EncodeForgetReplaced(rev)}, idempotent, w)
+		if err != nil {
+			err = kv.Unknown(err, "the compaction was interrupted: %s; repeat it", kv.AsError(err).Msg)
+		}
+	}
 	return res.Compaction, err
 }
 

@@ -39,16 +39,23 @@ var (
 // transaction. The command must not be proposed while the cluster's level is lower.
 func Level(cmd []byte) uint64 {
 	c, err := Parse(cmd)
-	switch {
-	case err != nil:
+	if err != nil {
 		return FirstLevel
-	case c.Aliased || c.Numbered || c.Author != author.Author{}:
-		return ThirdLevel
-	case c.contentLevel != nil:
-		return max(c.level, c.contentLevel(c.Body))
 	}
-	return c.level
+	level := c.level
+	if c.Aliased || c.Numbered || c.Author != (author.Author{}) {
+		level = max(level, ThirdLevel)
+	}
+	// Decoding a transaction is expensive, and none of its parts needs more than maxTxnLevel.
+	isTxn := c.Kind == KindTxn || c.Kind == KindPastTxn
+	if c.contentLevel == nil || isTxn && level >= maxTxnLevel {
+		return level
+	}
+	return max(level, c.contentLevel(c.Body))
 }
+
+// maxTxnLevel is the highest level of a part of a transaction.
+var maxTxnLevel = uint64(slices.Max(slices.Concat(opLevels[:], opFlagLevels[:], condTargetLevels[:], condOpLevels[:])))
 
 func txnLevel(body []byte) uint64 {
 	t, _ := checkTxn(body) // EncodeTxn or Check has validated it

@@ -12,7 +12,7 @@ import (
 
 // A restore is a series of commands. They bring the entries of a backup into a data set of its own, which clients do not read.
 // The last command makes it the data set of all clients, in one commit and at the same log index on every node. Each
-// node then removes the old data set at its own pace.
+// node removes the old data set at its own pace: after a RestoreForget, or at once below the fourth feature level.
 //
 // The commands have a restore's id and a sequence number, so that they can be retried after a lost response.
 const (
@@ -22,6 +22,8 @@ const (
 	RestoreAbort  = 4 // body: id
 	RestoreKeep   = 5 // body: id; keeps an idle restore alive
 	RestoreExact  = 6 // like RestoreSwitch, but the cluster continues at exactly the backup's revision
+	RestoreAbove  = 7 // like RestoreSwitch, but the cluster continues at the given revision or a higher one
+	RestoreForget = 8 // body: an unused id, a revision; discards the replaced data before that revision
 )
 
 // Restore is a command of a restore without its entries. The step decides which fields are set.
@@ -40,7 +42,9 @@ func (c Restore) Encode() []byte {
 		e.Uvarint(c.Bytes)
 	case RestoreLoad:
 		e.Uvarint(c.Seq)
-	case RestoreSwitch, RestoreExact:
+	case RestoreForget:
+		e.Uvarint(uint64(c.Rev))
+	case RestoreSwitch, RestoreExact, RestoreAbove:
 		e.Uvarint(c.Seq, uint64(c.Rev))
 		e.Buf = append(e.Buf, c.SHA256[:]...)
 	}
@@ -57,7 +61,9 @@ func DecodeRestore(d *codec.Decoder) Restore {
 	case RestoreLoad:
 		c.Seq = d.Uvarint()
 		return c
-	case RestoreSwitch, RestoreExact:
+	case RestoreForget:
+		c.Rev = d.Revision()
+	case RestoreSwitch, RestoreExact, RestoreAbove:
 		c.Seq, c.Rev = d.Uvarint(), d.Revision()
 		d.Hash(c.SHA256[:])
 	default:
@@ -81,8 +87,11 @@ func RestoredBytes(cmd []byte) (n uint64, ok bool) {
 // checkRestore validates a command of a restore, and returns the feature level that it needs.
 func checkRestore(d *codec.Decoder) (level uint64) {
 	level = FirstLevel
-	if DecodeRestore(d).Step == RestoreExact {
+	switch DecodeRestore(d).Step {
+	case RestoreExact:
 		level = SecondLevel
+	case RestoreAbove, RestoreForget:
+		level = FourthLevel
 	}
 	for len(d.Buf) > 0 {
 		if d.Buf[0]&^restoredDeleted != 0 {

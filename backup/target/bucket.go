@@ -15,6 +15,7 @@ import (
 	"github.com/cenkalti/backoff/v5"
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
@@ -25,6 +26,7 @@ type bucket struct {
 	name, prefix string
 	partBytes    uint64
 	settings     *settings
+	encryption   encrypt.ServerSide // nil leaves it to the bucket
 	transport    *http.Transport
 	provider     *provider
 	creds        *credentials.Credentials
@@ -62,6 +64,10 @@ func (t *bucket) configure(getenv func(string) string) (err error) {
 		return err
 	}
 	if _, err := t.settings.endpoint("s3"); err != nil { // report a wrong address before missing credentials
+		return err
+	}
+	t.encryption, err = t.settings.encryption()
+	if err != nil {
 		return err
 	}
 	if err := t.settings.addAuthorities(); err != nil {

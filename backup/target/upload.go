@@ -23,16 +23,10 @@ const (
 	abortTimeout = time.Minute
 )
 
-// Put sends the parts itself. For Google Cloud Storage, minio-go's PutObject sends one request, which it can neither
-// checksum nor retry if the size is unknown.
+// Put sends a file of one part in one request, because providers bill each request. It sends the parts of a bigger one
+// itself: for Google Cloud Storage, minio-go would use one request, which it can neither checksum nor retry.
 func (t *bucket) Put(ctx context.Context, name string, write func(io.Writer) error) error {
 	u := &upload{ctx: ctx, t: t, key: t.prefix + name}
-	if err := t.do(ctx, func(c *minio.Core) (err error) {
-		u.id, err = c.NewMultipartUpload(ctx, t.name, u.key, minio.PutObjectOptions{})
-		return err
-	}); err != nil {
-		return t.explain(ctx, err)
-	}
 	err := write(u)
 	switch {
 	case u.err != nil:
@@ -42,13 +36,17 @@ func (t *bucket) Put(ctx context.Context, name string, write func(io.Writer) err
 	default:
 		err = u.complete()
 	}
-	if err != nil {
+	if err != nil && u.id != "" {
 		u.abort()
+	}
+	if minio.ToErrorResponse(err).Code == minio.AccessDenied {
+		return fmt.Errorf("%w; if the bucket's policy demands server-side encryption, check %s",
+			t.explain(ctx, err), encryptionVariable)
 	}
 	return t.explain(ctx, err)
 }
 
-// upload is a multipart upload in progress.
+// upload is a file on its way to a bucket. It has an id once it has become a multipart upload.
 type upload struct {
 	ctx     context.Context //nolint:containedctx // io.Writer has no parameter for it
 	t       *bucket
@@ -74,14 +72,44 @@ func (u *upload) Write(p []byte) (n int, err error) {
 	return n, u.err
 }
 
+// checksum returns the Content-MD5 of the buffered part. A bucket with object lock requires it.
+func (u *upload) checksum() string {
+	sum := md5.Sum(u.part)
+	return base64.StdEncoding.EncodeToString(sum[:])
+}
+
+// sendWhole uploads the buffered part as the whole file.
+func (u *upload) sendWhole() error {
+	opts := minio.PutObjectOptions{ServerSideEncryption: u.t.encryption, DisableContentSha256: true}
+	return u.t.do(u.ctx, func(c *minio.Core) error {
+		body := bytes.NewReader(u.part)
+		_, err := c.PutObject(u.ctx, u.t.name, u.key, body, body.Size(), u.checksum(), "", opts)
+		return err
+	})
+}
+
+// begin starts a multipart upload.
+func (u *upload) begin() error {
+	opts := minio.PutObjectOptions{ServerSideEncryption: u.t.encryption}
+	return u.t.do(u.ctx, func(c *minio.Core) (err error) {
+		u.id, err = c.NewMultipartUpload(u.ctx, u.t.name, u.key, opts)
+		return err
+	})
+}
+
 // send uploads the buffered part.
 func (u *upload) send() error {
 	if len(u.sent) == maxParts {
 		return fmt.Errorf("the file exceeds %d GiB, the limit in a bucket; save it in a directory", maxParts*u.t.partBytes>>30)
 	}
-	sum := md5.Sum(u.part)
+	if u.id == "" {
+		err := u.begin()
+		if err != nil {
+			return err
+		}
+	}
 	opts := minio.PutObjectPartOptions{
-		Md5Base64:            base64.StdEncoding.EncodeToString(sum[:]),
+		Md5Base64:            u.checksum(),
 		DisableContentSha256: true, // over plain HTTP it needs signed chunks, which not all servers support
 	}
 	return u.t.do(u.ctx, func(c *minio.Core) error {
@@ -96,6 +124,9 @@ func (u *upload) send() error {
 
 // complete sends the last part and makes the file visible.
 func (u *upload) complete() error {
+	if u.id == "" {
+		return u.sendWhole()
+	}
 	if err := u.send(); err != nil {
 		return err
 	}

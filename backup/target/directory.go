@@ -32,6 +32,9 @@ func (t directory) Put(ctx context.Context, name string, write func(io.Writer) e
 		return t.explain(err)
 	}
 	return t.explain(files.Write(t.path(name), func(w io.Writer) error {
+		if f, ok := w.(*os.File); ok {
+			t.share(f)
+		}
 		if err := write(contextWriter{ctx, w}); err != nil {
 			return err
 		}
@@ -48,7 +51,8 @@ func (t directory) makeParents(name string) error {
 	if err := t.makeParents(parent); err != nil {
 		return err
 	}
-	if err := os.Mkdir(t.path(parent), 0o700); errors.Is(err, fs.ErrExist) {
+	err := t.makeDir(parent)
+	if errors.Is(err, fs.ErrExist) {
 		return nil
 	} else if err != nil {
 		return err
@@ -77,6 +81,9 @@ func (t directory) explain(err error) error {
 	switch {
 	case errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT):
 		return fmt.Errorf("%w: free space in %s, or keep fewer backups", err, string(t))
+	case errors.Is(err, fs.ErrPermission):
+		return fmt.Errorf("%w: if several users share %s, give it and its content a common group, "+
+			"the directories the mode 2770, and the files 640", err, string(t))
 	case errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("%w: create or mount the directory %s", err, string(t))
 	}

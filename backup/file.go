@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"unicode/utf8"
 
 	"filippo.io/age"
@@ -93,34 +94,70 @@ func ParsePassPhrase(file []byte) (*Secret, error) {
 }
 
 // ParseKeys parses the content of an age key file: either private keys, as age-keygen writes them, or public keys. The
-// file may have a byte order mark, UTF-16, CRLF, and blanks around its lines.
+// file may have a byte order mark, UTF-16, CRLF, comments, and blanks around its lines. An error names the line, but
+// never has its text.
 func ParseKeys(file []byte) (*Secret, error) {
 	text, err := input.Decode(file)
 	if err != nil {
 		return nil, fmt.Errorf("read the key file: %w", err)
 	}
-	file = nil
-	for line := range bytes.Lines(text) {
-		file = append(append(file, input.Secret(string(line))...), '\n')
-	}
-	ids, err := age.ParseIdentities(bytes.NewReader(file))
-	if err != nil {
-		recipients, rerr := age.ParseRecipients(bytes.NewReader(file))
-		if rerr != nil {
-			return nil, errors.New("the key file contains no private or public age keys; create one with age-keygen")
+	s := &Secret{}
+	for i, line := range strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text)), "\n") {
+		line, _, _ = strings.Cut(line, "#")
+		err := s.addKey(input.Secret(line))
+		if err != nil {
+			return nil, fmt.Errorf("line %d %w", i+1, err)
 		}
-		return &Secret{recipients: recipients}, nil
-	}
-	s := &Secret{identities: ids}
-	for _, id := range ids {
-		switch id := id.(type) {
-		case *age.X25519Identity:
-			s.recipients = append(s.recipients, id.Recipient())
-		case *age.HybridIdentity:
-			s.recipients = append(s.recipients, id.Recipient())
+		if len(s.identities) != 0 && len(s.identities) != len(s.recipients) {
+			return nil, fmt.Errorf("line %d mixes private and public keys; keep each kind in a file of its own", i+1)
 		}
+	}
+	if len(s.recipients) == 0 {
+		return nil, errors.New("the key file contains no private or public age keys; create one with age-keygen")
 	}
 	return s, nil
+}
+
+// addKey adds the key of a line, unless the line is empty. It drops the errors of age, which can quote the line.
+func (s *Secret) addKey(line string) error {
+	if line == "" {
+		return nil
+	}
+	recipients, err := age.ParseRecipients(strings.NewReader(line))
+	if err == nil {
+		s.recipients = append(s.recipients, recipients...)
+		return nil
+	}
+	ids, err := age.ParseIdentities(strings.NewReader(line))
+	if err != nil {
+		return errors.New(keyMistake(strings.ToLower(line)))
+	}
+	s.identities = append(s.identities, ids...)
+	switch id := ids[0].(type) {
+	case *age.X25519Identity:
+		s.recipients = append(s.recipients, id.Recipient())
+	case *age.HybridIdentity:
+		s.recipients = append(s.recipients, id.Recipient())
+	}
+	return nil
+}
+
+// keyMistake says why a line, in lower case, is no key.
+func keyMistake(line string) string {
+	has := func(part string) bool { return strings.Contains(line, part) }
+	switch {
+	case has("ssh-") || has("openssh"):
+		return "is an SSH key, which Sett does not support; create a key with age-keygen"
+	case has(ageMagic) || has("age encrypted file"):
+		return "begins an encrypted file; if it has the keys, decrypt it with age -d"
+	case has("age-plugin-"):
+		return "is a key for a plugin of age, which Sett does not support; create a key with age-keygen"
+	case !has("age1") && !has("age-secret-key-"):
+		return "is no age key: a public one begins with age1, a private one with AGE-SECRET-KEY-, and a comment with #"
+	case strings.ContainsAny(line, " \t\"',;:="):
+		return "has other text beside a key; write each key alone on its line"
+	}
+	return "has an age key that is truncated, mistyped or not from age-keygen; copy it again"
 }
 
 // Encrypt returns a writer that encrypts into w. Closing it completes the stream but does not close w.

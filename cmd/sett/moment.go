@@ -6,33 +6,48 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/backups"
 	"github.com/settkv/sett/internal/storage/archive"
 )
 
 const targetHelp = `A TARGET is the backup-target of a cluster: a directory or s3://BUCKET/PREFIX. The command
-finds the files of the newest saved change there, or with --at those of that moment.`
+finds the files of the newest saved change there, or those of --at or --revision.`
 
 // sourceFlags are the flags of a command that reads a chain of files, or a moment at a backup target.
 type sourceFlags struct {
 	*secretFlags
 	app         *app
 	at, cluster string
+	revision    string
+	into        *client.Client // of the cluster that is restored; may be nil
 }
 
 func (a *app) addSourceFlags(cmd *cobra.Command) *sourceFlags {
 	s := &sourceFlags{secretFlags: addSecretFlags(cmd), app: a}
 	cmd.Flags().Var((*nonEmpty)(&s.at), "at", "with a TARGET: take the data as it was at this time, "+timeExamples)
+	cmd.Flags().Var((*nonEmpty)(&s.revision), "revision", "with a TARGET: take the data as it was at this revision")
 	cmd.Flags().Var((*nonEmpty)(&s.cluster), "from-cluster", "with a TARGET that several clusters have used: the beginning of one's id")
 	return s
 }
 
 // moment parses the flags. A duration counts back from this machine's clock, because the cluster may be lost.
 func (s *sourceFlags) moment() (m backups.Moment, err error) {
-	if m.Cluster = s.cluster; s.at == "" {
+	m = backups.Moment{Cluster: s.cluster, Into: s.into}
+	switch {
+	case s.at != "" && s.revision != "":
+		return m, usagef("--at can't be combined with --revision")
+	case s.revision != "":
+		m.Revision, err = parseRevision("--revision", s.revision)
+		return m, err
+	case s.at == "":
 		return m, nil
 	}
 	if m.At, err = localTime(s.at, time.Now()); err != nil {
+		if rev, bad := input.Revision(s.at); bad == nil {
+			err = fmt.Errorf("%w; for a revision, use --revision %d", err, rev)
+		}
 		return m, usagef("bad value %q for --at: %w", s.at, err)
 	}
 	if time.Until(m.At) > time.Minute {
@@ -54,9 +69,11 @@ func (s *sourceFlags) chain(args []string) (c *backups.Chain, err error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case c == nil && m != backups.Moment{}:
-		return nil, usagef("--at and --from-cluster need one TARGET, but %s is no directory or bucket with scheduled backups", backups.Printable(args[0]))
+	case c == nil && s.at+s.revision+s.cluster != "":
+		return nil, usagef("--at, --revision and --from-cluster need one TARGET, "+
+			"but %s is no directory or bucket with scheduled backups", backups.Printable(args[0]))
 	case c == nil:
+		s.app.warnOf(backups.ChangesBeside(s.cmd.Context(), args[len(args)-1], secret))
 		return s.files(args, secret)
 	}
 	p := c.Plan
@@ -65,7 +82,18 @@ func (s *sourceFlags) chain(args []string) (c *backups.Chain, err error) {
 	if p.End.Time.Before(m.At) {
 		fmt.Fprintln(s.app.err, "sett: the target has no later change up to the time of --at")
 	}
+	s.app.warnOf(c.Warning)
 	return c, nil
+}
+
+// chainFor is like chain, but also compares a target with the cluster that is to be restored.
+func (s *sourceFlags) chainFor(conn *connection, args []string) (c *backups.Chain, err error) {
+	s.into, err = conn.dial()
+	if err != nil {
+		return nil, err
+	}
+	defer s.into.Close()
+	return s.chain(args)
 }
 
 func shownMoment(p archive.Point) string { return p.Time.Local().Format(archive.TimeFormat) }

@@ -1,12 +1,9 @@
 package main
 
 import (
-	"context"
-	"fmt"
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -14,39 +11,14 @@ import (
 	"github.com/settkv/sett/backup/diff"
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/cli/backups"
-	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/check"
 )
 
 func TestRestoreFromATarget(t *testing.T) {
 	t.Parallel()
 	target := t.TempDir()
-	_, addr := serveNode(t, t.TempDir(), "--id", "n1", "--backup-target", target, "--backup-changes-interval", "250ms")
-	env := []string{"SETT_ENDPOINTS=" + addr, "SETT_TIMEOUT=1m"}
-	// try checks the exit code of a command line, and returns the matches of a pattern in its output and its messages.
-	try := func(line string, code int, pattern string) ([]string, error) {
-		r := runNoted(t, "", env, strings.Fields(strings.ReplaceAll(line, "TARGET", target))...)
-		found := regexp.MustCompile(pattern).FindStringSubmatch(r.out + r.stderr)
-		if r.code != code || found == nil {
-			return nil, fmt.Errorf("%s: %+v, want exit code %d and %s", line, r, code, pattern)
-		}
-		return found, nil
-	}
-	run := func(line string, code int, pattern string) {
-		t.Helper()
-		_, err := try(line, code, pattern)
-		check.Must(t, err)
-	}
-	await := func(line, pattern string) (found []string) {
-		t.Helper()
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		defer cancel()
-		check.Must(t, blackbox.Await(ctx, "the backup", func(context.Context) (err error) {
-			found, err = try(line, exitDone, pattern)
-			return err
-		}))
-		return found
-	}
+	o := newSavingOperator(t, target)
+	run, await := o.run, o.await
 	await("snapshot list TARGET", "any moment")
 	for _, put := range []string{"a/1 old", "a/2 old --ttl 1h", "b old"} {
 		run("put "+put, exitDone, "")

@@ -30,6 +30,9 @@ nodes switch at the same moment. Until then the old data is served, and it stays
 restore fails. A FILE may be an address s3://BUCKET/KEY, or - for standard input.
 
 ` + targetHelp + `
+A moment that the target hasn't reached is an error if the cluster has later changes.
+
+On a terminal the command shows what would change, and asks unless --yes is given.
 
 With --prefix only keys with that prefix change: keys that differ from the backup are
 put or deleted in ordinary transactions, and the history of all keys is kept. With
@@ -51,6 +54,7 @@ Tokens, policies, quotas and settings stay as they are; sett node restore brings
 	cmd.Flags().BoolVar(&options.KeepRevisions, "keep-revisions", false, "keep revisions and renewable leases, to move the data to a new cluster")
 	cmd.Flags().BoolVar(&part.missingOnly, "missing-only", false, "restore only the keys that are absent")
 	cmd.Flags().BoolVar(&part.list, "list", false, "with --dry-run: name each key that would change")
+	yes := cmd.Flags().BoolP("yes", "y", false, "don't show the changes and ask on a terminal")
 	source := a.addSourceFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		partial := part.prefix != "" || part.missingOnly
@@ -60,7 +64,7 @@ Tokens, policies, quotas and settings stay as they are; sett node restore brings
 		if options.KeepRevisions && partial {
 			return usagef("--keep-revisions replaces all data, so it can't be combined with --prefix or --missing-only")
 		}
-		chain, err := source.chain(args)
+		chain, err := source.chainFor(conn, args)
 		if err != nil {
 			return err
 		}
@@ -70,6 +74,16 @@ Tokens, policies, quotas and settings stay as they are; sett node restore brings
 		if partial && !part.dryRun {
 			remove, err := chain.Spool(cmd.Context(), "a restore of some keys")
 			defer remove()
+			if err != nil {
+				return err
+			}
+		}
+		if !part.dryRun && !*yes && a.canAsk() {
+			remove, err := chain.Spool(cmd.Context(), "a restore without --yes")
+			defer remove()
+			if err == nil {
+				err = conn.confirmRestore(chain, part)
+			}
 			if err != nil {
 				return err
 			}

@@ -1,10 +1,8 @@
 package main
 
 import (
-	"bufio"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"strings"
@@ -13,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -68,13 +65,9 @@ func (c *connection) undoIfConfirmed(q kv.Undo) error {
 	if err != nil || preview.Changed() == 0 {
 		return err
 	}
-	fmt.Fprint(c.app.err, "Go on? [y/N] ")
-	line, err := bufio.NewReader(c.app.in).ReadString('\n')
-	if !isTerminal(c.app.in) || err != nil { // no typed line end is on the screen
-		fmt.Fprintln(c.app.err)
-	}
-	if answer := input.Word(line); answer != "y" && answer != "yes" {
-		return errors.New("nothing was changed; answer y, or give --yes")
+	err = c.app.confirm()
+	if err != nil {
+		return err
 	}
 	q.DryRun, q.From, q.To, q.Since, q.Until = false, preview.From, preview.To, time.Time{}, time.Time{}
 	_, err = c.undo(q, 0, &preview)

@@ -36,6 +36,11 @@ type Chain struct {
 	Plan    *archive.Plan
 	archive *archive.Archive
 	setup   *manifest.Setup // the newest one that was read
+
+	// Warning is empty unless a restore of the chain is likely to lack changes that the user expects.
+	Warning string
+	// Header is that of the last backup that was read.
+	Header kv.BackupHeader
 }
 
 // Find returns the chain of the files at the addresses. It checks that they exist, so that a misspelled name does not
@@ -153,6 +158,7 @@ func (c *Chain) read(ctx context.Context, full bool, tee io.Writer, use func(*ba
 		return r.blame(0, err)
 	}
 	err = use(b)
+	c.Header = b.Header()
 	if b.Err() != nil {
 		return r.blame(b.FileOffset(), b.Err())
 	}
@@ -163,6 +169,9 @@ func (c *Chain) read(ctx context.Context, full bool, tee io.Writer, use func(*ba
 type fileError struct{ name, cause string }
 
 func (e *fileError) Error() string { return e.name + ": " + e.cause }
+
+// IsUnreadable reports whether err means that a file of a chain is unreadable or corrupt.
+func IsUnreadable(err error) bool { return errors.As(err, new(*fileError)) }
 
 // chainReader reads the content of the files as one stream. It opens a file when it needs its first byte, because servers
 // close downloads that nobody reads.

@@ -12,20 +12,26 @@ import (
 
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/backup/target"
+	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/storage/archive"
+	"github.com/settkv/sett/kv"
 )
 
 // Moment selects a state in the scheduled backups at a target.
 type Moment struct {
 	// At is zero for the newest state.
 	At time.Time
-	// Cluster is the beginning of a cluster's id. It may be empty if only one cluster has backups.
+	// Revision replaces At, unless it is 0.
+	Revision kv.Revision
+	// Cluster is the beginning of a cluster's id. It may be empty if the choice is plain.
 	Cluster string
+	// Into is a client of the cluster that the state is for. It may be nil.
+	Into *client.Client
 }
 
 // FindMoment returns the chain that restores a moment from the target at address. It returns nil if address is a file, or has no
-// scheduled backups.
+// scheduled backups. It rejects a moment that the target hasn't reached, if m.Into has later changes up to that moment.
 func FindMoment(ctx context.Context, address string, m Moment, secret *backup.Secret) (*Chain, error) {
 	t := openTarget(ctx, address)
 	if t == nil {
@@ -35,29 +41,50 @@ func FindMoment(ctx context.Context, address string, m Moment, secret *backup.Se
 	if len(fulls) == 0 {
 		return nil, err
 	}
-	cluster, err := m.choose(fulls)
+	into, err := m.destination(ctx)
 	if err != nil {
 		return nil, err
 	}
 	c := &Chain{secret: secret}
-	if c.archive, err = archive.Open(ctx, archive.Series{Target: t, Cluster: cluster}, secret); err == nil {
-		c.Plan, err = c.archive.Plan(ctx, m.At)
+	c.archive, err = chooser{Moment: m, target: t, secret: secret, into: into}.choose(ctx, clustersOf(fulls))
+	if err != nil {
+		return nil, err
 	}
+	c.Plan, err = m.plan(ctx, c.archive)
 	if errors.As(err, new(*archive.GapError)) {
 		return nil, fmt.Errorf("%w (--at)", err)
 	} else if err != nil {
 		return nil, inArchive(err)
 	}
+	c.Warning, err = c.checkReach(ctx, m, into)
+	if err != nil {
+		return nil, err
+	}
 	full := c.Plan.Full.Name()
 	c.files = []backupFile{{name: Printable(full), open: func(ctx context.Context) (io.ReadCloser, error) { return t.Open(ctx, full) }}}
 	if c.Plan.Journals() > 0 {
 		c.files = append(c.files, backupFile{name: Printable(address), open: func(ctx context.Context) (io.ReadCloser, error) {
-			r, w := io.Pipe()
-			go func() { _ = w.CloseWithError(inArchive(c.Plan.WriteChanges(ctx, w))) }()
-			return r, nil
+			return changesOf(ctx, c.Plan), nil
 		}})
 	}
 	return c, nil
+}
+
+// newest reports whether m selects the newest state.
+func (m Moment) newest() bool { return m.At.IsZero() && m.Revision == 0 }
+
+func (m Moment) plan(ctx context.Context, a *archive.Archive) (*archive.Plan, error) {
+	if m.Revision != 0 {
+		return a.PlanRevision(ctx, m.Revision)
+	}
+	return a.Plan(ctx, m.At)
+}
+
+// changesOf returns the incremental backups that continue a plan's full backup.
+func changesOf(ctx context.Context, p *archive.Plan) io.ReadCloser {
+	r, w := io.Pipe()
+	go func() { _ = w.CloseWithError(inArchive(p.WriteChanges(ctx, w))) }()
+	return r
 }
 
 // findSetup reads the newest setup of the chain's target, if it has one.
@@ -91,26 +118,6 @@ func openTarget(ctx context.Context, address string) target.Target {
 	}
 	t, _ := target.Open(address, os.Getenv)
 	return t
-}
-
-// choose returns the only cluster that m can mean. It doesn't take the newest: after a loss, that is often an empty one.
-func (m Moment) choose(fulls []archive.File) (cluster string, err error) {
-	var named, all []string
-	for _, id := range clustersOf(fulls) {
-		own := slices.DeleteFunc(slices.Clone(fulls), func(f archive.File) bool { return f.Cluster != id })
-		from, to := own[0].Time.Local().Format(time.DateTime), own[len(own)-1].Time.Local().Format(time.DateTime)
-		all = append(all, fmt.Sprintf("%s (full backups from %s to %s)", Printable(id), from, to))
-		if strings.HasPrefix(id, m.Cluster) {
-			named = append(named, id)
-		}
-	}
-	switch {
-	case len(named) == 1:
-		return named[0], nil
-	case len(named) == 0:
-		return "", fmt.Errorf("no cluster's id begins with %q; the target has %s", m.Cluster, strings.Join(all, ", "))
-	}
-	return "", fmt.Errorf("choose one of the target's clusters with --from-cluster: %s", strings.Join(all, ", "))
 }
 
 func clustersOf(fulls []archive.File) (ids []string) {

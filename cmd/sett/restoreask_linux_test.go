@@ -1,0 +1,62 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/testing/long"
+)
+
+// onTerminal is like run, but on a terminal at which the user types an answer. It ignores standard output.
+func (o operator) onTerminal(line, answer string, want int, pattern string) {
+	t := o.t
+	t.Helper()
+	user, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
+	long.Need(t, "a pseudo-terminal", err, os.ErrNotExist, os.ErrPermission)
+	defer user.Close()
+	check.Must(t, unix.IoctlSetPointerInt(int(user.Fd()), unix.TIOCSPTLCK, 0))
+	number, err := unix.IoctlGetUint32(int(user.Fd()), unix.TIOCGPTN)
+	check.Must(t, err)
+	terminal, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
+	check.Must(t, err)
+	fmt.Fprintln(user, answer)
+	done := make(chan int, 1)
+	go func() {
+		defer terminal.Close()
+		done <- (&app{in: terminal, out: io.Discard, err: terminal, environ: o.env}).run(t.Context(), o.args(line))
+	}()
+	screen, _ := io.ReadAll(user) // it ends with an error when the terminal is closed
+	code := <-done
+	if code != want || !regexp.MustCompile("(?s)"+pattern).Match(screen) {
+		t.Fatalf("%s: exit code %d and %s\nwant %d and %s", line, code, screen, want, pattern)
+	}
+}
+
+func TestRestoreAsksOnATerminal(t *testing.T) {
+	t.Parallel()
+	o := newOperator(t, t.TempDir())
+	o.do("put a old", "put b old", "backup DIR/own", "put a new", "del b", "put c new")
+	writeBackupFile(t, o.dir, "foreign", backupOf(t, "staging", 0, 50, true))
+	writeBackupFile(t, o.dir, "corrupt", []byte("text"))
+	for args, want := range map[string]string{
+		"own":                      "from this cluster: revision 3.*delete  c.*add 1, change 1 and delete 1",
+		"own --prefix a":           "add 0, change 1 and delete 0",
+		"own --missing-only":       "add 1, change 0 and delete 0",
+		"foreign --keep-revisions": "another cluster, staging.*delete 2",
+	} {
+		o.onTerminal("restore DIR/"+args, "", exitOther, want+".*Go on.*nothing was changed")
+	}
+	o.onTerminal("restore DIR/corrupt", "y", exitOther, `^[^?]*corrupt: [^?]*$`)
+	o.onTerminal("restore DIR/own --dry-run", "n", exitDone, "")
+	o.run("ls", exitDone, "^a\nc\n$")
+	o.onTerminal("restore DIR/own --missing-only --yes", "n", exitDone, "")
+	o.run("ls", exitDone, "^a\nb\nc\n$")
+	o.onTerminal("restore DIR/own", "y", exitDone, "Go on")
+	o.run("ls", exitDone, "^a\nb\n$")
+}

@@ -1,0 +1,121 @@
+package backups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/settkv/sett/backup"
+	"github.com/settkv/sett/backup/target"
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/storage/archive"
+	"github.com/settkv/sett/kv"
+)
+
+// destination is the running cluster into which a moment is restored. It is zero if there is none.
+type destination struct {
+	client           *client.Client
+	id               string
+	revision, oldest kv.Revision
+}
+
+func (m Moment) destination(ctx context.Context) (destination, error) {
+	if m.Into == nil {
+		return destination{}, nil
+	}
+	// A node that has just started tells its status at once, but a read waits until it has a cluster and its data.
+	_, _, err := destination{client: m.Into}.revisionAt(ctx, time.Now().Add(-time.Hour))
+	if err != nil {
+		return destination{}, err
+	}
+	info, err := m.Into.Cluster(ctx)
+	if err != nil {
+		return destination{}, err
+	}
+	s, err := m.Into.Status(ctx)
+	return destination{client: m.Into, id: info.ID, revision: s.Revision, oldest: s.OldestRevision}, err
+}
+
+// revisionAt returns the revision that the cluster had at a time. Unless exact is set, that is an upper bound.
+func (d destination) revisionAt(ctx context.Context, at time.Time) (rev kv.Revision, exact bool, err error) {
+	rev, err = d.client.RevisionAt(ctx, at, kv.ReadOptions{})
+	switch {
+	case errors.Is(err, kv.ErrCompacted):
+		return d.oldest - 1, false, nil
+	case errors.Is(err, kv.ErrInternal) || errors.Is(err, kv.ErrInvalidArgument): // an old node, or a future time
+		return d.revision, false, nil
+	}
+	return rev, true, err
+}
+
+// checkReach compares the end of the chain with the running cluster. It returns a warning, which may be empty, or an
+// error if the chain lacks changes that were made by the time m.At.
+func (c *Chain) checkReach(ctx context.Context, m Moment, into destination) (warning string, err error) {
+	end := c.Plan.End
+	_, last := c.archive.Extent()
+	switch {
+	case into.client == nil:
+	case end.Time.Before(m.At) && last.Before(m.At):
+		return "", c.checkUnsaved(ctx, m.At, into)
+	case m.newest() && into.id == c.archive.Cluster && into.revision > end.Revision:
+		return fmt.Sprintf("the cluster has later changes, which the target lacks: revisions %d to %d; "+
+			"the restore gives the data before them", end.Revision+1, into.revision), nil
+	case end.Revision <= emptyRevision:
+		return "the backup is of a cluster that had no keys yet; check the target with sett snapshot list", nil
+	}
+	return "", nil
+}
+
+// checkUnsaved returns an error if the cluster has changes between the end of the target and the time at.
+func (c *Chain) checkUnsaved(ctx context.Context, at time.Time, into destination) error {
+	end := c.Plan.End
+	had, exact, err := into.revisionAt(ctx, at)
+	if err != nil || had <= end.Revision {
+		return err
+	}
+	// A recovered or restored cluster continues the revisions under another id. It counts if it has changed since.
+	if into.id != c.archive.Cluster {
+		before, _, err := into.revisionAt(ctx, end.Time)
+		if err != nil || !exact || before == had {
+			return err
+		}
+	}
+	state := "the cluster has later changes, and its history can't tell whether they were made by then"
+	if exact {
+		state = fmt.Sprintf("the cluster had revision %d by then; sett undo --since %s sets it back without the target",
+			had, at.Local().Format(archive.TimeFormat))
+	}
+	return fmt.Errorf("nothing was restored: the target has not reached the time of --at. It ends with revision %d "+
+		"of %s, but %s. Retry once the changes are saved (see sett status), or take the older data with --revision %[1]d",
+		end.Revision, end.Time.Local().Format(archive.TimeFormat), state)
+}
+
+// ChangesBeside returns a hint if address is a scheduled full backup whose target has later changes, and otherwise "".
+// It ignores errors, because the user may have access to that file only.
+func ChangesBeside(ctx context.Context, address string, secret *backup.Secret) string {
+	if !strings.HasPrefix(filepath.Base(address), "sett-") {
+		return ""
+	}
+	t, name, err := target.Locate(address, os.Getenv)
+	if err != nil {
+		return ""
+	}
+	fulls, _ := archive.Series{Target: t}.Fulls(ctx)
+	i := slices.IndexFunc(fulls, func(f archive.File) bool { return f.Name() == name })
+	if i < 0 || isDevice(address) {
+		return ""
+	}
+	last, _ := archive.Series{Target: t, Cluster: fulls[i].Cluster}.Last(ctx)
+	full, err := readHeader(ctx, t, name, secret)
+	if err != nil || last.Revision <= full.Revision {
+		return ""
+	}
+	return fmt.Sprintf("this file ends with revision %d, but the changes beside it reach revision %d of %s; "+
+		"to include them, name its directory instead",
+		full.Revision, last.Revision, last.Time.Local().Format(archive.TimeFormat))
+}

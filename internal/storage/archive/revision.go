@@ -1,0 +1,68 @@
+package archive
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/settkv/sett/kv"
+)
+
+// PlanRevision returns the chain that ends with exactly the revision rev.
+func (a *Archive) PlanRevision(ctx context.Context, rev kv.Revision) (*Plan, error) {
+	var next kv.Revision // of the oldest full backup after rev
+	for _, full := range slices.Backward(a.fulls) {
+		start, _, err := a.head(ctx, full)
+		if err != nil {
+			return nil, err
+		}
+		if start.Revision == rev {
+			return &Plan{Full: full, End: start, a: a}, nil
+		}
+		if start.Revision > rev {
+			next = start.Revision
+			continue
+		}
+		p, err := a.follow(ctx, full, start, time.Time{})
+		switch {
+		case err != nil:
+			return nil, err
+		case p.End.Revision >= rev:
+			return p, p.endAt(ctx, rev)
+		case next != 0:
+			return nil, fmt.Errorf("the target has a gap: it lacks revision %d; choose one up to %d, or from %d on",
+				rev, p.End.Revision, next)
+		}
+		return nil, fmt.Errorf("the target can't restore revision %d: its chain ends with revision %d of %s",
+			rev, p.End.Revision, p.End.Time.Local().Format(TimeFormat))
+	}
+	return nil, fmt.Errorf("the backups do not reach back to revision %d: the oldest one has revision %d", rev, next)
+}
+
+// endAt removes the revisions after rev, which one of the plan's journals must have.
+func (p *Plan) endAt(ctx context.Context, rev kv.Revision) error {
+	p.parts = slices.DeleteFunc(p.parts, func(j part) bool { return j.from.Revision >= rev })
+	last := &p.parts[len(p.parts)-1]
+	last.to = rev
+	_, m, err := p.a.head(ctx, last.File)
+	if err != nil {
+		return err
+	}
+	p.End = Point{Revision: rev, Time: last.Time}
+	for _, tick := range m.Ticks {
+		if tick.From <= rev {
+			p.End.Time = time.UnixMilli(int64(tick.Millis))
+		}
+	}
+	return nil
+}
+
+// Extent returns the times in the names of the oldest full backup and of the newest file.
+func (a *Archive) Extent() (first, last time.Time) {
+	last = a.fulls[len(a.fulls)-1].Time
+	if n := len(a.journals); n > 0 && a.journals[n-1].Time.After(last) {
+		last = a.journals[n-1].Time
+	}
+	return a.fulls[0].Time, last
+}

@@ -16,7 +16,7 @@ func (a *app) certCommand() *cobra.Command {
 		Long: `Create a CA in DIR, and certificates signed by it: server.pem for nodes that
 clients reach as one of the HOSTs (default localhost, 127.0.0.1 and ::1), and
 client.pem for clients. The keys are in ca-key.pem, server-key.pem and client-key.pem.
-An existing CA is reused. The certificates last a year.
+An existing CA is reused. The certificates last a year, and replace only those of sett cert.
 
   sett cert certs node1.example.com
   sett serve --tls-cert certs/server.pem --tls-key certs/server-key.pem …

@@ -29,17 +29,19 @@ the JSON form of each key, {"end":true,"count":N,"revision":R}. All come from on
 revision, even while writes continue.
 
 FILE appears once it is complete and on disk. Standard output is complete if the exit
-code is 0. The last line marks a complete export, and sett import checks it.
+code is 0. The last line marks a complete export, and sett import checks it. FILE replaces
+an earlier export of the same format, and any other file only with --force.
 
 --format etcd writes the file of etcdctl snapshot save, with all keys, leases, users and
 roles. etcdutl snapshot restore makes a cluster of etcd from it. Warnings name what etcd
 can't hold.`,
-		Args: cobra.MaximumNArgs(1),
+		Args: fileArgument(cobra.MaximumNArgs(1)),
 	}
 	var reading kv.ReadOptions
 	a.readFlags(cmd, &reading)
 	cmd.Flags().Var((*nonEmpty)(&prefix), "prefix", "only keys with this prefix")
 	cmd.Flags().StringVar(&format, "format", "sett", "sett (lines of JSON) or etcd (a snapshot of all data)")
+	force := cmd.Flags().Bool("force", false, "replace FILE even if it is no earlier export")
 	prepare(cmd, func(args []string) error {
 		switch {
 		case format != "sett" && format != "etcd":
@@ -78,6 +80,10 @@ can't hold.`,
 		path, err := input.Path(args[0])
 		if err != nil {
 			return usagef("bad value %q for FILE: %w", args[0], err)
+		}
+		err = checkExportFile(path, format)
+		if err != nil && !*force {
+			return err
 		}
 		if err := backups.WriteWhole(path, export); err != nil {
 			return err

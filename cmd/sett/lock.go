@@ -87,6 +87,8 @@ print the key and the fence, and hold the lock until a signal arrives.
 			return usagef("put -- between NAME and the command: sett lock NAME -- COMMAND")
 		case limit < 1 || limit > kv.MaxLockLimit:
 			return usagef("bad value %d for --limit: want 1 to %d", limit, kv.MaxLockLimit)
+		case h.command == nil && (h.name == "list" || h.name == "ls" || h.name == "status"):
+			a.warnOf("this takes a lock with the name " + h.name + "; sett ls NAME/ lists the claims of a lock")
 		}
 		return h.hold(func(ctx context.Context, s *client.Session, try bool) (supervise.Grant, error) {
 			m := s.Semaphore(h.name, limit)

@@ -37,7 +37,7 @@ FILE appears once it is complete, checked and on disk. It may be an address
 s3://BUCKET/KEY, or - for standard output. With --pass-file or --key-file it is encrypted.
 If a node fails meanwhile, the backup starts again at the next endpoint, unless it goes to
 standard output or a pipe.`,
-		Args: cobra.ExactArgs(1),
+		Args: fileArgument(cobra.ExactArgs(1)),
 	}
 	conn := a.connectionFlags(cmd)
 	cmd.Flags().Var((*nonEmpty)(&since), "since", "only changes after this revision, or after the backup in this file")
@@ -56,6 +56,10 @@ standard output or a pipe.`,
 		}
 		if isOutput(args[0]) && isTerminal(a.out) {
 			return usagef("standard output is a terminal, which would corrupt the backup; name a file or redirect the output, and run docker, kubectl or ssh without a terminal (no -t; docker compose exec -T)")
+		}
+		if os.SameFile(backups.Stat(args[0]), backups.Stat(cmp.Or(secrets.keyFile, secrets.passFile))) {
+			return usagef("the backup would replace %s, which has its key; save it under another name",
+				backups.Printable(args[0]))
 		}
 		base, secret, err := findBase(since, args[0], secrets)
 		if err != nil {

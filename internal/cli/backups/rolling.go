@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/settkv/sett/backup"
+	"github.com/settkv/sett/backup/target"
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/cli/survey"
 	"github.com/settkv/sett/kv"
@@ -36,6 +37,8 @@ type Rolled struct {
 	Revision kv.Revision `json:"revision"`
 	Keys     uint64      `json:"keys"`
 	Content  string      `json:"content"` // a hash that is equal on all nodes
+
+	cluster string
 }
 
 // Run saves and verifies the backups, the leader's last. It returns an error if the content of two nodes differs.
@@ -77,7 +80,7 @@ func (r *Rolling) Run(ctx context.Context) (done []Rolled, err error) {
 	}
 	if r.Keep > 0 {
 		for _, o := range done {
-			if err := r.prune(o); err != nil {
+			if err := r.prune(ctx, o); err != nil {
 				return nil, err
 			}
 		}
@@ -115,6 +118,11 @@ func (r *Rolling) save(ctx context.Context, n survey.Node, rev kv.Revision) (one
 	err = WriteWhole(one.File, func(w io.Writer) error {
 		report, err := s.To(ctx, w)
 		one.Keys = report.Keys
+		one.cluster = report.ClusterID
+		if err == nil && exists(one.File) && !r.owns(ctx, one.File, one.cluster, rev) {
+			return fmt.Errorf("%s exists, and is no backup of this cluster; move it away, or use another directory",
+				Printable(one.File))
+		}
 		return err
 	})
 	one.Content = fmt.Sprintf("%x", sum.Sum(nil))
@@ -128,8 +136,22 @@ func hashEntry(h hash.Hash, e *kv.BackupEntry) {
 	h.Write(it.Value)
 }
 
-// prune deletes the oldest backups of a node.
-func (r *Rolling) prune(newest Rolled) error {
+// owns reports whether the file at path is a full backup of a cluster's revision. A job with a public key can't read
+// its own files, so it owns every encrypted one.
+func (r *Rolling) owns(ctx context.Context, path, cluster string, rev kv.Revision) bool {
+	dir, name, err := target.Locate(path, os.Getenv)
+	if err != nil || isDevice(path) {
+		return false
+	}
+	h, err := readHeader(ctx, dir, name, r.Secret)
+	if errors.Is(err, backup.ErrEncrypted) {
+		return r.Secret != nil
+	}
+	return err == nil && h.ClusterID == cluster && h.Base == 0 && h.Revision == rev
+}
+
+// prune deletes the oldest backups of a node. It keeps those of other clusters: after a loss, they have the only copy.
+func (r *Rolling) prune(ctx context.Context, newest Rolled) error {
 	entries, err := os.ReadDir(r.Dir)
 	if err != nil {
 		return err
@@ -139,7 +161,11 @@ func (r *Rolling) prune(newest Rolled) error {
 	for _, e := range entries {
 		name, ok := strings.CutPrefix(e.Name(), newest.Node+"-")
 		name, whole := strings.CutSuffix(name, Suffix)
-		if _, err := strconv.ParseUint(name, 10, 64); !ok || !whole || err != nil || e.Name() == filepath.Base(newest.File) {
+		rev, err := strconv.ParseUint(name, 10, 64)
+		if !ok || !whole || err != nil || e.Name() == filepath.Base(newest.File) {
+			continue
+		}
+		if !r.owns(ctx, filepath.Join(r.Dir, e.Name()), newest.cluster, kv.Revision(rev)) {
 			continue
 		}
 		info, err := e.Info()

@@ -1,20 +1,41 @@
 package backups
 
 import (
+	"bytes"
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/settkv/sett/backup"
+	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/kv"
 )
 
-// The newest backups are kept, also those of a new cluster, whose revisions are low again.
+// headerOnly is a backup without keys.
+type headerOnly struct {
+	kv.Backup
+	header kv.BackupHeader
+}
+
+func (b headerOnly) Header() kv.BackupHeader { return b.header }
+func (headerOnly) Next() bool                { return false }
+func (headerOnly) Err() error                { return nil }
+
+// The newest backups are kept, even if their revisions are lower.
 func TestPruneKeepsTheNewest(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for age, name := range []string{"n1-7.backup", "n1-5.backup", "n1-900.backup", "n1-100.backup", "n1-x.backup", "n1-1-3.backup", "n2-1.backup"} {
 		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, nil, 0o600); err != nil {
+		rev, _ := strconv.Atoi(strings.TrimSuffix(name[len("n1-"):], Suffix))
+		var file bytes.Buffer
+		_, err := backup.Write(&file, headerOnly{header: kv.BackupHeader{Revision: kv.Revision(max(rev, 1))}})
+		check.Must(t, err)
+		if err := os.WriteFile(path, file.Bytes(), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		if err := os.Chtimes(path, time.Time{}, time.Unix(1_700_000_000-int64(age), 0)); err != nil {
@@ -23,7 +44,7 @@ func TestPruneKeepsTheNewest(t *testing.T) {
 	}
 	r := Rolling{Dir: dir, Keep: 2}
 	// The one that was just made is kept, although the clock was set back before.
-	if err := r.prune(Rolled{Node: "n1", File: filepath.Join(dir, "n1-900.backup")}); err != nil {
+	if err := r.prune(t.Context(), Rolled{Node: "n1", File: filepath.Join(dir, "n1-900.backup")}); err != nil {
 		t.Fatal(err)
 	}
 	left, err := filepath.Glob(filepath.Join(dir, "*"))

@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"cmp"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -23,16 +24,25 @@ import (
 const (
 	authorityLife   = 10 * 365 * 24 * time.Hour
 	certificateLife = 365 * 24 * time.Hour
+	backdating      = time.Hour // other clocks may be behind
 )
 
 // Make writes certificates for a server with these hosts and for a client to dir. hosts must not be empty.
+// It replaces only certificates that it has made, and never an authority.
 func Make(dir string, hosts []string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	err := cmp.Or(checkOwn(dir, "server"), checkOwn(dir, "client"))
+	if err != nil {
 		return err
 	}
 	caFile, caKeyFile := filepath.Join(dir, "ca.pem"), filepath.Join(dir, "ca-key.pem")
 	ca, err := input.KeyPair(caFile, caKeyFile)
 	if errors.Is(err, os.ErrNotExist) {
+		if exists(caFile) || exists(caKeyFile) {
+			return fmt.Errorf("%s has half of an authority: %w; put that file back, or use another directory", dir, err)
+		}
 		err = writeCertificate(dir, "ca", &x509.Certificate{
 			Subject: pkix.Name{CommonName: "Sett development authority"}, NotAfter: time.Now().Add(authorityLife),
 			IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
@@ -64,13 +74,41 @@ func Make(dir string, hosts []string) error {
 	}, &ca)
 }
 
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
+// checkOwn returns an error if dir has a certificate or a key of this name that Make has not written. Other tools use
+// the same names and perhaps the same authority, so it goes by the period of validity.
+func checkOwn(dir, name string) error {
+	path, key := filepath.Join(dir, name+".pem"), filepath.Join(dir, name+"-key.pem")
+	if !exists(path) {
+		path = key
+	}
+	if !exists(path) {
+		return nil
+	}
+	text, err := input.ReadText(path)
+	if err != nil {
+		return err
+	}
+	if block, _ := pem.Decode(text); block != nil {
+		c, err := x509.ParseCertificate(block.Bytes)
+		if err == nil && c.NotAfter.Sub(c.NotBefore).Round(time.Minute) == certificateLife+backdating {
+			return nil
+		}
+	}
+	return fmt.Errorf("%s exists, and is no certificate of sett cert; move it away, or use another directory", path)
+}
+
 // writeCertificate completes and signs a certificate, and writes it and its new key to dir. Without ca it signs itself.
 func writeCertificate(dir, name string, c *x509.Certificate, ca *tls.Certificate) error {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return err
 	}
-	c.NotBefore = time.Now().Add(-time.Hour) // other clocks may be behind
+	c.NotBefore = time.Now().Add(-backdating)
 	parent, signer := c, crypto.PrivateKey(key)
 	if ca != nil {
 		parent, signer = ca.Leaf, ca.PrivateKey

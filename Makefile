@@ -30,7 +30,7 @@ CONFORMANCE_SERVER ?= $(CURDIR)/bin/etcd
 .PHONY: help build release release-test publish ci lint-workflows package-test cross run check lint test test-long race fault soak conformance mutants smoke chart-test bench bench-etcd image clean
 
 help: ## list the commands
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 build: ## compile bin/sett, static
 	CGO_ENABLED=0 GOOS=$(GOOS) GOARCH=$(GOARCH) $(GO) build -trimpath -buildvcs=false -ldflags "$(STRIP_FLAGS) -X main.version=$(VERSION)" -o $(BINARY) ./cmd/sett
@@ -52,6 +52,10 @@ $(NFPM): scripts/nfpm/go.mod
 
 package-test: ## install, run, upgrade and remove the packages in a throw-away root; needs root
 	TEST_LONG=1 bash scripts/package-test.sh
+
+.PHONY: s3-test
+s3-test: build ## back up to and restore from Ceph's S3 server, which it unpacks from Debian 12's packages
+	bash scripts/s3-test.sh
 
 cross: ## compile sett and the client for macOS and Windows; nothing is run
 	for target in darwin/arm64 darwin/amd64 windows/amd64; do \

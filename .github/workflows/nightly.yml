@@ -21,3 +21,12 @@ jobs:
         with: {go-version: "1.26", check-latest: true, cache: false}
       # Most faults need root. The soak test draws a new seed, and prints it.
       - run: sudo env "PATH=$PATH" make ${{ matrix.target }} SOAK='-duration 2h'
+  s3:
+    runs-on: ubuntu-24.04
+    container: golang:1.26-bookworm
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with: {persist-credentials: false}
+      # The checkout belongs to another user than the container's.
+      - run: git config --global --add safe.directory "$PWD" && apt-get update && make s3-test

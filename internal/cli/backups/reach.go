@@ -91,7 +91,8 @@ func (c *Chain) checkUnsaved(ctx context.Context, at time.Time, into destination
 			had, at.Local().Format(archive.TimeFormat))
 	}
 	return fmt.Errorf("nothing was restored: the target has not reached the time of --at. It ends with revision %d "+
-		"of %s, but %s. Retry once the changes are saved (see sett status), or take the older data with --revision %[1]d",
+		"of %s, but %s. Retry once the changes are saved (see sett status), "+
+		"or take the older data with --revision %[1]d",
 		end.Revision, end.Time.Local().Format(archive.TimeFormat), state)
 }
 

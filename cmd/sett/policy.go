@@ -67,9 +67,16 @@ body of PUT /v1/auth/policies/NAME. Only that form has ranges of keys.`,
 	cmd.Flags().StringArrayVar(&allow, "allow", nil, "PREFIX=PERMISSIONS")
 	cmd.Flags().StringSliceVar(&cluster, "cluster", nil, "permissions on the cluster")
 	cmd.Flags().VarP((*nonEmpty)(&file), "file", "f", "read the policy from this JSON file; - is standard input")
+	yes := cmd.Flags().BoolP("yes", "y", false, "don't ask on a terminal before a policy without permissions is stored")
 	var p kv.Policy
 	prepare(cmd, func(args []string) (err error) {
 		switch {
+		case file == "" && len(allow)+len(cluster) == 0 && !*yes && a.canAsk(): // sett undo can't bring a policy back
+			a.warnOf("without --allow or --cluster, this removes all permissions of the policy " + shownName(args[0]))
+			p, err = policyOfFlags(args[0], nil, nil)
+			if err == nil {
+				err = a.confirm()
+			}
 		case file == "":
 			p, err = policyOfFlags(args[0], allow, cluster)
 		case len(allow)+len(cluster) > 0:

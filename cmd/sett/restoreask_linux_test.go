@@ -60,3 +60,12 @@ func TestRestoreAsksOnATerminal(t *testing.T) {
 	o.onTerminal("restore DIR/own", "y", exitDone, "Go on")
 	o.run("ls", exitDone, "^a\nb\n$")
 }
+
+func TestEmptyPolicyIsConfirmedOnATerminal(t *testing.T) {
+	t.Parallel()
+	o := newOperator(t, "")
+	o.onTerminal("policy put p --allow shop/=read", "n", exitDone, "")
+	o.onTerminal("policy put p", "n", exitOther, "removes all permissions.*nothing was changed")
+	o.run("policy get p", exitDone, "shop/")
+	o.onTerminal("policy put p", "y", exitDone, "allows nothing")
+}

@@ -62,6 +62,14 @@ func (c *Client) Compact(ctx context.Context, rev kv.Revision) (kv.Compaction, e
 	return kv.Compaction(res), err
 }
 
+// CompactAll deletes all history that no pin protects. If the result has Erased, that includes the values which the
+// newest revision has replaced or deleted.
+func (c *Client) CompactAll(ctx context.Context) (kv.Compaction, error) {
+	var res wire.Compaction
+	err := c.call(ctx, change(http.MethodPost, "/v1/compact", map[string]string{"at": "now"}), &res)
+	return kv.Compaction(res), err
+}
+
 // Pin protects the history from rev on from compaction for ttl, which is at most kv.MaxPinTTL.
 func (c *Client) Pin(ctx context.Context, rev kv.Revision, ttl time.Duration, o OnceOptions) (kv.Pin, error) {
 	r := change(http.MethodPost, "/v1/pins", wire.HoldHistory{Revision: rev, TTL: wire.TTL(ttl)})

@@ -60,6 +60,7 @@ func (c *Client) Undo(ctx context.Context, q kv.Undo, each func(kv.UndoKey)) (re
 	}
 	setSelection(r.query, &q.Selection)
 	setFlag(r.query, "overwrite", q.Overwrite)
+	setFlag(r.query, "strict", q.Strict) // a node that lacks it rejects the request
 	a, err := c.open(ctx, r)
 	if err != nil {
 		return res, needsUpgrade(err, "undo changes")

@@ -32,6 +32,7 @@ var appliers = [...]func(*batch, *codec.Decoder) (Result, error){
 	command.KindRenew:       deciding((*codec.Decoder).Lease, (*batch).renew),
 	command.KindRevoke:      deciding((*codec.Decoder).Lease, (*batch).revoke),
 	command.KindEndLeases:   deciding(command.DecodeEndLeases, (*batch).expireLeases),
+	command.KindErase:       applying(command.NoBody, (*batch).erase),
 }
 
 // applying returns an applier that calls apply only if the whole body can be decoded.

@@ -85,6 +85,11 @@ func EncodeExpire(limit int) []byte { return command.OfNumbers(command.KindExpir
 // EncodePin encodes the command that keeps the history from rev on for ttl.
 func EncodePin(rev kv.Revision, ttl time.Duration) []byte { return command.EncodePin(rev, ttl) }
 
+// EncodeNamedPin is like EncodePin, but creates or replaces the pin with an id. It needs feature level 4.
+func EncodeNamedPin(id string, rev kv.Revision, ttl time.Duration) []byte {
+	return command.EncodeNamedPin(id, rev, ttl)
+}
+
 // EncodeUnpin encodes the command that ends a pin.
 func EncodeUnpin(id string) []byte { return command.OfText(command.KindUnpin, id) }
 

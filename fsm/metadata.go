@@ -28,6 +28,7 @@ const (
 	metaCompacted = "compacted" // needs the second feature level
 	metaTerms     = "terms"     // needs the third feature level
 	metaReplaced  = "replaced"  // needs the fourth feature level
+	metaErased    = "erased"    // needs the fourth feature level
 )
 
 // metadata is the replicated state other than keys. It is stored in the data store and cached in memory.
@@ -45,6 +46,7 @@ type metadata struct {
 	quotas      map[string]kv.Quota   // by directory; replaced, never changed
 	floor       kv.Revision           // revision of the last command.KindCompactOnce
 	hasFloor    bool                  // there was one; its revision can be 0
+	erased      kv.Revision           // revision of the last command.KindErase that no pin has held back
 	terms       []integrity.TermStart // the last ones, in their order; replaced, never changed
 }
 
@@ -96,6 +98,8 @@ func loadMetadata(r *engine.Reader) (*metadata, *integrity.Checkpoint, error) {
 			s.access.tokens[t.Name], s.access.names[t.Hash] = t, t.Name
 		case name == metaCompacted:
 			s.hasFloor, s.floor = true, codec.FromJSON[kv.Revision](d)
+		case name == metaErased:
+			s.erased = codec.FromJSON[kv.Revision](d)
 		case name == metaTerms:
 			s.terms = codec.FromJSON[[]integrity.TermStart](d)
 		case name == metaDigest:

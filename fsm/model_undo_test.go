@@ -85,9 +85,23 @@ func (r *modelRun) compareChanges(s kv.Selection) {
 	}
 }
 
+// onlyRepeated reports whether all changes of a key after revision last repeat its content, and have its author.
+func (o *model) onlyRepeated(key string, last kv.Revision) bool {
+	left, was := o.past[last][key]
+	for rev := last + 1; rev <= o.rev; rev++ {
+		it, is := o.past[rev][key]
+		same := was == is && bytes.Equal(left.Value, it.Value) && left.ContentType == it.ContentType &&
+			left.ExpiresAt.Equal(it.ExpiresAt) && left.Lease == it.Lease
+		if o.changed(key, rev) && (!same || o.made[rev].Author != o.made[last].Author) {
+			return false
+		}
+	}
+	return true
+}
+
 // undo describes the step of an undo for a key, or returns "" if there is none. clock decides which keys have expired.
 func (o *model) undo(q *kv.Undo, key string, clock uint64) string {
-	var first kv.Revision
+	var first, last kv.Revision
 	later := false // a change that is not selected has followed the last selected one
 	for rev := q.From; rev <= o.rev; rev++ {
 		switch {
@@ -95,6 +109,9 @@ func (o *model) undo(q *kv.Undo, key string, clock uint64) string {
 			later = later || o.changed(key, rev)
 		case first == 0 || later && !q.Overwrite:
 			first, later = rev, false
+		}
+		if o.selects(&q.Selection, key, rev) {
+			last = rev
 		}
 	}
 	before, was := o.past[first-1][key]
@@ -110,7 +127,7 @@ func (o *model) undo(q *kv.Undo, key string, clock uint64) string {
 		return "skip expired"
 	case before.Lease != 0 && !leased:
 		return "skip lease-ended"
-	case later && !q.Overwrite:
+	case later && !q.Overwrite && !o.onlyRepeated(key, last):
 		return "skip changed"
 	case !was:
 		return fmt.Sprint("remove ", now.ModRevision)

@@ -38,9 +38,10 @@ func (b *batch) dropPins(ms uint64) {
 	}
 }
 
-// pin creates a pin. Its id contains the log position of the command.
+// pin creates a pin. Unless c has an id, its id contains the log position of the command.
 func (b *batch) pin(c command.Pin) Result {
 	f, rev := b.f, c.Rev
+	renews := slices.ContainsFunc(f.metadata.pins, func(p pin) bool { return p.ID == c.ID })
 	switch {
 	case rev < f.state.Compact:
 		e := kv.NotApplied(kv.CodeCompacted, "revision %d is no longer kept; the oldest is %d", rev, f.state.Compact)
@@ -48,12 +49,16 @@ func (b *batch) pin(c command.Pin) Result {
 		return Result{Err: e}
 	case rev > f.state.Rev:
 		return b.rejectFuture(rev)
-	case len(f.metadata.pins) >= maxPins:
+	case len(f.metadata.pins) >= maxPins && !renews:
 		e := kv.NotApplied(kv.CodeOverloaded, "there are %d pins already; delete some, or wait until they end", maxPins)
 		e.RetryAfter = time.Second
 		return Result{Err: e}
 	}
 	p := pin{ID: fmt.Sprintf("pin-%d-%d", b.at.Index, b.at.Sub), Revision: rev, Made: [2]uint64{b.at.Index, b.at.Sub}}
+	if c.ID != "" {
+		p.ID = c.ID
+		b.unpin(p.ID)
+	}
 	p.Expires = f.state.Clock + min(c.TTL, uint64(kv.MaxPinTTL/time.Millisecond))
 	f.metadata.pins = append(slices.Clip(f.metadata.pins), p)
 	b.set(metaPins+p.ID, codec.EncodeJSON(p))

@@ -88,6 +88,9 @@ func (t *trimmer) step() (more bool, err error) {
 	if err != nil {
 		return false, err
 	}
+	if t.f.isErased(im.State.Compact) {
+		limit = im.State.Compact
+	}
 	if limit = t.f.holds.limit(limit); limit <= im.State.Trimmed {
 		return t.removeUnused(im)
 	}

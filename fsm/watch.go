@@ -36,6 +36,9 @@ func (f *FSM) Watch(q kv.Watch) (*Watcher, error) {
 		w.Close()
 		return nil, s.Compacted(q.From)
 	}
+	if q.From != 0 && f.isErased(q.From) {
+		w.BeginInHistory() // the events in memory still have the erased values
+	}
 	return &Watcher{w}, nil
 }
 
@@ -182,7 +185,7 @@ func (f history) readEvents(from kv.Revision, r *watch.Reading) error {
 		}
 		for c := range part.In(r.Range()) {
 			if r.Offer(c.Rev, c.Key) {
-				err = addEvent(im, r, c, oldest)
+				err = f.addEvent(im, r, c, oldest)
 			}
 			if err != nil || r.Done() {
 				return err
@@ -196,12 +199,15 @@ func (f history) readEvents(from kv.Revision, r *watch.Reading) error {
 }
 
 // addEvent adds the event of a change to r, if r admits it. oldest is the oldest revision that r may read.
-func addEvent(im *mvcc.Image, r *watch.Reading, c *mvcc.KeyChange, oldest kv.Revision) (err error) {
+func (f history) addEvent(im *mvcc.Image, r *watch.Reading, c *mvcc.KeyChange, oldest kv.Revision) (err error) {
 	var after, before *mvcc.Record
 	if c.Kind == kv.EventPut {
 		after, err = im.Changed(c, c.Rev)
 	}
 	if err == nil && r.Previous(c.Rev <= oldest) && c.Replaced != 0 {
+		if f.isErased(c.Rev) {
+			return mvcc.ErrReplacedGone(c.Rev)
+		}
 		before, err = im.Changed(c, c.Replaced)
 	}
 	if err != nil || !r.Admit(c.Key, inEvent(after), inEvent(before)) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/wire"
 )
 
@@ -16,6 +17,10 @@ func (s *Server) postCompact(ctx context.Context, x *exchange) error {
 		At string `json:"at"`
 	}
 	_, err := x.readForm(false, &f)
+	if err == nil && f.Revision == 0 && input.Word(f.At) == "now" {
+		c, err := x.session.CompactAll(ctx)
+		return x.writeResult(wire.Compaction(c), err)
+	}
 	if err == nil {
 		f.Revision, err = x.revisionInBody(ctx, f.Revision, f.At)
 	}

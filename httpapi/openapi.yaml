@@ -524,6 +524,7 @@ paths:
                 properties:
                   compacted_to: {$ref: "#/components/schemas/Revision"}
                   held_by: {type: array, description: the pins that hold it, items: {type: string}}
+                  erased: {const: true, description: "with at now: the values that this revision replaced are gone too"}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
@@ -706,6 +707,7 @@ paths:
         - {$ref: "#/components/parameters/patterns"}
         - {$ref: "#/components/parameters/author"}
         - {$ref: "#/components/parameters/overwrite"}
+        - {$ref: "#/components/parameters/strict"}
       responses:
         "200":
           description: A line with begin, one for each key, and one with end or error
@@ -735,6 +737,7 @@ paths:
         - {$ref: "#/components/parameters/patterns"}
         - {$ref: "#/components/parameters/author"}
         - {$ref: "#/components/parameters/overwrite"}
+        - {$ref: "#/components/parameters/strict"}
         - {$ref: "#/components/parameters/ignored-key"}
       responses:
         "200":
@@ -1904,6 +1907,11 @@ components:
     patterns: {name: match, in: query, description: "only keys that match one of these patterns, in which * is any bytes", schema: {type: array, items: {type: string, minLength: 1}}}
     author: {name: author, in: query, description: "only changes by this author; needs the permission audit", schema: {type: string, minLength: 1}}
     overwrite: {name: overwrite, in: query, description: also discards later changes of the same keys, schema: {$ref: "#/components/schemas/Switch"}}
+    strict:
+      name: strict
+      in: query
+      description: ends with the error precondition-failed instead of skipping keys
+      schema: {$ref: "#/components/schemas/Switch"}
     revision: {name: revision, in: query, description: reads the past, schema: {type: integer, format: int64, minimum: 1}}
     raw: {name: raw, in: query, description: "the stored bytes of one key, whatever Accept says", schema: {$ref: "#/components/schemas/Switch"}}
     request-id: {name: Sett-Request-Id, in: header, description: is echoed in the response and in the node's log, schema: {type: string, maxLength: 128}}
@@ -2330,6 +2338,7 @@ components:
         updated: {type: integer, minimum: 1}
         deleted: {type: integer, minimum: 1}
         expired: {type: integer, minimum: 1}
+        only_claims: {const: true, description: "all keys are claims of locks or elections, which an undo skips"}
         prefix: {type: string, description: the directory that has all keys}
         prefix_base64: {$ref: "#/components/schemas/Base64"}
         keys:
@@ -2355,6 +2364,7 @@ components:
         key_base64: {$ref: "#/components/schemas/Base64"}
         action: {enum: [return, revert, remove, skip]}
         reason: {enum: [changed, lease-ended, foreign-lease, expired, too-large, claim]}
+        state_at: {type: integer, description: "the revision whose state the key gets; default the one before from"}
         returned: {type: integer, minimum: 1}
         reverted: {type: integer, minimum: 1}
         removed: {type: integer, minimum: 1}
@@ -2568,7 +2578,7 @@ components:
         detail: {type: string, description: for people; says what to do}
         instance: {type: string}
         code: {$ref: "#/components/schemas/Code"}
-        reason: {type: string, description: "tells errors with the same code apart: no-lease, lease-exists, lock-held, not-holder, vacant, future-revision, forgotten, no-token"}
+        reason: {type: string, description: "tells errors with the same code apart: no-lease, lease-exists, lock-held, not-holder, vacant, future-revision, forgotten, no-token, bad-login"}
         hint: {type: string, description: "the remedy or parameter that the detail mentions: token, retry-later, readiness, same-key, timeout, pages, force, limits, parameter, unknown-parameter, unknown-route, json"}
         hint_text: {type: string, description: "the part of the detail that words the hint, for clients that replace it by their own words; absent if that is the whole detail"}
         param: {type: string, description: "the parameter of the hint, or the JSON pointer of a bad value"}

@@ -109,7 +109,7 @@ func (p params) flag(name string) bool {
 // flagParams are the boolean parameters of all routes.
 var flagParams = []string{
 	"timing", "redirect", "numbered", "previous", "reverse", "keys_only", "count_only", "all", "atomic",
-	"keys", "force", "health", "keep_revisions", "verbose", "raw", "attributed", "overwrite",
+	"keys", "force", "health", "keep_revisions", "verbose", "raw", "attributed", "overwrite", "strict",
 }
 
 // checkFlags verifies the values of the boolean parameters.

@@ -95,8 +95,8 @@ func (s *Server) routeTable() []route {
 		{name: "revision", path: "/v1/revision", methods: only(http.MethodGet, s.getRevision, "at", "consistency", "max_staleness", "min_revision")},
 		{name: "changes", path: "/v1/changes", methods: only(http.MethodGet, s.getChanges, selectionParams("kind", "limit", "key_limit")...)},
 		{name: "undo", path: "/v1/undo", methods: map[string]endpoint{
-			http.MethodGet:  {handle: s.serveUndo, params: selectionParams("overwrite")},
-			http.MethodPost: {handle: s.serveUndo, params: selectionParams("overwrite"), leader: true},
+			http.MethodGet:  {handle: s.serveUndo, params: selectionParams("overwrite", "strict")},
+			http.MethodPost: {handle: s.serveUndo, params: selectionParams("overwrite", "strict"), leader: true},
 		}},
 		{name: "leases", path: "/v1/leases", methods: map[string]endpoint{
 			http.MethodGet: {handle: s.getLeases, params: []string{"limit", "after"}}, http.MethodPost: {handle: s.postLease, leader: true},

@@ -65,6 +65,7 @@ func (s *Server) serveUndo(ctx context.Context, x *exchange) error {
 	}
 	out := pieces{x: x, size: pieceBytes}
 	q := kv.Undo{Selection: selection, Overwrite: x.params.flag("overwrite"), DryRun: isRead(x.r)}
+	q.Strict = x.params.flag("strict")
 	res, err := x.session.Undo(ctx, q, func(r kv.UndoResult) {
 		x.Header().Set("Content-Type", ndjson)
 		x.WriteHeader(http.StatusOK)

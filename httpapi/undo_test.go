@@ -96,6 +96,11 @@ func TestUndoLeavesLocksAlone(t *testing.T) {
 		{req: "POST /v1/locks/l?lease=a", status: 200}, {req: "PUT /v1/kv/live?lease=a", status: 201}, {req: "PUT /v1/kv/ended?lease=c", status: 201},
 		{req: "DELETE /v1/kv?all=1", status: 200}, {req: "DELETE /v1/leases/c", status: 204}, {req: "POST /v1/locks/l?lease=b", status: 200},
 	})
+	f.store.write(putOf("users/12", "resembles a claim"))
+	f.store.write(kv.Op{Kind: kv.OpDelete, Key: "users/12"})
+	if got := f.do(t, "GET", "/v1/changes", "").Body.String(); strings.Count(got, `"only_claims":true`) != 2 {
+		t.Errorf("want two revisions with only claims: %s", got)
+	}
 	_, keys, err := undoThrough(t, f, kv.Undo{Selection: kv.Selection{From: 5}, Overwrite: true})
 	if want := []string{"ended skip lease-ended", "l/a skip claim", "l/b skip claim", "live return"}; err != nil || !slices.Equal(keys, want) {
 		t.Errorf("%q: %v", keys, err)
@@ -166,4 +171,73 @@ func TestBadSelectionsChangeNothing(t *testing.T) {
 		{req: "GET /v1/kv/k?at=1h&revision=2", status: 400}, {req: "GET /v1/kv?prefix=a&prefix=b", status: 400},
 		{req: "POST /v1/compact", body: `{"at":"now"}`, status: 200}, {req: "GET /v1/kv/k?at=1h", status: 410, code: kv.CodeCompacted},
 	})
+}
+
+func TestUndosGoStepsBack(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	state := func() (values []string) {
+		for _, key := range []string{"a", "b", "c"} {
+			if w := f.do(t, "GET", "/v1/kv/"+key, ""); w.Code == 200 {
+				values = append(values, key+"="+w.Body.String())
+			}
+		}
+		return values
+	}
+	var states [][]string
+	for _, ops := range [][]kv.Op{
+		{putOf("a", "1"), putOf("b", "1")}, {putOf("a", "2"), putOf("b", "2")}, {putOf("a", "3"), putOf("b", "2")},
+		{deleteAll}, {putOf("a", "4"), putOf("c", "4")}, {deleteAll}, {putOf("c", "4")},
+	} {
+		states = append(states, state())
+		f.store.write(ops...)
+	}
+	for i, want := range slices.Backward(states) {
+		res, keys, err := undoThrough(t, f, undoOf(kv.Revision(i+2)))
+		if got := state(); err != nil || res.Skipped > 0 || !slices.Equal(got, want) {
+			t.Fatalf("the undo of revision %d does %q and leaves %q, want %q: %v", i+2, keys, got, want, err)
+		}
+	}
+}
+
+func TestUndoKeepsLaterWritesOfTheSameContent(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	remove := kv.Op{Kind: kv.OpDelete, Key: "deleted"}
+	f.store.write(putOf("deleted", "1"))
+	f.store.write(remove, putOf("back", "1"), putOf("foreign", "1"), putOf("undone", "1"))
+	f.store.write(putOf("deleted", "2"), putOf("back", "2"), putOf("undone", "2"))
+	f.store.write(remove, putOf("back", "1"), putOf("undone", "3"))
+	runSteps(t, f, []step{
+		{req: "PUT /v1/kv/foreign", body: "1", status: 204},
+		{req: "POST /v1/undo?revision=5&prefix=undone", status: 200},
+	})
+	res, keys, err := undoThrough(t, f, undoOf(3))
+	if err != nil || res.Skipped != 4 {
+		t.Errorf("%q: %v", keys, err)
+	}
+}
+
+func TestStrictUndoChangesAllOrNothing(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.store.write(putOf("a", "old"), putOf("b", "old"))
+	f.store.write(deleteAll)
+	f.store.onTxn = func(context.Context, kv.Txn) (kv.TxnResult, error) {
+		f.store.write(putOf("b", "new"))
+		return kv.TxnResult{}, errGoOn
+	}
+	q := undoOf(3)
+	q.Strict = true
+	for _, want := range [][]string{nil, {"b skip changed"}} { // the write comes after the plan, and then before it
+		_, keys, err := undoThrough(t, f, q)
+		if !errors.Is(err, kv.ErrPreconditionFailed) || !slices.Equal(keys, want) || f.store.Revision() != 4 {
+			t.Fatalf("%q at revision %d: %v", keys, f.store.Revision(), err)
+		}
+	}
+	q.Overwrite = true
+	res, keys, err := undoThrough(t, f, q)
+	if err != nil || res.Changed() != 2 || len(res.Revisions) != 1 {
+		t.Errorf("%+v with %q: %v", res, keys, err)
+	}
 }

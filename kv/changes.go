@@ -170,6 +170,29 @@ type RevisionSummary struct {
 	Prefix string
 	// Keys has the first keys, and at most 1 MiB of them.
 	Keys []ChangedKey
+	// OnlyClaims is set if all keys are claims of locks or elections, which an undo skips.
+	OnlyClaims bool
+}
+
+// Add counts a change, and shortens Prefix to fit its key. It leaves Keys to the caller.
+func (r *RevisionSummary) Add(k ChangedKey) {
+	directoryOf := func(key string) string { return key[:strings.LastIndexByte(key, '/')+1] }
+	if r.Count() == 0 {
+		r.Prefix = directoryOf(k.Key)
+	}
+	for !strings.HasPrefix(k.Key, r.Prefix) {
+		r.Prefix = directoryOf(r.Prefix[:len(r.Prefix)-1])
+	}
+	switch k.Kind {
+	case ChangeCreate:
+		r.Created++
+	case ChangeUpdate:
+		r.Updated++
+	case ChangeDelete:
+		r.Deleted++
+	case ChangeExpire:
+		r.Expired++
+	}
 }
 
 // Count returns the number of changed keys.

@@ -379,4 +379,6 @@ type Compaction struct {
 	To Revision
 	// HeldBy lists the ids of the pins because of which To is lower than requested.
 	HeldBy []string
+	// Erased reports that the values which revision To has replaced or deleted are unreadable too.
+	Erased bool
 }

@@ -9,6 +9,9 @@ type Undo struct {
 	Overwrite bool
 	// DryRun reports the keys, and changes nothing.
 	DryRun bool
+	// Strict makes the undo fail with ErrPreconditionFailed, and change nothing, if it would skip a key. If a key is
+	// written while an undo of several revisions runs, the undo stops, and its earlier revisions stay.
+	Strict bool
 }
 
 // Check rejects an invalid undo.
@@ -51,6 +54,9 @@ type UndoKey struct {
 	Key    string
 	Action UndoAction
 	Reason SkipReason // of UndoSkip
+	// StateAt is the revision as of which the key gets its state back. 0 means the one before UndoResult.From. Only a
+	// selection with an Author has others.
+	StateAt Revision
 }
 
 // UndoResult counts the effects of an undo.

@@ -104,6 +104,8 @@ func (s *Session) PlanUndo(ctx context.Context, q kv.Undo, w *kv.Trace) (undo.Pl
 			return visit(step)
 		})
 	}
+	pin := s.undoPinOf(&q.Selection, plan.From, plan.To)
+	plan.Pin, plan.Unpin = pin.take, pin.release
 	return plan, err
 }
 

@@ -74,6 +74,23 @@ func (s *Session) Compact(ctx context.Context, rev kv.Revision, w *kv.Trace) (kv
 	return res.Compaction, err
 }
 
+// eraseLevel is the feature level of fsm.EncodeErase.
+const eraseLevel = 4
+
+// CompactAll discards all history that no pin holds. From feature level 4 on, that includes the values which the
+// newest revision has replaced.
+func (s *Session) CompactAll(ctx context.Context, w *kv.Trace) (kv.Compaction, error) {
+	if err := s.prepare(ctx, has(kv.PermissionCompact), kv.ReadOptions{}, w); err != nil {
+		return kv.Compaction{}, notApplied(err)
+	}
+	if info := s.r.fsm.Info(); info.Level < eraseLevel {
+		return s.Compact(ctx, info.Revision, w)
+	}
+	res, err := s.command(ctx, has(kv.PermissionCompact), command{body: fsm.EncodeErase()}, idempotent, w)
+	res.Compaction.Erased = err == nil && res.Compaction.To == res.Txn.Revision
+	return res.Compaction, err
+}
+
 // CompactOnce is like Compact, but returns compacted unless rev is higher than in every earlier call that succeeded. It
 // returns the store's revision too, also with a rejection.
 func (s *Session) CompactOnce(ctx context.Context, rev kv.Revision, w *kv.Trace) (kv.Compaction, kv.Revision, error) {

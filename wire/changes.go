@@ -65,6 +65,7 @@ type RevisionSummary struct {
 	Prefix       text         `json:"prefix,omitzero"`
 	PrefixBase64 blob         `json:"prefix_base64,omitzero"`
 	Keys         []ChangedKey `json:"keys"`
+	OnlyClaims   bool         `json:"only_claims,omitzero"`
 }
 
 // ChangedKey is the JSON form of a kv.ChangedKey.
@@ -86,7 +87,7 @@ func NewChanges(c kv.Changes) Changes {
 func NewRevisionSummary(r kv.RevisionSummary) RevisionSummary {
 	f := RevisionSummary{
 		Revision: r.Revision, Attribution: newAttribution(r.Attribution),
-		Created: r.Created, Updated: r.Updated, Deleted: r.Deleted, Expired: r.Expired,
+		Created: r.Created, Updated: r.Updated, Deleted: r.Deleted, Expired: r.Expired, OnlyClaims: r.OnlyClaims,
 	}
 	f.Prefix, f.PrefixBase64 = split(r.Prefix)
 	f.Keys = mapped(r.Keys, func(k kv.ChangedKey) ChangedKey {
@@ -101,7 +102,7 @@ func (f *Changes) Changes() kv.Changes {
 	summary := func(r RevisionSummary) kv.RevisionSummary {
 		return kv.RevisionSummary{
 			Revision: r.Revision, Attribution: r.attribution(), Prefix: either(r.Prefix, r.PrefixBase64),
-			Created: r.Created, Updated: r.Updated, Deleted: r.Deleted, Expired: r.Expired,
+			Created: r.Created, Updated: r.Updated, Deleted: r.Deleted, Expired: r.Expired, OnlyClaims: r.OnlyClaims,
 			Keys: mapped(r.Keys, func(k ChangedKey) kv.ChangedKey { return kv.ChangedKey{Key: either(k.Key, k.KeyBase64), Kind: k.Kind} }),
 		}
 	}
@@ -120,6 +121,7 @@ type UndoLine struct {
 	KeyBase64 blob          `json:"key_base64,omitzero"`
 	Action    kv.UndoAction `json:"action,omitzero"`
 	Reason    kv.SkipReason `json:"reason,omitzero"`
+	StateAt   kv.Revision   `json:"state_at,omitzero"`
 
 	Returned  uint64        `json:"returned,omitzero"`
 	Reverted  uint64        `json:"reverted,omitzero"`
@@ -131,14 +133,14 @@ type UndoLine struct {
 
 // NewUndoKey returns the line for k.
 func NewUndoKey(k kv.UndoKey) UndoLine {
-	l := UndoLine{Action: k.Action, Reason: k.Reason}
+	l := UndoLine{Action: k.Action, Reason: k.Reason, StateAt: k.StateAt}
 	l.Key, l.KeyBase64 = split(k.Key)
 	return l
 }
 
 // UndoKey returns the key of a line that has an Action.
 func (l *UndoLine) UndoKey() kv.UndoKey {
-	return kv.UndoKey{Key: either(l.Key, l.KeyBase64), Action: l.Action, Reason: l.Reason}
+	return kv.UndoKey{Key: either(l.Key, l.KeyBase64), Action: l.Action, Reason: l.Reason, StateAt: l.StateAt}
 }
 
 // EndUndo returns the last line of an undo that is complete.

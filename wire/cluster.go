@@ -112,6 +112,7 @@ type (
 	Compaction struct {
 		To     kv.Revision `json:"compacted_to"`
 		HeldBy []string    `json:"held_by"`
+		Erased bool        `json:"erased,omitzero"`
 	}
 	// HoldHistory requests a pin.
 	HoldHistory struct {

@@ -19,14 +19,13 @@ func (a *app) compactCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "compact REV", Short: "Discard history before REV, except pinned revisions", Args: cobra.ExactArgs(1),
 		Long: `Discard the history before REV, except pinned revisions. Those changes can't be undone
-afterwards, whatever undo-window says. REV may be a time, such as 1h (ago) or now.`,
+afterwards, whatever undo-window says. REV may be a time, such as 1h (ago) or now.
+
+"sett compact now" also erases the values that the newest revision has replaced or deleted,
+such as a secret. Backups keep their copies.`,
 	}
 	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
-		rev, err := revisionOrTime(ctx, cl, args[0])
-		if err != nil {
-			return err
-		}
-		res, err := cl.Compact(ctx, rev)
+		res, err := a.compact(ctx, cl, args[0])
 		if err != nil {
 			return err
 		}
@@ -36,6 +35,27 @@ afterwards, whatever undo-window says. REV may be a time, such as 1h (ago) or no
 		}
 		return conn.printResult(wire.Compaction(res), res.To, sentence)
 	})
+}
+
+// compact discards the history before a revision or a time. For "now" it warns if deleted values stay readable.
+func (a *app) compact(ctx context.Context, cl *client.Client, before string) (kv.Compaction, error) {
+	if input.Word(before) != "now" {
+		rev, err := revisionOrTime(ctx, cl, before)
+		if err != nil {
+			return kv.Compaction{}, err
+		}
+		return cl.Compact(ctx, rev)
+	}
+	res, err := cl.CompactAll(ctx)
+	switch {
+	case err != nil || res.Erased:
+	case len(res.HeldBy) > 0:
+		a.warnOf("pins keep deleted values readable; to erase them, run sett unpin and compact again")
+	default:
+		a.warnOf("below feature level 4, watches can still read the values that the newest revision has replaced; " +
+			"to erase them, write any other key and compact again")
+	}
+	return res, err
 }
 
 func (a *app) pinCommand() *cobra.Command {

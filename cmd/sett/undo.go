@@ -27,7 +27,9 @@ first, and asks unless --yes is given. --dry-run lists all keys, and changes not
 
 A key that was changed again since stays as it is, unless --overwrite is given. Keys whose
 lease or TTL has ended, and the claims of locks, don't come back. The exit code is 4 if all
-keys are skipped.
+keys are skipped. With --strict it is 4 if any would be, and nothing changes.
+
+To go several steps back, undo one revision after the other, the newest first.
 
 An undo is an ordinary write, so it can be undone too. Up to 33333 keys and 32 MiB are one
 revision. If a bigger one is interrupted, run it again with the same revisions: it continues.
@@ -40,6 +42,7 @@ revision. If a bigger one is interrupted, run it again with the same revisions: 
 	var q kv.Undo
 	a.selectionFlags(cmd, &q.Selection)
 	cmd.Flags().BoolVar(&q.Overwrite, "overwrite", false, "also discard later changes of the same keys")
+	cmd.Flags().BoolVar(&q.Strict, "strict", false, "fail instead of skipping keys, and change nothing (exit code 4)")
 	cmd.Flags().BoolVar(&q.DryRun, "dry-run", false, "list the keys, and change nothing")
 	yes := cmd.Flags().BoolP("yes", "y", false, "don't ask")
 	cmd.RunE = func(*cobra.Command, []string) error {

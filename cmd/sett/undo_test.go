@@ -10,12 +10,10 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-func TestChangesAndUndo(t *testing.T) {
-	t.Parallel()
-	_, addr := serveNode(t, t.TempDir(), "--id", "n1")
-	env := []string{"SETT_ENDPOINTS=" + addr, "SETT_TIMEOUT=1m"}
-	// run checks the exit code of a command line, and that its output and its messages match a pattern.
-	run := func(line string, code int, pattern string) string {
+// matching returns a function that checks the exit code of a command line, and that its output and its messages match
+// a pattern.
+func matching(t *testing.T, env ...string) func(line string, code int, pattern string) string {
+	return func(line string, code int, pattern string) string {
 		t.Helper()
 		line, in, _ := strings.Cut(line, " <")
 		r := runNoted(t, in, env, strings.Fields(line)...)
@@ -24,6 +22,12 @@ func TestChangesAndUndo(t *testing.T) {
 		}
 		return strings.TrimSpace(r.out)
 	}
+}
+
+func TestChangesAndUndo(t *testing.T) {
+	t.Parallel()
+	_, addr := serveNode(t, t.TempDir(), "--id", "n1")
+	run := matching(t, "SETT_ENDPOINTS="+addr, "SETT_TIMEOUT=1m")
 	run("settings set undo-window 2d", exitDone, `undo-window +48h`) // it waits for the feature level
 	for _, key := range []string{"shop/orders", "shop/\x1b[2J", "secret"} {
 		run("put -- "+key+" old", exitDone, "")
@@ -45,6 +49,9 @@ func TestChangesAndUndo(t *testing.T) {
 	run("undo", exitUsage, "a revision or --since")
 	run("undo shop/", exitUsage, "give keys with --prefix")
 	run("undo 5", exitOther, `(?s)skip +shop/orders.*1 key would return, 1 key would be skipped.*Go on.*nothing was changed`)
+	run("undo 5 --strict --yes", exitPrecondition, `(?s)^skip +shop/orders.*nothing was changed`)
+	run("revert 5", exitUsage, "undo")
+	run("rollback 5", exitUsage, "undo")
 	run("undo 5 <no", exitOther, "nothing was changed")
 	run("undo 5 --dry-run --yes", exitDone, "1 key would return")
 	run("undo 5 <Y\r\n", exitDone, "1 key returned, 1 key skipped. To take this back: sett undo 7")
@@ -82,6 +89,32 @@ func TestChangesAndUndo(t *testing.T) {
 	run("settings set max-value-bytes 1500"+admin, exitDone, "")
 	run("undo 15 --yes"+till, exitDone, `(?s)shop/big +\(larger.*shop/leased +\(its lease belongs.*2 keys returned, 2 keys skipped`)
 	run("undo 15 --yes"+admin, exitDone, "1 key returned, 1 key skipped")
+}
+
+func TestInterruptedUndoKeepsItsHistory(t *testing.T) {
+	t.Parallel()
+	_, addr := serveNode(t, t.TempDir(), "--id", "n1")
+	run := matching(t, "SETT_ENDPOINTS="+addr, "SETT_TIMEOUT=1m")
+	run("settings set undo-window=2d max-request-bytes=1MiB max-value-bytes=512KiB", exitDone, "")
+	for _, key := range []string{"a", "b", "c"} {
+		run("put shop/"+key+" <"+strings.Repeat("v", 400<<10), exitDone, "")
+	}
+	run("del --prefix shop/", exitDone, "revision 5")
+	run("quota set shop/ --keys 2", exitDone, "")
+	admin := " --token " + run("auth enable", exitDone, "")
+	token := func(name string) string {
+		run("policy put "+name+" --allow "+name+"/=read,write"+admin, exitDone, "")
+		return " --token " + run("token create "+name+" --policy "+name+admin, exitDone, "")
+	}
+	shop := token("shop")
+	run("undo 5 --yes"+shop, exitOutcomeUnknown, "2 keys were undone")
+	// These undos succeed, but don't finish the first one.
+	run("undo 5 --yes"+token("other"), exitDone, "Nothing to undo")
+	run("undo 5 --yes --prefix shop/a"+shop, exitDone, "Nothing to undo")
+	run("compact now"+admin, exitDone, "(?s)revision 4 only.*undo-5-5-.*keep deleted values readable")
+	run("quota delete shop/"+admin, exitDone, "")
+	run("undo 5 --yes"+shop, exitDone, "1 key returned")
+	run("compact now"+admin, exitDone, "^compacted to revision 7\n$")
 }
 
 // firstEvent returns the attribution of a revision in shop/, as a watch with a token sees it.

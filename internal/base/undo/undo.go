@@ -13,6 +13,10 @@ type Plan struct {
 	From, To kv.Revision
 	// Each calls visit once for each key that differs from its state before the selected changes, until ctx ends or visit fails.
 	Each func(ctx context.Context, visit func(*Step) error) error
+	// Pin keeps the plan's history on all nodes, even if the undo is interrupted. Unpin ends that once the undo is
+	// complete, for its earlier attempts too. The replica sets both.
+	Pin   func(ctx context.Context) error
+	Unpin func(ctx context.Context)
 }
 
 // Step is the part of a plan for one key. It is valid until visit returns.
@@ -41,4 +45,14 @@ func (s *Step) Op(overwrite bool) (kv.Op, error) {
 		t.Then[0] = kv.Op{Kind: kv.OpPut, Key: s.Key, Value: it.Value, ContentType: it.ContentType, ExpiresAt: it.ExpiresAt, Lease: it.Lease}
 	}
 	return kv.Op{Kind: kv.OpTxn, Txn: t}, nil
+}
+
+// Together joins results of Op into one nested transaction, which executes all of their steps or none.
+func Together(ops []kv.Op) kv.Op {
+	all := new(kv.Txn)
+	for _, op := range ops {
+		all.If = append(all.If, op.Txn.If...)
+		all.Then = append(all.Then, op.Txn.Then...)
+	}
+	return kv.Op{Kind: kv.OpTxn, Txn: all}
 }

@@ -27,6 +27,7 @@ var ForeignCommands = map[string]string{
 	"policy create": "policy put", "policy write": "policy put", "policy read": "policy get",
 	"login": "context set", "config": "context", "keygen": "secret new", "tls": "cert", "kv": "get",
 	"read": "get", "cat": "get", "write": "put", "keys": "ls", "scan": "ls", "range": "ls", "decr": "incr", "versions": "history",
+	"revert": "undo", "rollback": "undo", "undelete": "undo",
 }
 
 // foreignFlags maps the flags of those tools to the flags of Sett that may do the same, the best first.

@@ -16,6 +16,7 @@ type extendedBackend interface {
 	History(ctx context.Context, q kv.HistoryQuery, admit kv.Admit, w *kv.Trace) (kv.History, error)
 	List(ctx context.Context, q kv.Scan, o kv.ReadOptions, w *kv.Trace) (kv.Listing, error)
 	CompactOnce(ctx context.Context, rev kv.Revision, w *kv.Trace) (kv.Compaction, kv.Revision, error)
+	CompactAll(ctx context.Context, w *kv.Trace) (kv.Compaction, error)
 	Identity(ctx context.Context) (kv.Identity, error)
 	RevisionAt(ctx context.Context, at time.Time, o kv.ReadOptions, w *kv.Trace) (kv.Revision, error)
 	Changes(ctx context.Context, q kv.ChangesQuery, admit kv.Admit, w *kv.Trace) (kv.Changes, error)
@@ -65,6 +66,14 @@ func (s Session) CompactOnce(ctx context.Context, rev kv.Revision) (kv.Compactio
 	return run(s.write, fmt.Sprint(rev), unsupported, func() (done kv.Compaction, err error) {
 		done, s.c.Revision, err = b.CompactOnce(s.c.bound(ctx), rev, &s.c.Trace)
 		return done, err
+	})
+}
+
+// CompactAll removes all history that no pin holds.
+func (s Session) CompactAll(ctx context.Context) (kv.Compaction, error) {
+	b, unsupported := s.c.extended()
+	return run(s.write, "now", unsupported, func() (kv.Compaction, error) {
+		return b.CompactAll(s.c.bound(ctx), &s.c.Trace)
 	})
 }
 

@@ -70,16 +70,12 @@ func (s Session) Undo(ctx context.Context, q kv.Undo, begin func(kv.UndoResult),
 		c.Write = !q.DryRun
 		return kv.UndoResult{}, c.settle(c.beforeWrite(err))
 	}
-	u := undoing{s: s, q: q, report: report, result: kv.UndoResult{From: plan.From, To: plan.To}}
+	u := undoing{s: s, q: q, plan: plan, report: report, result: kv.UndoResult{From: plan.From, To: plan.To}}
 	life := c.stream(&c.out)
 	begin(u.result)
 	err = s.do(!q.DryRun, "", nil, func() error {
 		c.in.paced, c.author.Cause = true, kv.CauseUndo
-		err := plan.Each(life, u.add)
-		if err == nil {
-			err = u.commit()
-		}
-		return u.explain(err)
+		return u.explain(u.run(life))
 	})
 	return u.result, err
 }
@@ -88,6 +84,8 @@ func (s Session) Undo(ctx context.Context, q kv.Undo, begin func(kv.UndoResult),
 type undoing struct {
 	s      Session
 	q      kv.Undo
+	plan   undo.Plan
+	pinned bool
 	report func(kv.UndoKey) error
 	result kv.UndoResult
 
@@ -97,12 +95,68 @@ type undoing struct {
 	bytes int
 }
 
+func (u *undoing) run(ctx context.Context) error {
+	if u.q.DryRun || u.q.Strict {
+		err := u.preview(ctx)
+		if err != nil || u.q.DryRun {
+			return err
+		}
+	}
+	if err := u.plan.Each(ctx, u.add); err != nil {
+		return err
+	}
+	if err := u.commit(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, u.s.c.Timeout)
+	defer cancel()
+	u.plan.Unpin(ctx)
+	return nil
+}
+
+// preview reports the keys that would be skipped, and in a dry run the others too. It writes nothing.
+func (u *undoing) preview(ctx context.Context) error {
+	err := u.plan.Each(ctx, func(step *undo.Step) error {
+		if u.q.DryRun || step.Action == kv.UndoSkip {
+			return u.done(step.UndoKey)
+		}
+		return nil
+	})
+	if err == nil && u.q.Strict && u.result.Skipped > 0 {
+		return kv.NotApplied(kv.CodePreconditionFailed,
+			"nothing was changed, because the undo is strict and would skip %d of its keys", u.result.Skipped)
+	}
+	return u.s.c.beforeWrite(err)
+}
+
+func errChangedMeanwhile() error {
+	return kv.NotApplied(kv.CodePreconditionFailed, "a key has changed while the strict undo ran; a dry run names it")
+}
+
+// pin keeps the history of an undo that needs several transactions. Its own writes could push that history out of
+// the undo window.
+func (u *undoing) pin() error {
+	if u.pinned || len(u.ops) == 0 {
+		return nil
+	}
+	u.pinned = true
+	ctx, cancel := context.WithTimeout(u.s.c.ctx, u.s.c.Timeout)
+	defer cancel()
+	return u.plan.Pin(ctx)
+}
+
 func (u *undoing) add(step *undo.Step) error {
-	if u.q.DryRun || step.Action == kv.UndoSkip {
+	if step.Action == kv.UndoSkip {
+		if u.q.Strict {
+			return errChangedMeanwhile()
+		}
 		return u.done(step.UndoKey)
 	}
 	size := 2*len(step.Key) + step.ValueBytes
 	if len(u.ops) == kv.MaxUndoKeys || uint64(u.bytes+size) > min(undoPartBytes, u.s.c.g.cfg.Store.Settings().MaxRequestBytes) {
+		if err := u.pin(); err != nil {
+			return err
+		}
 		if err := u.commit(); err != nil {
 			return err
 		}
@@ -121,19 +175,26 @@ func (u *undoing) commit() (err error) {
 		return nil
 	}
 	c := u.s.c
+	if u.q.Strict {
+		u.ops = []kv.Op{undo.Together(u.ops)}
+	}
 	res, err := u.s.part(c.ctx, u.ops, kv.Idempotency{})
 	if err != nil {
 		return err
+	}
+	if u.q.Strict && !res.Ops[0].Txn.Succeeded {
+		return errChangedMeanwhile()
 	}
 	keys := u.keys
 	u.ops, u.keys, u.bytes = nil, nil, 0
 	changed, names := false, 0
 	for i := range keys {
 		names += len(keys[i].Key)
-		if t := res.Ops[i].Txn; !t.Succeeded || keys[i].Action == kv.UndoRemove && t.Ops[0].Deleted == 0 {
-			keys[i].Action, keys[i].Reason = kv.UndoSkip, kv.SkipChanged
-		} else {
+		switch op := u.resultOf(&res, i); {
+		case op != nil && (keys[i].Action != kv.UndoRemove || op.Deleted > 0):
 			changed = true
+		case !u.q.Strict: // a strict undo gets here only if it overwrites, and a key to remove is gone already
+			keys[i].Action, keys[i].Reason = kv.UndoSkip, kv.SkipChanged
 		}
 	}
 	if changed {
@@ -147,6 +208,17 @@ func (u *undoing) commit() (err error) {
 		err = cmp.Or(err, u.done(k))
 	}
 	return err
+}
+
+// resultOf returns the result of the write of step i, or nil if its condition has failed.
+func (u *undoing) resultOf(res *kv.TxnResult, i int) *kv.OpResult {
+	switch {
+	case u.q.Strict:
+		return &res.Ops[0].Txn.Ops[i]
+	case res.Ops[i].Txn.Succeeded:
+		return &res.Ops[i].Txn.Ops[0]
+	}
+	return nil
 }
 
 func (u *undoing) done(k kv.UndoKey) error {

@@ -80,10 +80,44 @@ func EncodePin(rev kv.Revision, ttl time.Duration) []byte {
 type Pin struct {
 	Rev kv.Revision
 	TTL uint64 // milliseconds
+	// ID needs FourthLevel. The pin replaces one with that id. Without it, the pin is named after its log position.
+	ID string
 }
 
 // DecodePin reads the body of KindPin.
-func DecodePin(d *codec.Decoder) Pin { return Pin{d.Revision(), d.Uvarint()} }
+func DecodePin(d *codec.Decoder) Pin {
+	p := Pin{Rev: d.Revision(), TTL: d.Uvarint()}
+	if len(d.Buf) > 0 {
+		p.ID = d.Text()
+		d.FailIf(p.ID == "" || len(p.ID) > maxPinIDBytes)
+	}
+	return p
+}
+
+// maxPinIDBytes bounds the id of a pin, which is part of a stored key.
+const maxPinIDBytes = 128
+
+// EncodeNamedPin is EncodePin with a Pin.ID.
+func EncodeNamedPin(id string, rev kv.Revision, ttl time.Duration) []byte {
+	e := codec.Encoder{Buf: EncodePin(rev, ttl)}
+	e.Text(id)
+	return e.Buf
+}
+
+func pinLevel(body []byte) uint64 {
+	if DecodePin(&codec.Decoder{Buf: body}).ID != "" {
+		return FourthLevel
+	}
+	return FirstLevel
+}
+
+func describePin(d *codec.Decoder) string {
+	p := DecodePin(d)
+	if p.ID == "" {
+		return fmt.Sprint(p.Rev, p.TTL)
+	}
+	return fmt.Sprintf("%d %d %q", p.Rev, p.TTL, p.ID)
+}
 
 // maxOwnerBytes bounds the owner of a restored lease, which is the name of a token.
 const maxOwnerBytes = 1 << 10
@@ -169,3 +203,6 @@ func describeLeaseExpiry(d *codec.Decoder) string {
 	}
 	return text
 }
+
+// NoBody reads the body of a command that has none.
+func NoBody(*codec.Decoder) struct{} { return struct{}{} }

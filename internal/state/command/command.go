@@ -43,6 +43,8 @@ const (
 	KindAlias    = 23 // a KindOnce with a second idempotency key
 	KindNumbered = 24 // a KindOnce whose key names a sequence, with a number in it
 	KindAuthor   = 25 // another command with the author of its revision
+
+	KindErase = 29 // compact all history, and the values that the newest revision has replaced
 )
 
 // MaxBytes bounds one command, staged or not. Invariant (bounded apply): it is a constant of the format, equal
@@ -74,7 +76,7 @@ var kinds = [...]kindInfo{
 	KindMember:   {Name: "member", level: 1, describe: codec.DescribeJSON, contentLevel: memberLevel},
 	KindCompact:  {Name: "compact", level: 1, check: checking((*codec.Decoder).Revision), describe: codec.DescribeNumbers},
 	KindExpire:   {Name: "expire", level: 1, describe: codec.DescribeNumbers},
-	KindPin:      {Name: "pin", level: 1, check: checking(DecodePin), describe: codec.DescribeNumbers},
+	KindPin:      {Name: "pin", level: 1, check: checking(DecodePin), describe: describePin, contentLevel: pinLevel},
 	KindUnpin:    {Name: "unpin", level: 1, check: checking((*codec.Decoder).Rest), describe: (*codec.Decoder).Rest},
 	KindLevel:    {Name: "level", level: 1, describe: codec.DescribeNumbers},
 	KindRecover:  {Name: "recover", level: 1, describe: (*codec.Decoder).Rest},
@@ -88,6 +90,8 @@ var kinds = [...]kindInfo{
 	KindRenew:       {Name: "renew", level: 2, check: checking((*codec.Decoder).Lease), describe: describeLease},
 	KindRevoke:      {Name: "revoke", level: 2, check: checking((*codec.Decoder).Lease), describe: describeLease},
 	KindEndLeases:   {Name: "end leases", level: 2, describe: describeLeaseExpiry},
+
+	KindErase: {Name: "erase", level: FourthLevel, check: checking(NoBody), describe: (*codec.Decoder).Rest},
 }
 
 // checking returns a kindInfo.check that accepts a body if decode reads all of it without a failure.

@@ -158,9 +158,15 @@ func (im *Image) Changed(c *KeyChange, rev kv.Revision) (rec *Record, err error)
 		return rec, err
 	case rev < c.Rev && c.Rev <= im.State.Compact:
 		// A trim may have removed the records that the oldest revision replaced, completely or in part.
-		err := kv.Errorf(kv.CodeCompacted, "the values that revision %d replaced are no longer kept; watch from %d on, or without previous", c.Rev, c.Rev+1)
-		err.OldestRevision = c.Rev + 1
-		return nil, err
+		return nil, ErrReplacedGone(c.Rev)
 	}
 	return nil, kv.Errorf(kv.CodeCorruption, "revision %d changed a key whose record of revision %d is missing", c.Rev, rev)
+}
+
+// ErrReplacedGone returns the error for a watch that needs the values which the oldest revision, rev, has replaced.
+func ErrReplacedGone(rev kv.Revision) error {
+	err := kv.Errorf(kv.CodeCompacted,
+		"the values that revision %d replaced are no longer kept; watch from %d on, or without previous", rev, rev+1)
+	err.OldestRevision = rev + 1
+	return err
 }

@@ -51,6 +51,9 @@ func (im *Image) Summaries(f Filter, q *kv.ChangesQuery, admit kv.Admit) (list [
 			read++
 			if c.Rev == at && (len(q.Kinds) == 0 || slices.Contains(q.Kinds, c.changeKind())) && f.byAuthor(b, at) && f.Key(c.Key) {
 				p.add(b, c)
+				if err := p.noteClaim(im, c); err != nil {
+					return nil, 0, err
+				}
 			}
 		}
 	}
@@ -121,21 +124,9 @@ type summaryPage struct {
 func (p *summaryPage) add(b *Block, c *Change) {
 	s, kind := &p.open, c.changeKind()
 	if s.Revision == 0 {
-		s.Revision, s.Attribution, s.Prefix = c.Rev, b.Attribution(c.Rev), directoryOf(c.Key)
+		*s = kv.RevisionSummary{Revision: c.Rev, Attribution: b.Attribution(c.Rev), OnlyClaims: true}
 	}
-	for !strings.HasPrefix(c.Key, s.Prefix) {
-		s.Prefix = directoryOf(s.Prefix[:len(s.Prefix)-1])
-	}
-	switch kind {
-	case kv.ChangeCreate:
-		s.Created++
-	case kv.ChangeUpdate:
-		s.Updated++
-	case kv.ChangeDelete:
-		s.Deleted++
-	case kv.ChangeExpire:
-		s.Expired++
-	}
+	s.Add(kv.ChangedKey{Key: c.Key, Kind: kind})
 	s.Keys, p.openBytes = append(s.Keys, kv.ChangedKey{Key: c.Key, Kind: kind}), p.openBytes+len(c.Key)
 	for len(s.Keys) > p.keys || p.openBytes > HistoryPageBytes {
 		p.openBytes -= len(s.Keys[0].Key)
@@ -143,8 +134,20 @@ func (p *summaryPage) add(b *Block, c *Change) {
 	}
 }
 
-// directoryOf returns key up to its last slash.
-func directoryOf(key string) string { return key[:strings.LastIndexByte(key, '/')+1] }
+// noteClaim clears OnlyClaims of the current revision unless c has written or deleted the claim of a lock.
+func (p *summaryPage) noteClaim(im *Image, c *Change) error {
+	if !p.open.OnlyClaims {
+		return nil
+	}
+	_, lease := kv.ParseClaimKey(c.Key)
+	if lease == 0 {
+		p.open.OnlyClaims = false
+		return nil
+	}
+	rec, err := im.Changed(&c.KeyChange, cmp.Or(c.Replaced, c.Rev))
+	p.open.OnlyClaims = LeaseOf(rec) == lease
+	return err
+}
 
 // end adds the summary of the current revision to the list, if it has one.
 func (p *summaryPage) end() error {

@@ -23,6 +23,8 @@ type UndoPlanner struct {
 
 	// authored has a bit for each revision from From on, which is set if the filter's Author made it.
 	authored []byte
+	// later and chosen look up the authors of later and of selected revisions. Each remembers its last block.
+	later, chosen Attributions
 }
 
 // Each implements undo.Plan.Each.
@@ -88,14 +90,63 @@ func (p *UndoPlanner) plan(w *Walk, c *Change) (*undo.Step, error) {
 		return nil, err
 	}
 	step := newStep(&im, c.Key, before, cur)
+	if from > c.Rev {
+		step.StateAt = from - 1
+	}
+	step.Reason, err = p.obstacle(&im, c.Key, before, cur)
 	// Invariant (undo keeps later writes).
-	if step.Reason, err = p.obstacle(&im, c.Key, before, cur); step.Reason == "" && newest > to && !p.Overwrite {
-		step.Reason = kv.SkipChanged
+	if err == nil && step.Reason == "" && newest > to && !p.Overwrite {
+		step.Reason, err = p.laterChange(&im, c.Key, cur, to)
 	}
 	if step.Reason != "" {
 		step.Action = kv.UndoSkip
 	}
 	return step, err
+}
+
+// laterChange returns SkipChanged if a change of a key after revision to is still in effect. None is if an undo has
+// given the key its content of that revision back. A write in which the same author repeats that content does not
+// count, because its undo writes nothing. cur is the key's current record, or nil.
+func (p *UndoPlanner) laterChange(im *Image, key string, cur *Record, to kv.Revision) (kv.SkipReason, error) {
+	past := *im
+	past.Rev = to
+	left, err := past.Record(key)
+	if err != nil || !sameContent(left, cur) {
+		return kv.SkipChanged, err
+	}
+	p.later.Image, p.chosen.Image = im, im
+	if cur == nil {
+		return p.laterDelete(im, key)
+	}
+	selected, err := p.chosen.Of(left.Mod)
+	if err != nil {
+		return "", err
+	}
+	for cur.Mod > to {
+		by, err := p.later.Of(cur.Mod)
+		if err != nil || by.Cause == kv.CauseUndo {
+			return "", err
+		}
+		past.Rev = cur.Mod - 1
+		cur, err = past.Record(key)
+		if err != nil || by.Author != selected.Author || !sameContent(left, cur) {
+			return kv.SkipChanged, err
+		}
+	}
+	return "", nil
+}
+
+// laterDelete returns SkipChanged unless an undo has made the last deletion of a key.
+func (p *UndoPlanner) laterDelete(im *Image, key string) (kv.SkipReason, error) {
+	last, err := im.lastEnded(key, im.State.Rev)
+	if last == nil {
+		return kv.SkipChanged, err
+	}
+	by, err := p.later.Of(last.End)
+	if by.Cause != kv.CauseUndo {
+		return kv.SkipChanged, err
+	}
+	return "", err
 }
 
 // selected returns the revision of the newest change of a key, and the revisions from which and up to which its changes are

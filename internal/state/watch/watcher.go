@@ -42,6 +42,7 @@ type Watcher struct {
 	base    kv.Revision
 	prepaid bool // it has waited for the memory of its next event from the History
 	dozes   bool // its caller waits with DozeAtMost instead of Next
+	stored  bool // it reads revision watch.From from the History
 
 	// next is the first revision that the watcher has not received, as far as is known. idle reports that the hub knows
 	// of no event for the watcher. resume is set while the watcher dozes, and alarm rouses it. All are guarded by
@@ -85,6 +86,9 @@ func (h *Hub) Watch(watch kv.Watch) (*Watcher, error) {
 
 // Admit makes the values that Next reads count for h, until Next is called again.
 func (w *Watcher) Admit(h *budget.Hold) { w.hold = h }
+
+// BeginInHistory makes the watcher read its first revision from the History, even if that is in memory.
+func (w *Watcher) BeginInHistory() { w.stored = true }
 
 // Revision returns the store's revision when the watch began.
 func (w *Watcher) Revision() kv.Revision { return w.begun }
@@ -155,7 +159,7 @@ func (w *Watcher) Next(ctx context.Context) (b kv.WatchBatch, err error) {
 		}
 		var batch []*kv.Event
 		next, inMemory := at, false
-		if w.within == 0 {
+		if w.within == 0 && !(w.stored && at == w.watch.From) {
 			batch, next, inMemory = w.fromMemory(revs, at)
 		}
 		if !inMemory {

@@ -1,0 +1,105 @@
+package replica
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/kv"
+)
+
+const (
+	// namedPinLevel is the feature level of pins whose id the proposer chooses.
+	namedPinLevel = 4
+	// maxUndoPins bounds the unfinished undos of one token, so that it can't use up the cluster's pins.
+	maxUndoPins = 16
+	// undoPinFormat spells the fields of an undoID.
+	undoPinFormat = "undo-%d-%d-%x-%x"
+)
+
+// undoID identifies an undo across its attempts, on whichever node they run.
+type undoID struct {
+	from, to kv.Revision
+	filter   uint32 // a hash of the prefixes, the patterns and the author; 0 if there are none
+	caller   uint32 // a hash of the token's name
+}
+
+func (id undoID) String() string {
+	return fmt.Sprintf(undoPinFormat, id.from, id.to, id.filter, id.caller)
+}
+
+func shortHash(text string) uint32 {
+	sum := sha256.Sum256([]byte(text))
+	return binary.BigEndian.Uint32(sum[:])
+}
+
+// undoPin is the pin of an undo. The caller needs no permission for it beyond those for the undo's writes.
+type undoPin struct {
+	s     *Session
+	id    undoID
+	taken bool
+}
+
+func (s *Session) undoPinOf(q *kv.Selection, from, to kv.Revision) *undoPin {
+	id := undoID{from: from, to: to, caller: shortHash(s.name)}
+	if len(q.Prefixes)+len(q.Patterns) > 0 || q.Author != "" {
+		id.filter = shortHash(fmt.Sprintf("%q %q %q", q.Prefixes, q.Patterns, q.Author))
+	}
+	return &undoPin{s: s, id: id}
+}
+
+// unfinished returns the undos that have a pin, and that keep accepts.
+func (p *undoPin) unfinished(keep func(undoID) bool) (ids []undoID) {
+	for _, pin := range p.s.r.fsm.Pins() {
+		var id undoID
+		_, err := fmt.Sscanf(pin.ID, undoPinFormat, &id.from, &id.to, &id.filter, &id.caller)
+		if err == nil && keep(id) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// take creates or renews the pin. Below namedPinLevel only the planner's hold keeps the history, while the undo runs.
+func (p *undoPin) take(ctx context.Context) error {
+	if p.s.r.fsm.Info().Level < namedPinLevel {
+		return nil
+	}
+	others := p.unfinished(func(id undoID) bool { return id.caller == p.id.caller && id != p.id })
+	if len(others) >= maxUndoPins {
+		return kv.NotApplied(kv.CodeConflict,
+			"%d of your undos are unfinished; repeat the one of the revisions %d..%d, or delete its pin %s",
+			len(others), others[0].from, others[0].to, others[0])
+	}
+	p.taken = true
+	return p.propose(ctx, fsm.EncodeNamedPin(p.id.String(), p.id.from-1, kv.MaxPinTTL))
+}
+
+// covers reports whether this undo leaves no work for another one.
+func (p *undoPin) covers(other undoID) bool {
+	return p.id.from <= other.from && other.to <= p.id.to && (p.id.filter == 0 || p.id.filter == other.filter) &&
+		(p.id.caller == other.caller || p.s.policy.AllowsRange(kv.Range{}, kv.PermissionRead))
+}
+
+// release deletes the pins that a complete undo covers. A failure does not fail the undo, because pins expire.
+func (p *undoPin) release(ctx context.Context) {
+	ids := p.unfinished(p.covers)
+	if p.taken && !slices.Contains(ids, p.id) { // a follower may not have applied it yet
+		ids = append(ids, p.id)
+	}
+	for _, id := range ids {
+		err := p.propose(ctx, fsm.EncodeUnpin(id.String()))
+		if err != nil && !errors.Is(err, kv.ErrNotFound) {
+			p.s.r.log.Warn("the pin of a finished undo stays until it expires", "pin", id.String(), "error", err)
+		}
+	}
+}
+
+func (p *undoPin) propose(ctx context.Context, cmd []byte) error {
+	_, err := p.s.command(ctx, anyCaller, command{body: cmd}, idempotent, new(kv.Trace))
+	return err
+}

@@ -37,6 +37,9 @@ type Config struct {
 	HTTPClient *http.Client
 	// Token is sent with every request, if it is not empty. Blanks and line ends around it are ignored.
 	Token string
+	// User and Password are those of a user of etcd's API. Without a Token, the Client logs in with them before its
+	// first request, and again when the login has expired.
+	User, Password string
 	// TLS has the authorities that the Client trusts, and its certificate if the nodes want one. Nil means those of the
 	// system, and no certificate. It has no effect if HTTPClient is set.
 	TLS *tls.Config
@@ -58,6 +61,7 @@ type Client struct {
 	http      *http.Client
 	own       bool
 	token     string
+	login     *login   // nil without a user
 	batcher   *batcher // nil if the client does not batch
 	// numbering is true if the last response to a write has shown that the cluster accepts the keys of counter.
 	numbering atomic.Bool
@@ -95,6 +99,9 @@ func New(cfg Config) (*Client, error) {
 			return nil, fmt.Errorf("endpoint %q: %w", text, err)
 		}
 		c.endpoints = append(c.endpoints, u)
+	}
+	if cfg.User != "" && c.token == "" {
+		c.login = &login{user: cfg.User, password: cfg.Password}
 	}
 	c.batcher = newBatcher(&cfg)
 	if c.http != nil {

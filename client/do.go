@@ -284,8 +284,8 @@ func (r *request) singleUse() bool { return r.write && !r.idempotent }
 // consumed reports whether the transport has begun to read a body that can be read only once.
 func (r *request) consumed() bool { return r.upload != nil && r.upload.begun.Load() }
 
-// attempt sends r to endpoint i. It does not set verdict.again.
-func (c *Client) attempt(ctx context.Context, i int, r *request) (a *response, v verdict) {
+// roundTrip is attempt with a given token, which may be empty.
+func (c *Client) roundTrip(ctx context.Context, i int, r *request, token string) (a *response, v verdict) {
 	// ctx bounds only the start of a stream, so the request has a context of its own.
 	life, abort := context.WithCancelCause(context.WithoutCancel(ctx))
 	cancel := func() { abort(nil) }
@@ -300,6 +300,9 @@ func (c *Client) attempt(ctx context.Context, i int, r *request) (a *response, v
 	if err != nil {
 		// Nothing was sent. sent is true all the same, because other endpoints would fail too.
 		return nil, verdict{err: kv.NotApplied(kv.CodeInvalidArgument, "%v", err), sent: true}
+	}
+	if token != "" {
+		req.Header.Set("Authorization", "Bearer "+token)
 	}
 	if u := r.upload; u != nil {
 		req.Body = u.lend()
@@ -420,9 +423,6 @@ func (c *Client) newRequest(ctx context.Context, i int, r *request) (*http.Reque
 	maps.Copy(req.Header, r.header)
 	if r.once != "" {
 		req.Header.Set(headerIdempotencyKey, r.once)
-	}
-	if c.token != "" {
-		req.Header.Set("Authorization", "Bearer "+c.token)
 	}
 	return req, nil
 }

@@ -1448,6 +1448,39 @@ paths:
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/OutcomeUnknown"}
 
+  /v1/auth/login:
+    parameters: *common
+    post:
+      tags: [access]
+      operationId: login
+      summary: Exchange the password of a user of etcd's API for a token
+      description: It needs no token.
+      parameters:
+        - {$ref: "#/components/parameters/ignored-key"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              properties:
+                name: {type: string}
+                password: {type: string}
+      responses:
+        "200":
+          description: The token of the login. It is absent while requests need none.
+          content:
+            application/json:
+              schema: {type: object, additionalProperties: false, properties: {token: {type: string}}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/Timeout"}
+
   /v1/auth/whoami:
     parameters: *common
     get:

@@ -217,6 +217,7 @@ func TestOpenAPI(t *testing.T) {
 	d.seeBadRequests(t)
 	d.seeFailures(t)
 	d.seeBatches(t)
+	d.seeLogins(t)
 
 	for _, name := range slices.Sorted(maps.Keys(d.ops)) {
 		for status := range d.ops[name].Responses.Codes.KeysFromOldest() {

@@ -29,7 +29,7 @@ const maxInstanceBytes = 512
 // advice already, and then contains the word name.
 func (x *exchange) advice(e *kv.Error) (hint kv.Hint, text, name string) {
 	switch c := e.Code; {
-	case e.Hint != "" || e.Reason == kv.ReasonForgotten: // it knows its cause better
+	case e.Hint != "" || e.Reason == kv.ReasonForgotten || e.Reason == kv.ReasonBadLogin: // it knows its cause better
 	case c == kv.CodeUnauthenticated:
 		return kv.HintToken, wire.AdviceToken, "Bearer"
 	case c == kv.CodeOverloaded:

@@ -142,6 +142,7 @@ func (s *Server) routeTable() []route {
 			http.MethodGet: {handle: s.getToken}, http.MethodPut: {handle: s.putToken, leader: true}, http.MethodDelete: {handle: s.deleteToken, leader: true},
 		}},
 		{name: "auth_state", path: "/v1/auth/state", audited: true, methods: only(http.MethodGet, s.getAccessState)},
+		{name: "login", path: "/v1/auth/login", open: true, methods: only(http.MethodPost, s.postLogin)},
 		{name: "whoami", path: "/v1/auth/whoami", methods: only(http.MethodGet, s.getWhoami)},
 		{name: "auth_enable", path: "/v1/auth/enable", audited: true, methods: onLeader(http.MethodPost, s.postEnable)},
 		{name: "status", path: "/v1/status", reserved: true, methods: only(http.MethodGet, s.getStatus)},

@@ -76,7 +76,6 @@ Throughput and latencies cover the requests that succeeded. If any failed, the
 table counts them and the exit code is 1. --timeout limits each request.` + kubeBenchHelp,
 		Args: cobra.NoArgs,
 	}
-	conn := a.connectionFlags(cmd)
 	f := benchFlags{prefix: "sett-bench/"}
 	fs := cmd.Flags()
 	fs.StringVar(&f.api, "api", string(bench.HTTP), "the client: http, http-bare, go, etcd or etcd-shared")
@@ -93,6 +92,7 @@ table counts them and the exit code is 1. --timeout limits each request.` + kube
 	fs.Var((*nonEmpty)(&f.rows), "rows", "kubernetes: the loads and rows to run, with commas (default all but big)")
 	fs.Float64Var(&f.scale, "scale", 1, "kubernetes: multiplies the numbers of keys, watchers, waiters and leases")
 	fs.BoolVar(&f.compact, "compact", false, "kubernetes: allow compactions, which discard the history of the whole store")
+	conn := a.connectionFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		kubernetes, err := f.isKubernetes(fs)
 		if err != nil {

@@ -25,6 +25,7 @@ type connection struct {
 	cmd     *cobra.Command
 	flags   contexts.Profile
 	timeout string
+	user    userFlags
 
 	// resolve sets these from the flags, the environment and the context.
 	context   string // the name of the context, or ""
@@ -42,6 +43,7 @@ type connection struct {
 func (a *app) connectionFlags(cmd *cobra.Command) *connection {
 	c := &connection{printer: a.outputFlag(cmd), cmd: cmd}
 	addProfileFlags(cmd, &c.flags, func(variable string) string { return " (environment: " + variable + ")" })
+	c.user.add(cmd)
 	timeout := cmp.Or(a.getenv("SETT_TIMEOUT"), client.DefaultTimeout.String())
 	cmd.Flags().StringVar(&c.timeout, "timeout", timeout, "how long to try, retries included (environment: SETT_TIMEOUT)")
 	cmd.Flags().Var((*nonEmpty)(&c.context), "context", "take endpoints, certificates and token from this context (environment: SETT_CONTEXT; default the current one)")
@@ -65,6 +67,12 @@ func (c *connection) resolve() error {
 	}
 	if t, err = withFlags(c.cmd, t, c.flags); err != nil {
 		return err
+	}
+	if err := c.user.resolve(c.app, c.cmd); err != nil {
+		return err
+	}
+	if c.user.name != "" {
+		t.Token, t.TokenFile = "", ""
 	}
 	c.context, c.endpoints = name, t.Endpoints
 	c.tokenFrom = c.tokenSource(t)
@@ -97,7 +105,10 @@ func (c *connection) dial(endpoints ...string) (cl *client.Client, err error) {
 	if len(endpoints) == 0 {
 		endpoints = c.endpoints
 	}
-	cl, err = client.New(client.Config{Endpoints: endpoints, Timeout: c.limit, Token: c.token, TLS: c.trust})
+	cl, err = client.New(client.Config{
+		Endpoints: endpoints, Timeout: c.limit, TLS: c.trust,
+		Token: c.token, User: c.user.name, Password: c.user.password,
+	})
 	return cl, asUsage(err)
 }
 

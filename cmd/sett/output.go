@@ -221,6 +221,24 @@ func isTerminal(stream any) bool {
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
+// readHidden reads a line from a terminal without showing it. In raw mode Ctrl+C is input, so the echo always returns.
+func readHidden(in io.Reader) (string, error) {
+	f, _ := in.(*os.File)
+	state, err := term.MakeRaw(int(f.Fd()))
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = term.Restore(int(f.Fd()), state) }() // it fails only if the terminal is gone
+	line, err := term.NewTerminal(struct {
+		io.Reader
+		io.Writer
+	}{f, io.Discard}, "").ReadPassword("")
+	if err != nil {
+		return "", fmt.Errorf("no password was typed: %w", err)
+	}
+	return line, nil
+}
+
 // screenLines returns the height of a terminal, or 0 if w is none.
 func screenLines(w io.Writer) (lines int) {
 	if f, ok := w.(*os.File); ok {

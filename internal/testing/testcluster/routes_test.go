@@ -52,6 +52,7 @@ func routeCases(backup string) map[string]routeCase {
 		"GET /v1/changes":                       {need: need(kv.PermissionRead, kv.PermissionAudit), query: "author=a"},
 		"GET /v1/undo":                          {need: need(kv.PermissionRead), query: "since=now&prefix=none"},
 		"POST /v1/undo":                         {need: need(kv.PermissionRead), query: "since=now&prefix=none"}, // and write or delete for each key
+		"POST /v1/auth/login":                   {anybody: true, body: `{"name":"any","password":"admin"}`},
 		"GET /v1/auth/whoami":                   {},
 		"GET /v1/watch":                         {need: need(kv.PermissionWatch), query: "prefix=k"},
 		"GET /v1/leases":                        {},

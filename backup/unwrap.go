@@ -120,6 +120,7 @@ func (u *unwrapper) readManifest() (err error) {
 	if u.found == nil {
 		err = manifest.Skip(u.in)
 	} else if m, err = manifest.Read(u.in); err == nil {
+		err = m.ReadAuthors(u.in)
 		u.found(m)
 	}
 	if err == nil {

@@ -80,6 +80,9 @@ func (f *FSM) Journal(since kv.Revision, node string) (b manifest.Backup, more b
 	if err == nil {
 		b.Manifest, err = f.manifestOf(im)
 	}
+	if err == nil {
+		b.Manifest.Authors, err = authorsAfter(im, since)
+	}
 	if err != nil {
 		j.close()
 		return b, false, f.failIfCorrupt(err)
@@ -120,6 +123,26 @@ func (f *FSM) advance(im *mvcc.Image) (ticks []manifest.Tick, err error) {
 		first, im.Rev = cmp.Or(first, last), last.Last
 	}
 	return ticks, nil
+}
+
+// authorsAfter returns the authors of the revisions after since, up to that of im.
+func authorsAfter(im *mvcc.Image, since kv.Revision) (authors manifest.Authors, err error) {
+	blocks := im.ReadBlocks(since + 1)
+	defer blocks.Close()
+	for since < im.Rev {
+		b, err := blocks.Next()
+		if b == nil {
+			return nil, cmp.Or(err, mvcc.ErrMissing(since+1))
+		}
+		for i := range b.Changes {
+			if c := &b.Changes[i]; c.Rev > since {
+				by := b.Attribution(c.Rev)
+				authors.Add(c.Rev, manifest.Author{Name: by.Author, Cause: by.Cause, Expiry: c.Kind == kv.EventExpire})
+				since = c.Rev
+			}
+		}
+	}
+	return authors, nil
 }
 
 // journal has an entry for each change of a walk.

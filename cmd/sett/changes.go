@@ -25,27 +25,36 @@ func (a *app) selectionFlags(cmd *cobra.Command, q *kv.Selection) {
 	fs.StringArrayVar(&q.Prefixes, "prefix", nil, "only keys with this prefix; repeat it for several")
 	fs.StringArrayVar(&q.Patterns, "match", nil, "only keys that match this pattern, in which * is any text, slashes included; repeat it for several")
 	fs.Var((*nonEmpty)(&q.Author), "author", "only changes by this token, user or address")
-	prepare(cmd, func(args []string) error {
-		if !q.Until.IsZero() && q.Until.Nanosecond() == 0 { // the table shows whole seconds
-			q.Until = q.Until.Add(time.Second - time.Millisecond)
-		}
-		if slices.ContainsFunc(q.Prefixes, func(p string) bool { return strings.Contains(p, "*") }) {
-			a.warnOf("in --prefix, * is an ordinary character; --match takes a pattern")
-		}
-		if len(args) > 0 {
-			first, last, isRange := strings.Cut(args[0], "..")
-			if !isRange {
-				last = first
-			}
-			from, badFrom := input.Revision(first)
-			to, badTo := input.Revision(last)
-			if badFrom != nil || badTo != nil || min(from, to) == 0 {
-				return usagef("bad value %q for REV: want a revision, such as 12, or several, such as 12..15; give keys with --prefix, and a time with --since", args[0])
-			}
-			q.From, q.To = kv.Revision(from), kv.Revision(to)
-		}
-		return q.Check()
-	})
+	prepare(cmd, func(args []string) error { return a.completeSelection(q, args) })
+}
+
+// completeSelection adds the revisions in args to a selection that has its flags, and checks it.
+func (a *app) completeSelection(q *kv.Selection, args []string) (err error) {
+	if !q.Until.IsZero() && q.Until.Nanosecond() == 0 { // the table shows whole seconds
+		q.Until = q.Until.Add(time.Second - time.Millisecond)
+	}
+	if slices.ContainsFunc(q.Prefixes, func(p string) bool { return strings.Contains(p, "*") }) {
+		a.warnOf("in --prefix, * is an ordinary character; --match takes a pattern")
+	}
+	if len(args) > 0 {
+		q.From, q.To, err = parseRevisions(args[0])
+	}
+	return cmp.Or(err, q.Check())
+}
+
+// parseRevisions parses REV or FIRST..LAST.
+func parseRevisions(text string) (kv.Revision, kv.Revision, error) {
+	first, last, isRange := strings.Cut(text, "..")
+	if !isRange {
+		last = first
+	}
+	from, badFrom := input.Revision(first)
+	to, badTo := input.Revision(last)
+	if badFrom != nil || badTo != nil || min(from, to) == 0 {
+		return 0, 0, usagef("bad value %q for REV: want a revision, such as 12, or several, such as 12..15; "+
+			"give keys with --prefix, and a time with --since", text)
+	}
+	return kv.Revision(from), kv.Revision(to), nil
 }
 
 // defaultChanges is the number of revisions that sett changes lists if nothing else bounds them.
@@ -53,23 +62,29 @@ const defaultChanges = 50
 
 func (a *app) changesCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "changes [REV | FIRST..LAST]",
+		Use:   "changes [TARGET] [REV | FIRST..LAST]",
 		Short: "List who changed which keys and when, the newest first",
 		Long: `List the revisions that the cluster still keeps, with their times and authors. It lists
 the last 50, unless REV, --since or --limit is given. It shows only keys that the token may read,
 and authors only with the permission audit. --output json prints a line for each revision.
 
+A TARGET is the backup-target of a cluster: a directory or s3://BUCKET/PREFIX. The command then
+lists the changes that are saved there, and needs no cluster.
+
   sett changes --prefix shop/ --since 1h
   sett changes --kind delete --author deploy-ci --keys
-  sett changes 8412 --keys`,
-		Args: cobra.MaximumNArgs(1),
+  sett changes 8412 --keys
+  sett changes s3://backups/sett --since 7d --kind delete`,
+		Args: cobra.MaximumNArgs(2),
 	}
 	q := kv.ChangesQuery{Keys: 1}
 	a.selectionFlags(cmd, &q.Selection)
+	saved := a.savedChangesFlags(cmd, &q.Selection)
 	limitFlag(cmd, &q.Limit, "list at most this many revisions")
 	kinds := cmd.Flags().StringSlice("kind", nil, "only changes of these kinds: create, update, delete, expire")
 	keys := cmd.Flags().Bool("keys", false, "name the keys of each revision, up to 10000")
-	return a.streamCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, _ []string) error {
+	conn := a.connectionFlags(cmd)
+	cmd.RunE = func(*cobra.Command, []string) error {
 		for _, k := range *kinds {
 			q.Kinds = append(q.Kinds, kv.ChangeKind(k))
 		}
@@ -79,8 +94,12 @@ and authors only with the permission audit. --output json prints a line for each
 		if q.From == 0 && q.Since.IsZero() {
 			q.Limit = cmp.Or(q.Limit, defaultChanges)
 		}
-		return conn.changes(ctx, cl, q)
-	})
+		if saved.address != "" {
+			return saved.list(conn, q)
+		}
+		return conn.stream(func(ctx context.Context, cl *client.Client) error { return conn.changes(ctx, cl, q) })
+	}
+	return cmd
 }
 
 // changes prints the pages of q. q.Limit bounds all pages together; 0 means no limit.

@@ -34,6 +34,8 @@ type Manifest struct {
 	Time time.Time
 	// Ticks has the times of an incremental backup's revisions, in order. It begins with the base, if that time is known.
 	Ticks []Tick
+	// Authors is empty for a full backup, and for a journal of version 0.1.0.
+	Authors Authors
 	// Setup was in force at the log index Applied. It is nil if an earlier file has it. SetupSum identifies it in both cases.
 	SetupSum uint64
 	Setup    *Setup
@@ -107,7 +109,10 @@ func (m *Manifest) Write(w io.Writer) error {
 	}
 	b = framing.Seal(append(b, setup...))
 	_, err = w.Write(append(binary.LittleEndian.AppendUint32([]byte(Magic), uint32(len(b))), b...))
-	return err
+	if err != nil {
+		return err
+	}
+	return m.Authors.write(w)
 }
 
 // copyFrame copies the content of a frame that begins with Magic, and reads no byte beyond it.

@@ -34,13 +34,39 @@ func (x *consoleTest) undoesADeletedFolder() {
 	x.see("tbody tr:first-child", "Deleted 1,206 keys")
 	x.click("Undo revision " + x.read("tbody tr:first-child strong"))
 	x.see("dialog", "1,205 keys would return", "orders/open/0007", "changed again since")
+	x.see("dialog .diff ins", "vvvvvvvvvv")
 	x.inspect("undo")
 	x.submit("Undo")
 	x.stored("orders/open/0007", "later")
 	x.responds("kv?prefix=orders/&count_only=1", `"count":1206`)
 	x.click("All")
 	x.see("tbody tr:first-child", "Created 1,205 keys", "admin, undo")
+	x.filtersByTimeAndPreviewsValues()
 	x.api("DELETE", "kv?prefix=orders/", "")
+}
+
+func (x *consoleTest) filtersByTimeAndPreviewsValues() {
+	key := "orders/" + strings.Repeat("long", 60)
+	x.put(key, "right", "")
+	x.put(key, markup, "")
+	x.see("tbody tr:first-child", "Changed", key)
+	shown := x.read("tbody tr:first-child .time")
+	for _, step := range []struct{ field, text, want string }{
+		{"Until", "yesterday 14:00", "No change matches"}, {"Until", "soon", "is no time"},
+		{"Until", "1h", "No change matches"}, {"Until", "2030-02-30", "does not exist"},
+		{"Until", shown, key}, {"Since", "25:00", "does not exist"}, {"Since", shown, key},
+	} {
+		x.fill(step.field, step.text)
+		x.press("Enter")
+		x.see("main", step.want)
+	}
+	x.inspect("changes-by-time")
+	x.click("Undo revision " + x.read("tbody tr:first-child strong"))
+	x.see("dialog .diff del", markup)
+	x.see("dialog .diff ins", "right")
+	x.inspect("undo-values")
+	x.submit("Undo")
+	x.stored(key, "right")
 }
 
 // message returns a field of protobuf that consists of parts.

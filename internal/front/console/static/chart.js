@@ -1,7 +1,7 @@
 // A line chart of samples over time.
 
 import {h, redraw} from "./dom.js";
-import {span} from "./format.js";
+import {date, span} from "./format.js";
 
 const gapMS = 15_000; // samples that are further apart are not joined
 
@@ -43,6 +43,6 @@ export function chart(series, format) {
       },
       [0, 50, 100].map(at => h("line.grid", {x1: 0, x2: 100, y1: at, y2: at})), lines,
       pointer !== null && h("line.cursor", {x1: x(chosen), x2: x(chosen), y1: 0, y2: 100})),
-      h("div.times", {"aria-hidden": true}, h("span", `${span(width / 1000)} earlier`), h("span", new Date(chosen.time).toLocaleTimeString())));
+      h("div.times", {"aria-hidden": true}, h("span", `${span(width / 1000)} earlier`), h("span", date(chosen.time))));
   };
 }

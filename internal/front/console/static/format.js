@@ -31,7 +31,12 @@ export function seconds(duration) {
   return [...duration.matchAll(/([\d.]+)(ms|[smhd])/g)].reduce((sum, [, n, unit]) => sum + n * units[unit], 0);
 }
 
-export const date = time => new Date(time).toLocaleString(undefined, {dateStyle: "medium", timeStyle: "medium"});
+/** Words a time in the browser's zone, as the command line takes it: 2030-03-01 14:05:00. */
+export function date(time) {
+  const t = new Date(time), pad = n => String(n).padStart(2, "0");
+  const day = [t.getFullYear(), t.getMonth() + 1, t.getDate()], clock = [t.getHours(), t.getMinutes(), t.getSeconds()];
+  return `${day.map(pad).join("-")} ${clock.map(pad).join(":")}`;
+}
 
 /** Makes a sentence of a message of the API. */
 export const sentence = text => text.replace(/^\p{Ll}(?=\p{Ll}*[ ,])/u, c => c.toUpperCase()).replace(/(?<![.?!])$/, ".");

@@ -21,10 +21,14 @@ async function readValue(params, headers, signal) {
   }
 }
 
-/** Returns the item of a key with the beginning of its value, or null if there is none. It returns `known` if that is current. */
-export async function read(key, signal, known) {
+/**
+ * Returns the item of a key with the beginning of its value, or null if there is none. It returns `known` if that is
+ * current. `at` is an optional revision.
+ */
+export async function read(key, signal, known, at) {
   // Unlike the headers of a value, a listing tells whether a content type was stored.
-  const {items: [attributes], revision} = await get("kv", reading({start: key, end: key + "\0", keys_only: 1}), signal);
+  const listing = reading({start: key, end: key + "\0", keys_only: 1, revision: at});
+  const {items: [attributes], revision} = await get("kv", listing, signal);
   if (!attributes) return null;
   if (attributes.mod_revision === known?.mod_revision) return known;
   const start = await readValue({key, revision}, {Range: `bytes=0-${previewBytes - 1}`}, signal);

@@ -3,12 +3,16 @@
 import {Problem, begin, parseJSON} from "./api.js";
 import {field, fromText, show} from "./bytes.js";
 import {dialog} from "./dialog.js";
+import {difference} from "./diff.js";
 import {h, redraw} from "./dom.js";
 import {count, date, number} from "./format.js";
 import {failure, loading} from "./problem.js";
-import {badge, checkbox, muted, toast} from "./ui.js";
+import {read} from "./store.js";
+import {badge, button, checkbox, muted, toast} from "./ui.js";
+import {preview as valueOf} from "./value.js";
 
 const shownKeys = 200; // of those that change, and as many of those that stay
+const shownValues = 10; // the others are read on request
 const causes = {expiry: "expiry", "lease-end": "end of a lease", restore: "restore", undo: "undo"};
 const actions = {return: ["Returns", "good"], revert: ["Reverts", "accent"], remove: ["Is removed", "bad"], skip: ["Stays", "warn"]};
 const reasons = {
@@ -36,8 +40,25 @@ async function undo(method, params, signal) {
   throw new Problem({code: "unreachable", detail: "the node's response ended early", outcome: method === "GET" ? undefined : "unknown"});
 }
 
-const keyList = (lines, total) => total > 0 && h("ul.keylist", {tabindex: 0, "aria-label": "Keys"},
-  lines.map(line => h("li", badge(...actions[line.action]), h("span.mono", show(field(line, "key"))), line.reason && muted(reasons[line.reason] ?? line.reason))),
+// showValues reads the present and the earlier value of a line's key, and sets line.values to their difference.
+async function showValues(line, plan, signal) {
+  const key = field(line, "key"), at = line.state_at ?? BigInt(plan.from) - 1n;
+  line.values = muted("Loading…");
+  redraw();
+  try {
+    const present = await read(key, signal), earlier = await read(key, signal, null, at);
+    line.values = earlier ? difference(present, earlier) : present ? valueOf(present) : muted("The key is gone.");
+  } catch (error) {
+    line.values = failure(error);
+  }
+  redraw();
+}
+
+// open, if given, shows the values of a line.
+const keyList = (lines, total, open) => total > 0 && h("ul.keylist", {tabindex: 0, "aria-label": "Keys"},
+  lines.map(line => h("li", badge(...actions[line.action]), h("span.mono", show(field(line, "key"))),
+    line.reason && muted(reasons[line.reason] ?? line.reason),
+    line.values ? h("div.values", line.values) : open && button("Show values", () => open(line), {kind: "quiet"}))),
   total > lines.length && h("li", muted(`and ${number(total - lines.length)} more; sett undo --dry-run lists all`)));
 
 function outlook(plan) {
@@ -48,18 +69,24 @@ function outlook(plan) {
 /** selection has the parameters from, to, prefix and author. changed is called after each attempt. */
 export function askToUndo(title, selection, changed) {
   let life, plan, error, overwrite = false;
-  function preview() {
+  const open = line => showValues(line, plan, life.signal);
+  async function preview() {
     life?.abort();
     const {signal} = life = new AbortController();
     plan = error = null;
     redraw();
-    undo("GET", {...selection, overwrite}, signal).then(p => signal.aborted || (plan = p), e => signal.aborted || (error = e)).then(redraw);
+    await undo("GET", {...selection, overwrite}, signal)
+      .then(p => signal.aborted || (plan = p), e => signal.aborted || (error = e)).then(redraw);
+    for (const line of plan?.changing.slice(0, shownValues) ?? []) {
+      if (!signal.aborted) await open(line);
+    }
   }
   preview();
   dialog({
     title, submit: "Undo", wide: true, danger: true, closed: () => life.abort(),
     body: () => [
-      error ? failure(error) : !plan ? loading() : [h("p", outlook(plan)), keyList([...plan.staying, ...plan.changing], plan.skipped + plan.changed)],
+      error ? failure(error) : !plan ? loading()
+        : [h("p", outlook(plan)), keyList([...plan.staying, ...plan.changing], plan.skipped + plan.changed, open)],
       (overwrite || plan?.staying.some(line => line.reason === "changed")) &&
         checkbox("Overwrite the later changes", {checked: overwrite, onchange: ({target}) => (overwrite = target.checked, preview())}),
     ],

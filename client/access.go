@@ -113,6 +113,7 @@ func (c *Client) ChangeAccess(ctx context.Context, a kv.AccessChange) error {
 		return c.PutPolicy(ctx, *a.SetPolicy)
 	case a.SetToken != nil && a == kv.AccessChange{SetToken: a.SetToken, KeepSecret: a.KeepSecret}:
 		f := wire.NewToken(*a.SetToken)
+		f.LoginsSince = a.SetToken.Since
 		if f.Name, f.PasswordHash = "", a.SetToken.Password; !a.KeepSecret {
 			f.SHA256 = hex.EncodeToString(a.SetToken.Hash[:])
 		}

@@ -35,6 +35,8 @@ type accessJSON struct {
 	EnabledAt uint64 `json:"enabled_at,omitempty"`
 	// Changes counts the changes since the third feature level.
 	Changes uint64 `json:"changes,omitempty"`
+	// NeverRevoked is that of kv.AccessState. It needs the fourth feature level.
+	NeverRevoked bool `json:"never_revoked,omitempty"`
 }
 
 func newAccess() *access {
@@ -51,7 +53,11 @@ func (b *batch) changeAccess(c kv.AccessChange) Result {
 	if next.Enabled = old.Enabled || c.Enable; third {
 		next.Changes++
 	}
-	d := draft{next, map[string][]byte{}}
+	d := draft{access: next, writes: map[string][]byte{}}
+	if b.f.state.Level >= command.FourthLevel {
+		d.since = next.bringSince(c)
+		next.NeverRevoked = old.NeverRevoked || len(old.tokens) == 0
+	}
 	r := d.apply(c)
 	if r.Err == nil && c.Edit != nil {
 		r = d.edit(c.Edit)
@@ -76,6 +82,7 @@ func (b *batch) changeAccess(c kv.AccessChange) Result {
 type draft struct {
 	*access
 	writes map[string][]byte
+	since  uint64 // for a new user, if it is not 0
 }
 
 func (d draft) edit(e *kv.AccessEdit) (r Result) {
@@ -125,6 +132,7 @@ func (d draft) apply(c kv.AccessChange) Result {
 		delete(d.names, t.Hash)
 		delete(d.tokens, t.Name)
 		d.writes[metaTokens+t.Name] = nil
+		d.NeverRevoked = false
 	}
 	return Result{}
 }
@@ -150,6 +158,9 @@ func (d draft) setToken(t kv.Token, keepSecret bool) Result {
 	}
 	if exists {
 		delete(d.names, was.Hash)
+		d.NeverRevoked = d.NeverRevoked && t.Hash == was.Hash
+	} else if d.since != 0 {
+		t.Since = d.since
 	}
 	d.tokens[t.Name], d.names[t.Hash] = t, t.Name
 	d.writes[metaTokens+t.Name] = codec.EncodeJSON(t)

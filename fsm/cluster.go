@@ -53,6 +53,7 @@ func (b *batch) recoverCluster(id string) Result {
 	}
 	m.records = map[string]kv.MemberRecord{} // readers hold the old map
 	b.dropPins(codec.Never)
+	b.skipAccessRevisions(lostAccessChanges)
 	from := s.Rev + 1
 	s.Rev += lostRevisions
 	s.Compact, b.changed = s.Rev, true

@@ -110,6 +110,9 @@ func (b *batch) applyRestore(d *codec.Decoder) (res Result, err error) {
 		res.Err, err = b.load(r, d)
 	default:
 		res.Restored, res.Err = b.switchTo(r, c)
+		if res.Err == nil && c.Step != command.RestoreExact {
+			b.skipAccessRevisions(0)
+		}
 	}
 	res.Txn.Succeeded = res.Err == nil
 	return res, err

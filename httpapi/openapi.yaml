@@ -2251,6 +2251,7 @@ components:
       properties:
         auth_enabled: {type: boolean}
         auth_revision: {type: integer, minimum: 1}
+        never_revoked: {type: boolean, description: no token was revoked or got another secret; needs feature level 4}
         policies: {type: array, items: {$ref: "#/components/schemas/Policy"}}
         tokens: {type: array, items: {$ref: "#/components/schemas/Token"}}
     ClusterRights: {type: array, uniqueItems: true, items: {enum: [members, snapshots, auth, debug, compact, audit]}}
@@ -2279,6 +2280,10 @@ components:
         policies: {type: array, items: {type: string}, description: further policies}
         user: {type: boolean, description: "a user of etcd's API; without sha256 it keeps its secret and its logins, unless its password changes"}
         password_hash: {type: string, description: the bcrypt hash of a user's password}
+        logins_since:
+          type: integer
+          minimum: 0
+          description: the oldest auth_revision of a valid login of another cluster's user; needs feature level 4
         rotate: {type: boolean, description: change only the sha256 of an existing token}
         sha256: {$ref: "#/components/schemas/SHA256"}
         expires_at: {type: string, format: date-time}

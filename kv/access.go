@@ -138,7 +138,8 @@ type Token struct {
 	User bool `json:"User,omitempty"`
 	// Password is the bcrypt hash of the password of a User, or "" if it has none.
 	Password string `json:"Password,omitempty"`
-	// Since is the revision of the AccessState at which a User got its Hash. The cluster sets it.
+	// Since is the revision of the AccessState at which a User got its Hash. Older logins have ended. The cluster sets
+	// it. From the fourth feature level on, a user of another cluster may bring it, and the revision then rises to it.
 	Since uint64 `json:"Since,omitempty"`
 }
 

@@ -94,6 +94,9 @@ type AccessState struct {
 	Revision uint64
 	Policies []Policy
 	Tokens   []Token
+	// NeverRevoked is set if no token was revoked or got another secret since the first one was created. It is false
+	// if that one was created below the fourth feature level.
+	NeverRevoked bool
 }
 
 // EditKind says what an AccessEdit does. The texts are part of the log.

@@ -119,7 +119,10 @@ func stateOf(a fsm.Access) kv.AccessState {
 	for i := range tokens {
 		tokens[i].Hash = [sha256.Size]byte{}
 	}
-	return kv.AccessState{Enabled: a.Enabled(), Revision: a.Revision(), Policies: a.Policies(), Tokens: tokens}
+	return kv.AccessState{
+		Enabled: a.Enabled(), Revision: a.Revision(), Policies: a.Policies(), Tokens: tokens,
+		NeverRevoked: a.NeverRevoked(),
+	}
 }
 
 // OwnAccess returns the caller's token without its hashes, and its policies. It needs no permission. The result is empty

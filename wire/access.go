@@ -132,6 +132,8 @@ type Token struct {
 	PasswordHash string `json:"password_hash,omitzero"`
 	// Rotate asks to change only the SHA256 of an existing token.
 	Rotate bool `json:"rotate,omitzero"`
+	// LoginsSince is the kv.Token.Since of a user of another cluster. It is only in requests.
+	LoginsSince uint64 `json:"logins_since,omitzero"`
 }
 
 // AccessState is the JSON form of a kv.AccessState.
@@ -140,11 +142,13 @@ type AccessState struct {
 	Revision uint64   `json:"auth_revision"`
 	Policies []Policy `json:"policies"`
 	Tokens   []Token  `json:"tokens"`
+
+	NeverRevoked bool `json:"never_revoked,omitzero"`
 }
 
 // NewAccessState returns the JSON form of a, with the hashes of the passwords.
 func NewAccessState(a kv.AccessState) AccessState {
-	f := AccessState{a.Enabled, a.Revision, mapped(a.Policies, NewPolicy), mapped(a.Tokens, NewToken)}
+	f := AccessState{a.Enabled, a.Revision, mapped(a.Policies, NewPolicy), mapped(a.Tokens, NewToken), a.NeverRevoked}
 	for i, t := range a.Tokens {
 		f.Tokens[i].PasswordHash = t.Password
 	}
@@ -154,6 +158,7 @@ func NewAccessState(a kv.AccessState) AccessState {
 // AccessState returns the state that f describes.
 func (f *AccessState) AccessState() (kv.AccessState, error) {
 	a := kv.AccessState{Enabled: f.Enabled, Revision: f.Revision, Tokens: mapped(f.Tokens, Token.Entry)}
+	a.NeverRevoked = f.NeverRevoked
 	for _, form := range f.Policies {
 		p, err := form.Policy(form.Name)
 		if err != nil {
@@ -193,6 +198,7 @@ func (f Token) Entry() kv.Token {
 func (f *Token) Token(name string) (t kv.Token, err error) {
 	t = f.Entry()
 	t.Name = name
+	t.Since = f.LoginsSince
 	t.Hash, err = ParseSHA256(f.SHA256)
 	return t, err
 }

@@ -246,6 +246,9 @@ func (f *file) readLeases(leases map[kv.LeaseID]lease) error {
 func (f *file) readAuth() (a etcdauth.State, err error) {
 	if b := f.tx.Bucket([]byte(etcdfile.AuthBucket)); b != nil {
 		a.Enabled = bytes.Equal(b.Get([]byte(etcdfile.AuthEnabled)), []byte{1})
+		if v := b.Get([]byte(etcdfile.AuthRevision)); len(v) == 8 {
+			a.Revision = binary.BigEndian.Uint64(v)
+		}
 	}
 	read := func(v []byte, m proto.Message) error {
 		if decode(v, m) != nil {

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/settkv/sett/internal/cli/etcdimport"
+	"github.com/settkv/sett/internal/front/etcdauth"
 	"github.com/settkv/sett/kv"
 )
 
@@ -97,6 +98,10 @@ func TestSnapshotShowsPasswordHashesOnlyToAdministrators(t *testing.T) {
 	src, err := save("sett_admin")
 	if err != nil {
 		t.Fatal(err)
+	}
+	changes, err := etcdauth.ToSett(src.Auth())
+	if err != nil || changes[len(src.Auth().Roles)].SetToken.Since < 4 {
+		t.Errorf("the users don't continue the revision of the snapshot, so ended logins would work: %v", err)
 	}
 	if users := src.Auth().Users; len(users) != 4 || string(users[3].Password) != hash {
 		t.Errorf("the users are %v", users)

@@ -12,7 +12,7 @@ import (
 // State is what etcd stores about access.
 type State struct {
 	Enabled bool
-	// Revision is etcd's revision of this state. FromSett makes it at least 1, and ToSett ignores it.
+	// Revision is etcd's revision of this state. FromSett makes it at least 1.
 	Revision uint64
 	Users    []*authpb.User
 	Roles    []*authpb.Role
@@ -31,6 +31,7 @@ func ToSett(s State) (changes []kv.AccessChange, err error) {
 	}
 	for _, user := range s.Users {
 		t := kv.NewUser(string(user.GetName()), string(user.GetPassword()))
+		t.Since = s.Revision // etcd accepts no older login
 		if user.GetOptions().GetNoPassword() {
 			t.Password = ""
 		}

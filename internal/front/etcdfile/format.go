@@ -24,8 +24,9 @@ const (
 	// ConfState is Raft's configuration, in JSON.
 	ConfState = "confState"
 	// AuthEnabled is one byte, which is 1 if clients must log in.
-	AuthEnabled  = "authEnabled"
-	authRevision = "authRevision"
+	AuthEnabled = "authEnabled"
+	// AuthRevision counts the changes of users and roles.
+	AuthRevision = "authRevision"
 )
 
 const (

@@ -53,7 +53,7 @@ func (s *Snapshot) writeBuckets(p *pager) (root uint64, err error) {
 	if rev := uint64(s.b.rev); rev > 1 {
 		meta[ScheduledCompaction], meta[FinishedCompaction] = ChangeKey(rev, 0), ChangeKey(rev, 0)
 	}
-	auth := entries{AuthEnabled: {0}, authRevision: number(max(1, s.auth.Revision))}
+	auth := entries{AuthEnabled: {0}, AuthRevision: number(max(1, s.auth.Revision))}
 	if s.auth.Enabled {
 		auth[AuthEnabled] = []byte{1}
 	}

@@ -203,6 +203,7 @@ type Cluster struct {
 
 	rejection  atomic.Pointer[rejection]   // the last reason for which a leader refused this node
 	displaced  atomic.Pointer[reservation] // see Displaced
+	rival      atomic.Pointer[rejection]   // see noteRival
 	tokens     atomic.Bool                 // see AnnounceTokens
 	tokensSeen atomic.Bool                 // see TokensAnnounced
 
@@ -240,7 +241,7 @@ func Open(ctx context.Context, cfg Config) (*Cluster, error) {
 	run, c.cancel = context.WithCancel(context.Background())
 	for _, loop := range []func(context.Context){
 		g.runJoin, g.runUpdates, g.runMoves, g.runOwnName, c.runHasten, c.form.run, c.recon.run, c.runRemovalCheck, c.runDiagnosis,
-		c.runReservations,
+		c.runReservations, c.runLone,
 	} {
 		c.wg.Go(func() { loop(run) })
 	}

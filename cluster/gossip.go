@@ -191,7 +191,7 @@ func (g *gossip) localMeta() meta {
 		Name: cfg.Name, ClusterID: d.ClusterID, RaftAddr: cfg.RaftAddr, HTTPAddr: cfg.HTTPAddr, EtcdURL: cfg.EtcdURL, Version: cfg.Version,
 		Expect: cfg.BootstrapExpect, Nonvoter: cfg.Nonvoter, Promised: d.Promise != nil, Removed: d.Removed,
 		Started: d.Started, Waits: d.ClusterID == "" && len(cfg.Join) == 0 && cfg.BootstrapExpect == 0, Tokens: g.c.tokens.Load(),
-		Takeover: g.c.takingOver(),
+		Takeover: g.c.takingOver(), Lone: d.Lone && !d.Restored,
 	}
 	if d.ClusterID == "" {
 		m.Token = cfg.founderToken()
@@ -315,6 +315,7 @@ func (g *gossip) vet(n *memberlist.Node) (meta, string) {
 		return m, err.Error()
 	}
 	if own := g.c.ClusterID(); differ(own, m.ClusterID) {
+		g.c.noteRival(m)
 		return m, "it belongs to cluster " + m.ClusterID + ", this node to " + own
 	}
 	if g.foreign(m) {

@@ -33,6 +33,7 @@ const (
 	flagWaits    = 1 << 4 // has neither join nor bootstrap-expect: joins only if an administrator adds it
 	flagTokens   = 1 << 5 // has applied that requests need a token
 	flagTakeover = 1 << 6 // continues a cluster of etcd, and has not seen the end of that
+	flagLone     = 1 << 7 // was made a cluster of one offline, and serves alone
 )
 
 // meta is the metadata that a node publishes in gossip. The node's server id is not part
@@ -47,7 +48,7 @@ type meta struct {
 	Expect    int    // bootstrap-expect
 	Token     string // hash of the token of a founder that has no cluster yet
 
-	Nonvoter, Promised, Removed, Started, Waits, Tokens, Takeover bool
+	Nonvoter, Promised, Removed, Started, Waits, Tokens, Takeover, Lone bool
 }
 
 // texts returns the fields of m that are strings, by tag.
@@ -63,6 +64,7 @@ func (m *meta) flags() map[byte]*bool {
 	return map[byte]*bool{
 		flagNonvoter: &m.Nonvoter, flagPromised: &m.Promised, flagRemoved: &m.Removed,
 		flagStarted: &m.Started, flagWaits: &m.Waits, flagTokens: &m.Tokens, flagTakeover: &m.Takeover,
+		flagLone: &m.Lone,
 	}
 }
 

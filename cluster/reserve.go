@@ -145,7 +145,7 @@ func (f *bootstrapper) yield(r *reservation) {
 		}
 		f.machine.eligible, f.reserved = false, r
 		c.gossip.addSeeds(r.Seeds)
-	case alone && (r.HasLeader && !older || young || c.Displaced() != ""):
+	case alone && (r.HasLeader && !older || young || c.isReserved()):
 		c.displaced.Store(r)
 		if c.warn.Allow("displaced") {
 			c.log.Error("this node serves no clients", "why", c.Displaced())
@@ -157,12 +157,18 @@ func (f *bootstrapper) yield(r *reservation) {
 	}
 }
 
+// isReserved reports whether a late reservation holds.
+func (c *Cluster) isReserved() bool {
+	r := c.displaced.Load()
+	return r != nil && time.Since(r.arrived) <= reservedFor
+}
+
 // Displaced returns why this node must serve no clients although it has a cluster, with the remedy. It returns "" if it may serve.
 func (c *Cluster) Displaced() string {
-	r := c.displaced.Load()
-	if r == nil || time.Since(r.arrived) > reservedFor {
-		return ""
+	if !c.isReserved() {
+		return c.whyNotAlone()
 	}
+	r := c.displaced.Load()
 	return r.String() + ", but this node has formed a cluster of its own. To join the other cluster, stop this node, move its data " +
 		"directory away (it holds any writes that this node has accepted) and start it again. To keep both clusters, remove " + r.Name +
 		" from the other one, or stop its nodes"

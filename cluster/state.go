@@ -70,6 +70,10 @@ type durable struct {
 	Removed bool     `json:"removed,omitempty"`
 	// FeatureLevel is the highest feature level that the data on this disk may have.
 	FeatureLevel uint64 `json:"feature_level,omitempty"`
+	// Restored is set from an offline restore until the node may serve. Lone is set from an offline restore or a
+	// recovery until a second server has joined. See restored.go.
+	Restored bool `json:"restored,omitempty"`
+	Lone     bool `json:"lone,omitempty"`
 }
 
 // founders returns the first configuration, also while it is only promised.
@@ -162,6 +166,7 @@ func (s *State) SetClusterID(id string) error {
 func (s *State) ReplaceClusterID(clusterID string) error {
 	return s.update(func(d *durable) error {
 		*d = durable{ClusterID: clusterID, Started: d.Started, FeatureLevel: d.FeatureLevel}
+		d.Lone = d.FeatureLevel >= loneLevel
 		return nil
 	})
 }

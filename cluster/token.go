@@ -97,6 +97,8 @@ func (r *reconciler) stranger(w *world, p sighting, id identity) string {
 	switch a := id.Application; {
 	case a == nil || w.isListedBy(id.RaftAddr, a.Join):
 		return ""
+	case tokenOf(w.clusterID) == "" && r.c.cfg.sharesList(id): // a restored or recovered cluster
+		return ""
 	case a.Token != tokenOf(w.clusterID) && a.Token != hashToken(r.c.cfg.Token):
 		return "has another --initial-cluster-token than the cluster, and its --initial-cluster does not list " +
 			"the cluster's members: correct the addresses in the list or the token, or add the member with etcdctl member add"
@@ -105,6 +107,12 @@ func (r *reconciler) stranger(w *world, p sighting, id identity) string {
 	}
 	return "would form a new cluster, and its --initial-cluster does not list the cluster's members: " +
 		"correct the addresses in the list, or set --initial-cluster-state=existing to join"
+}
+
+// sharesList reports whether a new node has this node's token, and each of the two lists the other.
+func (cfg *Config) sharesList(id identity) bool {
+	a := id.Application
+	return a.Token == hashToken(cfg.Token) && leadsTo(cfg.Join, id.RaftAddr) && leadsTo(a.Join, cfg.RaftAddr)
 }
 
 // hasRecordOf reports whether a member has or had a name. An administrator may have removed the lost server.

@@ -17,6 +17,7 @@ import (
 const restoreName = "restoring"
 
 // RestoreOffline fills the empty data directory of cfg with the content of a backup. The node that starts with it is a cluster of one.
+// If its settings name more members, it serves once a majority of them has joined it.
 // If RestoreOffline fails, the directory and badger.path stay empty.
 func RestoreOffline(ctx context.Context, cfg config.Config, opts Options, b kv.BackupFiles) (res kv.Restored, err error) {
 	dir := cfg.DataDir
@@ -31,9 +32,13 @@ func RestoreOffline(ctx context.Context, cfg config.Config, opts Options, b kv.B
 		return res, fmt.Errorf("read data directory: %w", err)
 	}
 	if len(entries) > 0 {
-		return res, fmt.Errorf("data directory %s holds %q: name an empty directory, or empty this one", dir, entries[0].Name())
+		return res, fmt.Errorf("data directory %s holds %q: name an empty directory, or stop its node "+
+			"and move this one away", dir, entries[0].Name())
 	}
 	build := filepath.Join(dir, restoreName)
+	if err := os.Mkdir(build, 0o700); err != nil { // of two restores at once, one must not delete the other's files
+		return res, fmt.Errorf("begin the restore: %w", err)
+	}
 	if rel, inside := files.Within(dir, cfg.Badger.Path); inside { // it moves into place with the rest
 		cfg.Badger.Path = filepath.Join(build, rel)
 	}
@@ -55,6 +60,9 @@ func RestoreOffline(ctx context.Context, cfg config.Config, opts Options, b kv.B
 	stop, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 	defer cancel()
 	if err := errors.Join(err, n.Shutdown(stop)); err != nil {
+		return res, err
+	}
+	if err := n.state.MarkRestored(); err != nil {
 		return res, err
 	}
 	return res, moveRestored(build, dir)

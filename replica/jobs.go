@@ -30,6 +30,7 @@ func (r *Replica) DifferentDigests() int { return r.jobs.DifferentDigests() }
 // During a leader change or a network partition, no node or several may be on duty.
 func (r *Replica) OnDuty(ctx context.Context, number uint64) bool {
 	leader, ok := r.Leader()
+	ok = ok && r.Absent() == nil
 	return ok && r.caughtUp.Load() != nil && maintenance.Duty(r.cluster.Statuses(ctx), leader.ID, number) == r.cfg.ID
 }
 

@@ -37,6 +37,9 @@ func (r *Replica) ask(ctx context.Context, leader kv.LeaderInfo, q request) (pee
 
 // serveRequest executes another node's request, if this node leads. It never forwards a request.
 func (r *Replica) serveRequest(ctx context.Context, b []byte) (a peer.Answer, err error) {
+	if why := r.cluster.Displaced(); why != "" { // its followers must not serve in its place
+		return a, retryLater(kv.CodeNotReady, "the leader says: %s", why)
+	}
 	permit, body, ok := fsm.CutPermit(b[min(1, len(b)):])
 	if !ok {
 		return a, kv.NotApplied(kv.CodeInvalidArgument, "another node sent a truncated request")

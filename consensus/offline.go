@@ -104,18 +104,20 @@ type Founder struct {
 	Stable         raft.StableStore
 	Snapshots      raft.SnapshotStore
 	FSM            raft.FSM
+	// Index and Term are at least those of the last entry that the state machine has applied, if there is one.
+	Index, Term uint64
 }
 
 // Found makes the server a cluster of one. It applies a first configuration and an entry with the given payload, and takes a
-// snapshot. After an error the stores must be discarded.
+// snapshot. After an error the log must be discarded.
 //
 // The log does not get the first entry. So a server that joins can't catch up from the log, which lacks the data, and
 // receives a snapshot.
 func (f Founder) Found(payload []byte) error {
-	const term = 1
+	term := f.Term + 1
 	alone := raft.Configuration{Servers: []raft.Server{{ID: raft.ServerID(f.ServerID), Address: raft.ServerAddress(f.Addr), Suffrage: raft.Voter}}}
-	first := &raft.Log{Index: 1, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(alone)}
-	second := &raft.Log{Index: 2, Term: term, Type: raft.LogCommand, Data: payload}
+	first := &raft.Log{Index: f.Index + 1, Term: term, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(alone)}
+	second := &raft.Log{Index: f.Index + 2, Term: term, Type: raft.LogCommand, Data: payload}
 	if err := f.Stable.SetUint64([]byte("CurrentTerm"), term); err != nil {
 		return fmt.Errorf("store the first term: %w", err)
 	}

@@ -55,7 +55,7 @@ func Recover(ctx context.Context, dir string, keys [][]byte) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(unusable(n.recoverAlone()), n.closeSurvivor())
+	return errors.Join(unusable(n.recoverAlone(ctx)), n.closeSurvivor())
 }
 
 // ForceNewCluster is Recover for a setting that stays in place across restarts. It does nothing, and returns false, if dir
@@ -68,19 +68,25 @@ func ForceNewCluster(ctx context.Context, dir string, keys [][]byte) (recovered 
 	if err != nil {
 		return false, err
 	}
-	alone, err := n.survivor().Alone()
+	alone := false
+	if n.reconcileLog() == nil && !n.state.Restored() {
+		alone, err = n.survivor().Alone()
+	}
 	// The records may be older than the log, so they count only for the members that no configuration shows.
 	unstarted := slices.ContainsFunc(n.fsm.Records(), func(r kv.MemberRecord) bool {
 		return r.ServerID != n.identity.ServerID && r.Number != 0 && r.HTTPAddr == "" && !r.Removed
 	})
 	if err == nil && (!alone || unstarted || n.dir.checkLostWrites() != nil) {
-		err = n.recoverAlone()
+		err = n.recoverAlone(ctx)
 		recovered = err == nil
 	}
 	return recovered, errors.Join(unusable(err), n.closeSurvivor())
 }
 
-func (n *Node) recoverAlone() error {
+func (n *Node) recoverAlone(ctx context.Context) error {
+	if err := n.fsm.Scrub(ctx); err != nil { // the directory may be a copy of a running node's
+		return fmt.Errorf("verify the data: %w", err)
+	}
 	steps, err := n.recoverySteps()
 	for _, step := range steps {
 		if err = step(); err != nil {
@@ -110,7 +116,7 @@ func (n *Node) recoverySteps() ([]func() error, error) {
 		own.Nonvoter, own.Learner, own.Removed = false, false, false
 		commands = append(commands, fsm.EncodeMember(own))
 	}
-	entries, err := s.Single(n.fsm.Batch(commands))
+	leadAlone, err := n.planLog(n.fsm.Batch(commands))
 	if err != nil {
 		return nil, err
 	}
@@ -121,7 +127,7 @@ func (n *Node) recoverySteps() ([]func() error, error) {
 			_, err := n.dir.writeIdentity(n.identity)
 			return err
 		},
-		func() error { return s.Logs.StoreLogs(entries) },
+		leadAlone,
 		n.dir.releaseLostWrites,
 	}, nil
 }
@@ -160,7 +166,7 @@ func openSurvivor(ctx context.Context, dir string, keys [][]byte) (*Node, error)
 	if err == nil {
 		err = n.openStores(ctx)
 	}
-	if err != nil {
+	if err != nil && !errors.As(err, new(logMismatchError)) { // planLog handles that
 		n.closeStores()
 		return nil, errors.Join(unusable(err), f.close())
 	}

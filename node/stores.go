@@ -128,7 +128,9 @@ func (n *Node) openStores(ctx context.Context) (err error) {
 	if err := n.claimLog(); err != nil {
 		return err
 	}
-	if err := n.reconcileLog(); err != nil {
+	if err := n.reconcileLog(); errors.Is(err, errLost) {
+		return logMismatchError{err}
+	} else if err != nil {
 		return err
 	}
 	return n.verify(ctx)
@@ -167,7 +169,10 @@ func (n *Node) verify(ctx context.Context) error {
 //
 // Invariant (one identity, one log): if the log lost entries or votes that this server acknowledged, the error is corruption,
 // and the server never votes again under its id.
-func (n *Node) reconcileLog() error {
+func (n *Node) reconcileLog() error { return n.reconcileLogAt(0) }
+
+// reconcileLogAt is reconcileLog for a server whose stored term will be raised to minTerm.
+func (n *Node) reconcileLogAt(minTerm uint64) error {
 	label, labelled := n.store.Label()
 	first, last := n.logs.Bounds()
 	current, err := n.logs.Stable().GetUint64([]byte(termKey))
@@ -215,7 +220,7 @@ func (n *Node) reconcileLog() error {
 		newest = max(newest, t)
 	}
 	// raft stores a term before it writes any entry or vote of that term.
-	if current < newest {
+	if max(current, minTerm) < newest {
 		return lost("the stored term is %d, but there are entries of term %d: votes are lost", current, newest)
 	}
 	if applied > max(last, label.Index) {

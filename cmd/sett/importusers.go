@@ -5,15 +5,14 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"reflect"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/front/etcdauth"
-	"github.com/settkv/sett/internal/state/accessedit"
+	"github.com/settkv/sett/internal/state/setup"
 	"github.com/settkv/sett/kv"
-	"github.com/settkv/sett/wire"
 )
 
 // importTokenTTL is the life of the token with which an import continues once the cluster needs one.
@@ -30,7 +29,12 @@ func (e *etcdImport) copyUsers(ctx context.Context, conn *connection, cl *client
 	if err != nil {
 		return nil, fmt.Errorf("import etcd's users and roles: %w", err)
 	}
-	if err := e.rehearse(has, changes); err != nil {
+	info, err := cl.Cluster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	plan := setup.NewPlan(setup.Destination{Access: has, Level: info.FeatureLevel}, changes)
+	if err := e.checkPlan(has, plan); err != nil {
 		return nil, fmt.Errorf("%w; nothing was imported", err)
 	}
 	if auth.Enabled && len(has.Tokens) > 0 {
@@ -45,12 +49,11 @@ func (e *etcdImport) copyUsers(ctx context.Context, conn *connection, cl *client
 	if err != nil {
 		return nil, err
 	}
-	for _, c := range changes {
-		if err := admin.ChangeAccess(ctx, c); err != nil {
-			admin.Close()
-			return nil, fmt.Errorf("import etcd's users and roles: %w; no key was imported", err)
-		}
+	if err := plan.Apply(ctx, admin); err != nil {
+		admin.Close()
+		return nil, fmt.Errorf("import etcd's users and roles: %w; no key was imported", err)
 	}
+	conn.app.warnOfOldLogins(info.FeatureLevel)
 	state := "authentication is off, as in etcd"
 	if auth.Enabled || has.Enabled {
 		state = "clients must log in"
@@ -59,46 +62,35 @@ func (e *etcdImport) copyUsers(ctx context.Context, conn *connection, cl *client
 	return admin, nil
 }
 
-// rehearse applies the changes to a copy of the cluster's tokens and policies. It fails if one needs --replace, or would
-// stop the import halfway for lack of an administrator.
-func (e *etcdImport) rehearse(has kv.AccessState, changes []kv.AccessChange) error {
-	s := accessedit.State{Policies: map[string]kv.Policy{}, Tokens: map[string]kv.Token{}}
-	for _, p := range has.Policies {
-		s.Policies[p.Name] = p
-	}
-	for _, t := range has.Tokens {
-		s.Tokens[t.Name] = t
-	}
-	if p, ok := s.Policies[kv.Root]; ok && !p.Has(kv.PermissionAuth) {
+// checkPlan fails if the plan needs --replace, or would stop the import halfway for lack of an administrator.
+func (e *etcdImport) checkPlan(has kv.AccessState, plan *setup.Plan) error {
+	weakRoot := func(p kv.Policy) bool { return p.Name == kv.Root && !p.Has(kv.PermissionAuth) }
+	switch {
+	case slices.ContainsFunc(has.Policies, weakRoot):
 		return errors.New("the cluster's policy root lacks the permission auth, which etcd's role root has; give its tokens another policy, and delete it")
-	}
-	for _, c := range changes {
-		replaces := false
-		if p := c.SetPolicy; p != nil {
-			was, exists := s.Policies[p.Name]
-			s.Policies[p.Name], replaces = *p, exists && !reflect.DeepEqual(wire.NewPolicy(was), wire.NewPolicy(*p))
-		} else if t := c.SetToken; t != nil {
-			was, exists := s.Tokens[t.Name]
-			was.Hash = t.Hash // the cluster does not show it, and keeps it if the password is the same
-			s.Tokens[t.Name], replaces = *t, exists && was != *t
-		}
-		switch {
-		case replaces && !e.replace:
-			return fmt.Errorf("the cluster has another token or policy %q, which etcd's user or role would replace; use a new cluster, or give --replace", c.Subject())
-		case replaces && has.Enabled && !s.Administered():
-			return fmt.Errorf("etcd's user or role %q would replace the cluster's last administrator; first create one with names that etcd lacks "+
-				"(sett policy put NAME --cluster auth, then sett token create NAME --policy NAME)", c.Subject())
-		}
+	case len(plan.Replaced) > 0 && !e.replace:
+		return fmt.Errorf("the cluster has another token or policy %q, which etcd's user or role would replace; "+
+			"use a new cluster, or give --replace", plan.Replaced[0])
+	case plan.LocksOut != "":
+		return fmt.Errorf("etcd's user or role %q would replace the cluster's last administrator; "+
+			"first create one with names that etcd lacks "+
+			"(sett policy put NAME --cluster auth, then sett token create NAME --policy NAME)", plan.LocksOut)
 	}
 	return nil
+}
+
+// newAdministrator returns a user with the role root that ends after importTokenTTL, and its token.
+func newAdministrator(purpose string) (t kv.Token, secret string) {
+	secret = client.NewToken()
+	t = kv.NewUser(purpose+"-"+strings.ToLower(rand.Text()[:8]), "").WithPolicies(kv.Root)
+	t.Hash, t.ExpiresAt = kv.HashToken(secret), time.Now().Add(importTokenTTL).UTC()
+	return t, secret
 }
 
 // useImportToken creates an administrator's token for later clients of c. It prints the token, because a password is of no use to
 // the commands of sett, also to a retry of this one.
 func (c *connection) useImportToken(ctx context.Context, cl *client.Client) error {
-	secret := client.NewToken()
-	t := kv.NewUser("import-"+strings.ToLower(rand.Text()[:8]), "").WithPolicies(kv.Root)
-	t.Hash, t.ExpiresAt = kv.HashToken(secret), time.Now().Add(importTokenTTL).UTC()
+	t, secret := newAdministrator("import")
 	if err := cl.ChangeAccess(ctx, kv.AccessChange{SetToken: &t}); err != nil {
 		return fmt.Errorf("create a token for the import: %w; nothing was imported", err)
 	}

@@ -98,6 +98,8 @@ Without --yes it only prints the term and the index of the node's last log entry
 changes nothing. Run it on every remaining node, and then with --yes on the one with
 the newest entry. Writes that only the lost nodes had are lost.
 
+The directory may be a copy that was made while its node ran. --yes verifies all data first.
+
 The recovered cluster has a new id, so it rejects nodes with data of the old one.
 ` + neverOldData,
 		Args: cobra.NoArgs,
@@ -134,7 +136,10 @@ func (a *app) nodeRestoreCommand(keyFile *string) *cobra.Command {
 		Short: "Fill the empty data directory of a stopped node from a backup",
 		Long: `Fill the empty data directory of a stopped node from a full backup and those that continue
 it. Then start the node: it is a cluster of one with that data. Others join it with empty
-data directories and without bootstrap-expect.
+data directories and without bootstrap-expect. Restore only one member. If its settings
+name several, it serves once a majority of them has joined it.
+
+It is simpler to start empty nodes, and run sett restore TARGET.
 
 ` + targetHelp + `
 
@@ -147,8 +152,12 @@ Give the node's --id too: it is kept in the directory.`,
 	}
 	config.AddFlags(cmd.Flags())
 	source := a.addSourceFlags(cmd)
-	keysOnly := cmd.Flags().Bool("keys-only", false, "leave out the tokens, policies, quotas and settings")
+	var wanted setupFlags
+	wanted.add(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := wanted.check(false); err != nil {
+			return err
+		}
 		cfg, opts, err := a.offlineConfig(cmd, *keyFile)
 		if err != nil {
 			return err
@@ -161,10 +170,13 @@ Give the node's --id too: it is kept in the directory.`,
 		var res kv.Restored
 		var setup *manifest.Setup
 		restore := func(b kv.BackupFiles) (err error) {
+			if _, s := chain.Origin(); s == nil && wanted.with {
+				return errNoSetup
+			}
 			res, err = node.RestoreOffline(cmd.Context(), cfg, opts, b)
 			return err
 		}
-		if *keysOnly {
+		if wanted.keysOnly {
 			err = chain.WithContent(cmd.Context(), bar, restore)
 		} else {
 			setup, err = chain.WithSetup(cmd.Context(), bar, restore)
@@ -173,11 +185,13 @@ Give the node's --id too: it is kept in the directory.`,
 			return err
 		}
 		if setup != nil {
-			fmt.Fprintf(a.err, "sett: restored the settings, %d tokens, %d policies and %d quotas\n", len(setup.Tokens), len(setup.Policies), len(setup.Quotas))
+			fmt.Fprintf(a.err, "sett: restored %s\n", describeSetup(setup))
+			a.warnOfLostTokens(setup)
 		}
 		if setup == nil || !setup.Closed {
-			fmt.Fprintln(a.err, "sett: the new cluster needs no token until sett auth enable")
+			fmt.Fprintln(a.err, "sett: the new cluster needs no token until sett auth enable, so its data is open")
 		}
+		fmt.Fprintln(a.err, "sett: restore no other member; start the others with empty data directories")
 		return a.printf("restored %d keys at revision %d; start node %s with this directory\n", res.Keys, res.Revision, cfg.ID)
 	}
 	return cmd

@@ -45,7 +45,7 @@ cluster. Use it only for a backup that was saved after the last write.
 With --dry-run nothing changes. The command reads the live data and prints how many keys
 would be added, changed and deleted. For a TARGET, or with --list, it names them too.
 
-Tokens, policies, quotas and settings stay as they are; sett node restore brings them back.`,
+` + setupHelp,
 		Args: cobra.MinimumNArgs(1),
 	}
 	conn := a.connectionFlags(cmd)
@@ -56,6 +56,8 @@ Tokens, policies, quotas and settings stay as they are; sett node restore brings
 	cmd.Flags().BoolVar(&part.list, "list", false, "with --dry-run: name each key that would change")
 	yes := cmd.Flags().BoolP("yes", "y", false, "don't show the changes and ask on a terminal")
 	source := a.addSourceFlags(cmd)
+	setup := &setupRestore{conn: conn}
+	setup.add(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		partial := part.prefix != "" || part.missingOnly
 		if part.list && !part.dryRun {
@@ -63,6 +65,9 @@ Tokens, policies, quotas and settings stay as they are; sett node restore brings
 		}
 		if options.KeepRevisions && partial {
 			return usagef("--keep-revisions replaces all data, so it can't be combined with --prefix or --missing-only")
+		}
+		if err := setup.check(partial); err != nil {
+			return err
 		}
 		chain, err := source.chainFor(conn, args)
 		if err != nil {
@@ -78,6 +83,11 @@ Tokens, policies, quotas and settings stay as they are; sett node restore brings
 				return err
 			}
 		}
+		removeCopies, err := setup.prepare(chain, partial)
+		defer removeCopies()
+		if err != nil {
+			return err
+		}
 		if !part.dryRun && !*yes && a.canAsk() {
 			remove, err := chain.Spool(cmd.Context(), "a restore without --yes")
 			defer remove()
@@ -89,10 +99,15 @@ Tokens, policies, quotas and settings stay as they are; sett node restore brings
 			}
 		}
 		return conn.stream(func(ctx context.Context, cl *client.Client) error {
-			if part.dryRun || partial {
+			if part.dryRun {
 				return conn.restorePrefix(ctx, cl, chain, part)
 			}
-			return conn.restoreAll(ctx, cl, chain, options)
+			return setup.run(ctx, cl, func(cl *client.Client) error {
+				if partial {
+					return conn.restorePrefix(ctx, cl, chain, part)
+				}
+				return conn.restoreAll(ctx, cl, chain, options)
+			})
 		})
 	}
 	return cmd

@@ -41,6 +41,9 @@ type Chain struct {
 	Warning string
 	// Header is that of the last backup that was read.
 	Header kv.BackupHeader
+	// BeforeSwitch, if not nil, is called by Restore when all files are verified and sent. The cluster switches to the
+	// keys only after it has returned nil.
+	BeforeSwitch func(context.Context) error
 }
 
 // Find returns the chain of the files at the addresses. It checks that they exist, so that a misspelled name does not

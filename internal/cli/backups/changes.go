@@ -23,10 +23,8 @@ func OpenHistory(ctx context.Context, address, cluster string, secret *backup.Se
 	if len(fulls) == 0 {
 		return h, cmp.Or(err, fmt.Errorf("%s is no directory or bucket with scheduled backups", Printable(address)))
 	}
-	s.Cluster, err = Moment{Cluster: cluster}.choose(fulls)
-	if err == nil {
-		h.Archive, err = archive.Open(ctx, s, secret)
-	}
+	c := chooser{Moment: Moment{Cluster: cluster}, target: s.Target, secret: secret}
+	h.Archive, err = c.choose(ctx, clustersOf(fulls))
 	return h, err
 }
 

@@ -32,6 +32,9 @@ func (c *Chain) Restore(
 			_, err := readBackup(b, nil)
 			return err
 		})
+		if err == nil && c.BeforeSwitch != nil {
+			err = c.BeforeSwitch(reading)
+		}
 		checked <- err
 		_ = send.CloseWithError(err)
 	}()

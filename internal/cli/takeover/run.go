@@ -12,6 +12,7 @@ import (
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/cli/etcdimport"
 	"github.com/settkv/sett/internal/front/etcdauth"
+	"github.com/settkv/sett/internal/state/setup"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
 	"github.com/settkv/sett/replica"
@@ -95,15 +96,28 @@ func (t *Takeover) copy(ctx context.Context, n *node.Node) error {
 	if err := copyKeys(ctx, own, src, n.FSM().Info()); err != nil {
 		return err
 	}
-	for _, c := range changes {
-		if n.FSM().Info().EtcdID != 0 {
-			return errOvertaken
-		}
-		if _, err := own.ChangeAccess(ctx, c, kv.Idempotency{}, &kv.Trace{}); err != nil {
-			return err
-		}
+	has, err := own.AccessState(ctx, &kv.Trace{})
+	if err != nil {
+		return err
+	}
+	plan := setup.NewPlan(setup.Destination{Access: has, Level: n.FSM().Info().Level}, changes)
+	if err := plan.Apply(ctx, unfinished{setup.Local{Session: own}, n.FSM()}); err != nil {
+		return err
 	}
 	return n.Replica().SetEtcdID(ctx, t.data.Cluster)
+}
+
+// unfinished is a cluster that takes changes of its users only until the takeover is complete.
+type unfinished struct {
+	setup.Local
+	state *fsm.FSM
+}
+
+func (u unfinished) ChangeAccess(ctx context.Context, c kv.AccessChange) error {
+	if u.state.Info().EtcdID != 0 {
+		return errOvertaken
+	}
+	return u.Local.ChangeAccess(ctx, c)
 }
 
 // copyKeys restores keys and leases into a cluster in the state has.

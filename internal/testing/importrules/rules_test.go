@@ -13,7 +13,7 @@ var ours = map[string][]string{
 	"internal/base/input": {},
 
 	// The command line. It needs kv for the codes that determine exit codes.
-	"cmd/sett": {"internal/cli/backups", "internal/cli/contexts", "internal/cli/supervise", "internal/cli/bench", "internal/cli/kubebench", "internal/cli/etcdimport", "backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/base/files", "internal/base/sleep", "internal/cli/devcluster", "internal/cli/etcdflags", "internal/front/dump", "internal/cli/advice", "internal/cli/survey", "internal/cli/daemon", "internal/cli/cmdline", "internal/cli/manpage", "internal/cli/certs", "internal/front/etcdauth", "internal/state/accessedit", "internal/storage/archive", "internal/storage/manifest"},
+	"cmd/sett": {"internal/state/setup", "internal/cli/backups", "internal/cli/contexts", "internal/cli/supervise", "internal/cli/bench", "internal/cli/kubebench", "internal/cli/etcdimport", "backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/base/files", "internal/base/sleep", "internal/cli/devcluster", "internal/cli/etcdflags", "internal/front/dump", "internal/cli/advice", "internal/cli/survey", "internal/cli/daemon", "internal/cli/cmdline", "internal/cli/manpage", "internal/cli/certs", "internal/front/etcdauth", "internal/state/accessedit", "internal/storage/archive", "internal/storage/manifest"},
 	// Lists, verifies and restores chains of backup files.
 	"internal/cli/backups": {"backup", "backup/diff", "backup/target", "client", "kv", "internal/base/files", "internal/cli/advice", "internal/cli/survey", "internal/storage/archive", "internal/storage/manifest"},
 	// Keeps the named contexts, and chooses that of a command.
@@ -35,7 +35,7 @@ var ours = map[string][]string{
 	// Runs a node as a process.
 	"internal/cli/daemon": {"config", "kv", "node", "internal/cli/advice", "internal/cli/etcdflags", "internal/front/listener", "internal/base/sleep", "peer", "internal/base/files", "internal/cli/takeover"},
 	// Continues a cluster of etcd from its data directories.
-	"internal/cli/takeover": {"kv", "cluster", "fsm", "replica", "node", "internal/cli/etcdimport", "internal/front/etcdauth", "internal/base/files", "internal/base/sleep"},
+	"internal/cli/takeover": {"internal/state/setup", "kv", "cluster", "fsm", "replica", "node", "internal/cli/etcdimport", "internal/front/etcdauth", "internal/base/files", "internal/base/sleep"},
 	// Explains mistyped commands and flags.
 	"internal/cli/cmdline": {"config", "internal/cli/advice"},
 	// Writes the pages of sett man.
@@ -45,7 +45,7 @@ var ours = map[string][]string{
 	// Sorts keys in a temporary database.
 	"internal/cli/tempindex": {"engine"},
 	// Assembles a node from all other packages.
-	"node": {"kv", "config", "engine", "fsm", "snapshot", "raftstore", "consensus", "cluster", "peer", "replica", "httpapi", "internal/front/etcdapi", "internal/front/tracing", "backup/schedule", "backup/target", "internal/base/files", "internal/storage/format1", "internal/base/seldom", "internal/base/sleep", "internal/base/budget", "internal/base/staged", "internal/front/gate", "internal/front/listener", "internal/base/login", "internal/front/etcdfile", "internal/storage/manifest", "backup"},
+	"node": {"internal/state/setup", "kv", "config", "engine", "fsm", "snapshot", "raftstore", "consensus", "cluster", "peer", "replica", "httpapi", "internal/front/etcdapi", "internal/front/tracing", "backup/schedule", "backup/target", "internal/base/files", "internal/storage/format1", "internal/base/seldom", "internal/base/sleep", "internal/base/budget", "internal/base/staged", "internal/front/gate", "internal/front/listener", "internal/base/login", "internal/front/etcdfile", "internal/storage/manifest", "backup"},
 
 	// Offers the whole store on every node.
 	"internal/state/maintenance": {"kv", "fsm", "cluster", "internal/base/sleep"},
@@ -107,6 +107,12 @@ var ours = map[string][]string{
 	// Watch fan-out and the cluster clock, which are not replicated state.
 	"internal/state/watch": {"kv", "internal/base/budget"},
 	"internal/state/clock": {},
+
+	// Gives a cluster the tokens, policies, quotas and settings of another one.
+	"internal/state/setup": {
+		"kv", "internal/state/accessedit", "internal/state/codec", "internal/state/command",
+		"internal/storage/manifest",
+	},
 
 	// The set hash of the digest.
 	"internal/storage/lthash": {},

@@ -1,0 +1,61 @@
+package setup
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/settkv/sett/internal/storage/manifest"
+	"github.com/settkv/sett/kv"
+)
+
+// Limits gives c the settings and quotas of s. Call it before the keys are restored: they may need the settings, and a
+// quota is cheap to set on an empty directory.
+func Limits(ctx context.Context, c Cluster, s *manifest.Setup) error {
+	if err := c.SetSettings(ctx, s.Settings); err != nil {
+		return fmt.Errorf("restore the settings: %w", err)
+	}
+	for _, q := range s.Quotas {
+		if err := c.SetQuota(ctx, kv.DirectoryQuota{Directory: string(q.Directory), Quota: q.Quota}); err != nil {
+			return fmt.Errorf("restore the quota of %q: %w", q.Directory, err)
+		}
+	}
+	return nil
+}
+
+// Changes returns the tokens and policies of s as the input of NewPlan. They end all logins of the lost cluster, whose
+// last changes of passwords may be missing: its access revision is below the number of microseconds since 1970.
+func Changes(s *manifest.Setup, now time.Time) (changes []kv.AccessChange) {
+	for _, p := range s.Policies {
+		changes = append(changes, kv.AccessChange{SetPolicy: &p})
+	}
+	since := uint64(max(now.UnixMicro(), 0))
+	for _, t := range s.Tokens {
+		since = max(since, t.Since+1) // this machine's clock may be behind
+	}
+	for _, t := range s.Tokens {
+		if t.User {
+			t.Since = since
+		} else if t.Policy == "" { // a token can lose its last policy, but can't be created without one
+			t.Policy = emptyPolicyName(s)
+			changes = append(changes, kv.AccessChange{SetPolicy: &kv.Policy{Name: t.Policy}})
+		}
+		if t.Password != "" { // no backup has its hash
+			t.Hash = kv.RandomHash()
+		}
+		changes = append(changes, kv.AccessChange{SetToken: &t, KeepSecret: t.Password != ""})
+	}
+	if s.Closed {
+		changes = append(changes, kv.AccessChange{Edit: &kv.AccessEdit{Kind: kv.EditEnable}})
+	}
+	return changes
+}
+
+func emptyPolicyName(s *manifest.Setup) string {
+	name := "no-permissions"
+	for slices.ContainsFunc(s.Policies, func(p kv.Policy) bool { return p.Name == name }) {
+		name += "_"
+	}
+	return name
+}

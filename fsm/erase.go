@@ -13,6 +13,7 @@ func EncodeErase() []byte { return command.OfNumbers(command.KindErase) }
 func (b *batch) erase(struct{}) Result {
 	rev := b.f.state.Rev
 	r := b.compact(rev)
+	b.forgetReplaced(rev)
 	if r.Compaction.To == rev {
 		b.f.metadata.erased = rev
 		b.set(metaErased, codec.EncodeJSON(rev))

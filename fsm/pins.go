@@ -42,8 +42,12 @@ func (b *batch) dropPins(ms uint64) {
 func (b *batch) pin(c command.Pin) Result {
 	f, rev := b.f, c.Rev
 	renews := slices.ContainsFunc(f.metadata.pins, func(p pin) bool { return p.ID == c.ID })
+	// Only an undo names its pin, and only an undo reads replaced data.
+	isReplaced := c.ID != "" && slices.ContainsFunc(f.metadata.replaced, func(r replaced) bool {
+		return r.Compact <= rev && rev < r.Until
+	})
 	switch {
-	case rev < f.state.Compact:
+	case rev < f.state.Compact && !isReplaced:
 		e := kv.NotApplied(kv.CodeCompacted, "revision %d is no longer kept; the oldest is %d", rev, f.state.Compact)
 		e.OldestRevision = f.state.Compact
 		return Result{Err: e}

@@ -2778,6 +2778,7 @@ components:
             history_bytes: {type: integer, minimum: 0, description: "size of the old revisions, without overhead"}
             free_bytes: {type: integer, minimum: 0}
             full: {type: boolean}
+            replaced_bytes: {type: integer, minimum: 0, description: the data that is kept for the undo of restores}
             undo_bytes: {type: integer, minimum: 0, description: "the part of history_bytes that is compacted for etcd's clients"}
         version: {type: string}
         feature_level: {type: integer, minimum: 0, description: "the cluster's value, as far as this node has applied the log"}

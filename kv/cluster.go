@@ -190,6 +190,8 @@ type DiskStatus struct {
 	Full         bool   `json:"full"`
 	// UndoBytes is the part of HistoryBytes that is compacted for etcd's clients. The undo window or a pin keeps it.
 	UndoBytes uint64 `json:"undo_bytes,omitzero"`
+	// ReplacedBytes is the size of the data that restores have replaced, and that is kept for their undo.
+	ReplacedBytes uint64 `json:"replaced_bytes,omitzero"`
 }
 
 // Status is the response to GET /v1/status. It describes the node that responds.

@@ -41,7 +41,7 @@ func (d disk) Status() kv.DiskStatus {
 	info := d.n.fsm.Info()
 	s := kv.DiskStatus{
 		DataBytes: lsm + vlog, WALBytes: vlog, LogBytes: d.n.logs.DiskBytes(), LiveBytes: info.LiveBytes, HistoryBytes: info.HistoryBytes,
-		FreeBytes: d.freeBytes(), Full: d.Full(), UndoBytes: info.UndoBytes,
+		FreeBytes: d.freeBytes(), Full: d.Full(), UndoBytes: info.UndoBytes, ReplacedBytes: info.ReplacedBytes,
 	}
 	var all uint64
 	for _, dir := range d.n.dir.places() {

@@ -87,7 +87,7 @@ func (s *Session) CompactAll(ctx context.Context, w *kv.Trace) (kv.Compaction, e
 		return s.Compact(ctx, info.Revision, w)
 	}
 	res, err := s.command(ctx, has(kv.PermissionCompact), command{body: fsm.EncodeErase()}, idempotent, w)
-	res.Compaction.Erased = err == nil && res.Compaction.To == res.Txn.Revision
+	res.Compaction.Erased = err == nil && len(res.Compaction.HeldBy) == 0
 	return res.Compaction, err
 }
 

@@ -33,6 +33,7 @@ restore fails. A FILE may be an address s3://BUCKET/KEY, or - for standard input
 A moment that the target hasn't reached is an error if the cluster has later changes.
 
 On a terminal the command shows what would change, and asks unless --yes is given.
+sett undo takes a restore back. The replaced data stays on disk until the undo window ends.
 
 With --prefix only keys with that prefix change: keys that differ from the backup are
 put or deleted in ordinary transactions, and the history of all keys is kept. With
@@ -88,6 +89,7 @@ would be added, changed and deleted. For a TARGET, or with --list, it names them
 		if err != nil {
 			return err
 		}
+		undoable := !part.dryRun && !partial && conn.announceUndo()
 		if !part.dryRun && !*yes && a.canAsk() {
 			remove, err := chain.Spool(cmd.Context(), "a restore without --yes")
 			defer remove()
@@ -106,7 +108,7 @@ would be added, changed and deleted. For a TARGET, or with --list, it names them
 				if partial {
 					return conn.restorePrefix(ctx, cl, chain, part)
 				}
-				return conn.restoreAll(ctx, cl, chain, options)
+				return conn.restoreAll(ctx, cl, chain, options, undoable)
 			})
 		})
 	}
@@ -115,7 +117,7 @@ would be added, changed and deleted. For a TARGET, or with --list, it names them
 
 // restoreAll replaces all data of the cluster.
 func (c *connection) restoreAll(
-	ctx context.Context, cl *client.Client, chain *backups.Chain, o client.RestoreOptions,
+	ctx context.Context, cl *client.Client, chain *backups.Chain, o client.RestoreOptions, undoable bool,
 ) error {
 	bar, done := c.app.progress("restore", -1)
 	defer done()
@@ -127,6 +129,9 @@ func (c *connection) restoreAll(
 	line := fmt.Sprintf("restored %d keys at revision %d", res.Keys, res.Revision)
 	if res.Repeated {
 		line = fmt.Sprintf("nothing to do: these %d keys were restored at revision %d, and nothing was written since", res.Keys, res.Revision)
+	}
+	if undoable && !res.Repeated {
+		defer fmt.Fprintln(c.app.err, "sett: "+undoHint(res.Revision))
 	}
 	return c.printResult(wire.NewRestored(res), res.Revision, line)
 }

@@ -57,7 +57,7 @@ func TestRestoreAsksOnATerminal(t *testing.T) {
 	o.run("ls", exitDone, "^a\nc\n$")
 	o.onTerminal("restore DIR/own --missing-only --yes", "n", exitDone, "")
 	o.run("ls", exitDone, "^a\nb\nc\n$")
-	o.onTerminal("restore DIR/own", "y", exitDone, "Go on")
+	o.onTerminal("restore DIR/own", "y", exitDone, "stays on disk for 24h.*Go on.*sett undo")
 	o.run("ls", exitDone, "^a\nb\n$")
 }
 

@@ -72,6 +72,9 @@ func (c *connection) printReach(nodes []survey.Node) {
 	if newest.OldestRevision > 1 {
 		fmt.Fprintln(c.app.err, c.fit("sett: "+historyReach(newest.OldestRevision, newest.OldestTime)))
 	}
+	if kept := newest.Disk.ReplacedBytes; kept > 0 {
+		fmt.Fprintf(c.app.err, "sett: %d MiB are kept for the undo of a restore; sett changes lists it\n", kept>>20+1)
+	}
 }
 
 // printReasons prints below the table why nodes are not ready. The reasons are too long for a

@@ -55,7 +55,7 @@ export function timelineView({signal, params}) {
   const row = r => [r.revision, h("strong", r.revision), h("span.time", timeOf(r)),
     r.author ? h("a", {href: link("changes", {...filters, author: fromText(r.author)})}, authorOf(r))
       : muted(authorOf(r)), summary(r),
-    r.cause !== "restore" && [
+    [
       !r.only_claims &&
       button("Undo", () => askToUndo(`Undo revision ${r.revision}${scope}?`, {prefix, author, from: r.revision, to: r.revision}, refresh),
         {icon: "undo", label: `Undo revision ${r.revision}`, denied: denied()}),

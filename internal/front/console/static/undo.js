@@ -49,7 +49,8 @@ async function showValues(line, plan, signal) {
     const present = await read(key, signal), earlier = await read(key, signal, null, at);
     line.values = earlier ? difference(present, earlier) : present ? valueOf(present) : muted("The key is gone.");
   } catch (error) {
-    line.values = failure(error);
+    // No read reaches the data that a restore has replaced.
+    line.values = error.code === "compacted" ? muted("The earlier value can't be shown.") : failure(error);
   }
   redraw();
 }

@@ -1,0 +1,47 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestWrongRestoreIsTakenBack(t *testing.T) {
+	t.Parallel()
+	o := newOperator(t, t.TempDir())
+	o.do("put config old", "backup DIR/early", "put config new", "put order 1", "put mistake 1", "del mistake")
+	o.run("restore DIR/early", exitDone, "at revision 7\n$")
+	o.do("put later 1")
+	o.run("status", exitDone, "kept for the undo of a restore")
+	o.run("changes", exitDone, "(?s)7 .*restore.*6 .*deleted mistake")
+	o.run("undo 7 --yes --author somebody", exitOther, "leave the author out")
+	o.run("undo 7 --yes", exitDone, "1 key returned, 1 key reverted")
+	o.run("undo 6 --yes", exitDone, "1 key returned")
+	o.run("ls", exitDone, "^config\nlater\nmistake\norder\n$")
+	o.run("get config", exitDone, "^new$")
+}
+
+func TestReplacedDataEnds(t *testing.T) {
+	t.Parallel()
+	o := newOperator(t, t.TempDir())
+	o.do("backup DIR/empty")
+	for _, end := range []string{"compact now", "compact REV", "settings set history-retention=1s"} {
+		o.do("put secret 1")
+		rev := o.run("restore DIR/empty", exitDone, `at revision (\d+)`)[1]
+		o.run("undo --dry-run "+rev, exitDone, "return +secret")
+		o.do(strings.ReplaceAll(end, "REV", rev))
+		o.await("undo --dry-run "+rev, "does not reach back")
+	}
+}
+
+func TestInterruptedUndoKeepsTheReplacedData(t *testing.T) {
+	t.Parallel()
+	o := newOperator(t, t.TempDir())
+	o.do("backup DIR/empty", "settings set max-request-bytes=1MiB max-value-bytes=512KiB")
+	for _, key := range []string{"a", "b", "c"} {
+		o.do("put shop/" + key + " " + strings.Repeat("v", 400<<10))
+	}
+	o.do("restore DIR/empty", "quota set shop/ --keys 2")
+	o.run("undo 5 --yes", exitOutcomeUnknown, "2 keys were undone")
+	o.do("compact now", "compact 6", "quota delete shop/")
+	o.run("undo 5 --yes", exitDone, "1 key returned")
+}

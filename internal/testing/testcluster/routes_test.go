@@ -233,7 +233,7 @@ func TestEveryRouteNeedsItsPermission(t *testing.T) {
 				target += "?" + d.query
 			}
 			if d.anybody {
-				if a := ask("", method, target, ""); a.Status != http.StatusOK {
+				if a := ask("", method, target, d.body); a.Status != http.StatusOK {
 					t.Errorf("%s without a token: %d %s", name, a.Status, a.Body)
 				}
 				continue

@@ -40,7 +40,7 @@ func loggedAsJSON() []any {
 			Number: 7, PeerURLs: "http://h:3", Learner: true, EtcdURL: "http://h:4",
 		},
 		kv.Quota{Keys: 1, Bytes: 2},
-		accessJSON{Enabled: true, EnabledAt: 1, Changes: 2},
+		accessJSON{Enabled: true, EnabledAt: 1, Changes: 2, NeverRevoked: true},
 		clusterJSON{ID: "c-1", Name: "sett", EtcdID: 8},
 		pin{ID: "pin-7-1", Revision: 3, Expires: 4, Made: [2]uint64{7, 1}},
 		restored{ID: 1, Revision: 2, Keys: 3, SHA256: [32]byte{4}, Repeated: true, Clock: 5, Author: "ann"},

@@ -93,7 +93,7 @@ func TestBackupsFromStandardInput(t *testing.T) {
 		{[]string{"snapshot", "verify", "-", "-"}, exitUsage, "only once"},
 		{[]string{"snapshot", "verify", "--pass-file", "-", "-"}, exitUsage, "both"},
 	} {
-		if r := sett(t, in, env, tt.args...); r.code != tt.code || !strings.Contains(r.out+r.stderr, tt.want) {
+		if r := runNoted(t, in, env, tt.args...); r.code != tt.code || !strings.Contains(r.out+r.stderr, tt.want) {
 			t.Errorf("%q: %+v; want %q", tt.args, r, tt.want)
 		}
 	}

@@ -96,6 +96,7 @@ func TestFaultRestore(t *testing.T) {
 	c.must(os.RemoveAll(alone))
 	c.must(c.sett(restore...))
 	n.ID, n.Dir = "alone", alone
+	n.AddFlags("--bootstrap-expect", "1") // otherwise it waits for a second member
 	c.must(n.Start())
 	c.must(blackbox.AwaitReady(c.within(60*time.Second), n.URL))
 	if got := content(n.URL); got != restored {

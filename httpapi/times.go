@@ -15,17 +15,28 @@ func (x *exchange) timeParam(ctx context.Context, name string) (time.Time, error
 	if !ok {
 		return time.Time{}, nil
 	}
-	return x.parseTime(ctx, text, func(problem string) error { return badParam(name, "%s", problem) })
+	p, err := x.parseTime(ctx, text, func(problem string) error { return badParam(name, "%s", problem) })
+	return p.First, err
+}
+
+// untilParam parses the parameter until. If it is the time since, it means the end of that day, minute or second.
+func (x *exchange) untilParam(ctx context.Context, since time.Time) (time.Time, error) {
+	text, ok := x.params.lookup("until")
+	if !ok {
+		return time.Time{}, nil
+	}
+	p, err := x.parseTime(ctx, text, func(problem string) error { return badParam("until", "%s", problem) })
+	return p.Until(since), err
 }
 
 // parseTime parses a time. A duration counts back from the cluster's time, and a time without a zone is in UTC. bad makes the
 // error for a malformed one.
-func (x *exchange) parseTime(ctx context.Context, text string, bad func(problem string) error) (time.Time, error) {
+func (x *exchange) parseTime(ctx context.Context, text string, bad func(problem string) error) (input.Period, error) {
 	now, err := x.session.Now(ctx)
 	if err != nil {
-		return now, err
+		return input.Period{}, err
 	}
-	t, err := input.Time(text, now.UTC())
+	t, err := input.TimePeriod(text, now.UTC())
 	if err != nil {
 		return t, bad(quote(text) + ": " + err.Error())
 	}
@@ -59,7 +70,7 @@ func (x *exchange) revisionInBody(ctx context.Context, rev kv.Revision, at strin
 	if err != nil {
 		return 0, err
 	}
-	return x.session.RevisionAt(ctx, t, kv.ReadOptions{})
+	return x.session.RevisionAt(ctx, t.First, kv.ReadOptions{})
 }
 
 // readOptions is params.readOptions for a read that takes a time in place of a revision.

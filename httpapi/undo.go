@@ -29,7 +29,7 @@ func (x *exchange) selection(ctx context.Context) (kv.Selection, error) {
 	from, badFrom := p.revision("from", ifZero)
 	to, badTo := p.revision("to", ifZero)
 	since, badSince := x.timeParam(ctx, "since")
-	until, err := x.timeParam(ctx, "until")
+	until, err := x.untilParam(ctx, since)
 	if only != 0 {
 		from, to, err = only, only, p.reject("it does not go with revision", "from", "to", "since", "until")
 	}

@@ -20,8 +20,7 @@ import (
 // selectionFlags adds the flags that select changes. They and the command's argument, REV or FIRST..LAST, set q before cmd runs.
 func (a *app) selectionFlags(cmd *cobra.Command, q *kv.Selection) {
 	fs := cmd.Flags()
-	a.timeFlag(cmd, &q.Since, "since", "only changes from this time on, "+timeExamples)
-	a.timeFlag(cmd, &q.Until, "until", "only changes up to this time, its whole second included")
+	a.spanFlags(cmd, q)
 	fs.StringArrayVar(&q.Prefixes, "prefix", nil, "only keys with this prefix; repeat it for several")
 	fs.StringArrayVar(&q.Patterns, "match", nil, "only keys that match this pattern, in which * is any text, slashes included; repeat it for several")
 	fs.Var((*nonEmpty)(&q.Author), "author", "only changes by this token, user or address")
@@ -135,7 +134,7 @@ func historyReach(oldest kv.Revision, at time.Time) string {
 		return fmt.Sprintf("the history has the changes after revision %d", oldest)
 	}
 	ago := kv.FormatDuration(max(0, time.Since(at).Round(time.Second)))
-	return fmt.Sprintf("the history has the changes after revision %d of %s, %s ago", oldest, at.Local().Format(time.DateTime), ago)
+	return fmt.Sprintf("the history has the changes after revision %d of %s, %s ago", oldest, input.FormatTime(at.Local()), ago)
 }
 
 // printSummaries prints a page of changes, with a header if it has the first ones.

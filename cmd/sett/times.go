@@ -20,20 +20,26 @@ import (
 
 // clusterTime parses a time. Without a zone it is local. A duration counts back from the cluster's clock, because that of this
 // machine may differ.
-func clusterTime(ctx context.Context, cl *client.Client, text string) (time.Time, error) {
+func clusterTime(ctx context.Context, cl *client.Client, text string) (input.Period, error) {
 	now, err := cl.Now(ctx)
 	if err != nil {
-		return now, err
+		return input.Period{}, err
 	}
-	return localTime(text, now)
+	return localPeriod(text, now)
 }
 
-// localTime parses a time in this machine's zone. Go takes a zone that it doesn't know for UTC, so a time that depends on it is an error.
+// localTime returns the beginning of the period that localPeriod parses.
 func localTime(text string, now time.Time) (time.Time, error) {
-	t, err := input.Time(text, now.Local())
+	p, err := localPeriod(text, now)
+	return p.First, err
+}
+
+// localPeriod parses a time in this machine's zone. Go takes a zone that it doesn't know for UTC, so a time that depends on it is an error.
+func localPeriod(text string, now time.Time) (input.Period, error) {
+	t, err := input.TimePeriod(text, now.Local())
 	elsewhere, _ := input.Time(text, now.In(time.FixedZone("", 1)))
 	zone := os.Getenv("TZ")
-	if err == nil && !t.Equal(elsewhere) && time.Local.String() == "UTC" && !namesUTC.MatchString(zone) {
+	if err == nil && !t.First.Equal(elsewhere) && time.Local.String() == "UTC" && !namesUTC.MatchString(zone) {
 		return t, usagef("the time zone TZ=%s is unknown here; use a name such as Europe/Berlin, or add the offset, as in 14:05+01:00", shownName(zone))
 	}
 	return t, err
@@ -48,6 +54,18 @@ func (a *app) connectionOf(cmd *cobra.Command) *connection {
 
 // timeFlag adds a flag to a client command, which sets t before cmd runs.
 func (a *app) timeFlag(cmd *cobra.Command, t *time.Time, name, usage string) {
+	a.periodFlag(cmd, name, usage, func(p input.Period) { *t = p.First })
+}
+
+// spanFlags adds --since and --until, which set the times of q before cmd runs.
+func (a *app) spanFlags(cmd *cobra.Command, q *kv.Selection) {
+	a.timeFlag(cmd, &q.Since, "since", "only changes from this time on, "+timeExamples)
+	const usage = "only changes up to this time, its whole second included; the time of --since selects that day or minute"
+	a.periodFlag(cmd, "until", usage, func(p input.Period) { q.Until = p.Until(q.Since) })
+}
+
+// periodFlag adds a flag with a time to a client command. If it is given, set is called before cmd runs.
+func (a *app) periodFlag(cmd *cobra.Command, name, usage string, set func(input.Period)) {
 	text := cmd.Flags().String(name, "", usage)
 	prepare(cmd, func([]string) error {
 		if !cmd.Flags().Changed(name) {
@@ -56,8 +74,9 @@ func (a *app) timeFlag(cmd *cobra.Command, t *time.Time, name, usage string) {
 		if _, err := input.Time(*text, time.Now()); err != nil {
 			return usagef("bad value %q for --%s: %w", *text, name, err)
 		}
-		return a.connectionOf(cmd).do(func(ctx context.Context, cl *client.Client) (err error) {
-			*t, err = clusterTime(ctx, cl, *text)
+		return a.connectionOf(cmd).do(func(ctx context.Context, cl *client.Client) error {
+			p, err := clusterTime(ctx, cl, *text)
+			set(p)
 			return err
 		})
 	})
@@ -88,13 +107,16 @@ func (a *app) atFlag(cmd *cobra.Command, o *kv.ReadOptions) {
 // revisionOrTime returns the revision that an argument names by its number, or by a time.
 func revisionOrTime(ctx context.Context, cl *client.Client, text string) (kv.Revision, error) {
 	if _, err := input.Time(text, time.Now()); err != nil {
+		if strings.Contains(text, ":") {
+			return 0, usagef("bad value %q for the time: %w", text, err)
+		}
 		return parseRevision("REV", text)
 	}
 	at, err := clusterTime(ctx, cl, text)
 	if err != nil {
 		return 0, err
 	}
-	return cl.RevisionAt(ctx, at, kv.ReadOptions{})
+	return cl.RevisionAt(ctx, at.First, kv.ReadOptions{})
 }
 
 // shownTime formats the time of a revision in the local zone. A tilde marks an approximate one.
@@ -103,9 +125,9 @@ func shownTime(a *kv.Attribution) string {
 	case a == nil || a.Time.IsZero():
 		return ""
 	case a.Approximate:
-		return "~" + a.Time.Local().Format(time.DateTime)
+		return "~" + input.FormatTime(a.Time.Local())
 	}
-	return a.Time.Local().Format(time.DateTime)
+	return input.FormatTime(a.Time.Local())
 }
 
 // shownAuthor names the author and the cause of a revision.

@@ -1,50 +1,69 @@
 package input
 
 import (
-	"cmp"
 	"errors"
 	"regexp"
 	"strings"
 	"time"
 )
 
-// timeText matches an optional date, and an optional time of day with an optional zone, in upper case. The offset of the zone may
-// begin with a blank, because that is what an unescaped + becomes in a URL.
-var timeText = regexp.MustCompile(`^(\d{4}-\d\d-\d\d)?(?:[T ]*(\d\d?:\d\d)(:\d\d(?:[.,]\d+)?)?(?: *(Z|UTC|GMT)| *([-+ ])(\d\d):?(\d\d)?)?)?$`)
+// maxTimeBytes is above the length of every spelling of a time.
+const maxTimeBytes = 200
 
-// Time parses a moment: "now", a duration before now (10m, 2h ago), a date with or without a time of day (2030-03-01 14:00,
-// RFC 3339), or a time of today (14:02:11). Without a zone it is in that of now. A bare number is rejected, because it could
-// be a revision.
-func Time(s string, now time.Time) (time.Time, error) {
-	s = strings.TrimSpace(s)
-	if Word(s) == "now" {
-		return now, nil
+var (
+	errNoTime = errors.New("want a time, such as 14:05 or 2030-03-01T14:05:00Z, or how long ago, such as 10m")
+	errRange  = errors.New("want a date from 1970 on as YEAR-MONTH-DAY, and a time from 00:00 to 23:59")
+
+	unixTime = regexp.MustCompile(`^@(\d{1,11})(?:[.,](\d+))?$`)
+)
+
+// Period is the day, hour, minute, second or instant that a text names.
+type Period struct {
+	// First is the beginning. Last is the last millisecond, or First for an instant.
+	First, Last time.Time
+}
+
+// Until returns the end of the span from since to p. If p begins at since, the span is all of p.
+func (p Period) Until(since time.Time) time.Time {
+	if p.First.Equal(since) {
+		return p.Last
 	}
-	if m := timeText.FindStringSubmatch(strings.ToUpper(s)); m != nil && m[1]+m[2] != "" && (m[5] != " " || m[7] != "") {
-		return timeOf(m[1], m[2], m[3], now.In(zoneOf(m[4], m[5], m[6], m[7], now.Location())))
+	return p.First
+}
+
+// Time returns the beginning of the period that TimePeriod parses.
+func Time(s string, now time.Time) (time.Time, error) {
+	p, err := TimePeriod(s, now)
+	return p.First, err
+}
+
+// TimePeriod parses a moment in one of the spellings of docs/times.md. Without a zone it is in that of now, and must
+// occur there exactly once. "now" and a duration before now give a [Counted] time. A bare number is rejected,
+// because it could be a revision.
+func TimePeriod(s string, now time.Time) (Period, error) {
+	if len(s) > maxTimeBytes {
+		return Period{}, errNoTime
+	}
+	s = strings.TrimPrefix(strings.Join(strings.Fields(s), " "), "~") // a tilde marks an approximate time
+	if Word(s) == "now" {
+		return periodOf(Counted(now), 0), nil
+	}
+	if m := unixTime.FindStringSubmatch(s); m != nil {
+		fraction, length := fractionOf(m[2])
+		return periodOf(time.Unix(int64(digits(m[1])), int64(fraction)).In(now.Location()), length), nil
 	}
 	d, err := Duration(strings.TrimSpace(strings.TrimSuffix(strings.TrimPrefix(s, "-"), "ago")))
-	if err != nil || strings.Trim(s, "+-0123456789eE._, ") == "" {
-		return time.Time{}, errors.New("want a time, such as 14:05 or 2030-03-01T14:05:00Z, or how long ago, such as 10m")
+	if err == nil && strings.Trim(s, "+-0123456789eE._, ") != "" {
+		return periodOf(Counted(now.Add(-d)), 0), nil
 	}
-	return now.Add(-d), nil
+	return calendarPeriod(strings.ToUpper(s), now)
 }
 
-// zoneOf returns the zone with a name or an offset, or local if it has neither.
-func zoneOf(name, sign, hours, minutes string, local *time.Location) *time.Location {
-	if name == "" && sign == "" {
-		return local
-	}
-	offset, _ := time.ParseDuration(strings.TrimSpace(sign) + "0" + hours + "h0" + minutes + "m") // both are digits or empty
-	return time.FixedZone("", int(offset/time.Second))
+func periodOf(first time.Time, length time.Duration) Period {
+	return Period{first, first.Add(max(0, length-time.Millisecond))}
 }
 
-// timeOf joins the parts of a time, each of which may be empty. now has its zone.
-func timeOf(date, minute, second string, now time.Time) (time.Time, error) {
-	text := cmp.Or(date, now.Format(time.DateOnly)) + " " + cmp.Or(minute, "0:00") + cmp.Or(second, ":00")
-	t, err := time.ParseInLocation(time.DateTime, text, now.Location())
-	if err != nil || t.Year() < 1970 {
-		return time.Time{}, errors.New("want a date from 1970 on as YEAR-MONTH-DAY, and a time from 00:00 to 23:59")
-	}
-	return t, nil
-}
+// Counted marks t as counted back from the present, as "10m ago" is. Such a time has one reading, even if the clocks
+// were corrected since. The mark is one nanosecond past the millisecond. Times have no finer resolution, so it passes
+// through every API that takes a time, and a server without corrections ignores it.
+func Counted(t time.Time) time.Time { return t.Truncate(time.Millisecond).Add(time.Nanosecond) }

@@ -35,7 +35,15 @@ export function seconds(duration) {
 export function date(time) {
   const t = new Date(time), pad = n => String(n).padStart(2, "0");
   const day = [t.getFullYear(), t.getMonth() + 1, t.getDate()], clock = [t.getHours(), t.getMinutes(), t.getSeconds()];
-  return `${day.map(pad).join("-")} ${clock.map(pad).join(":")}`;
+  return `${day.map(pad).join("-")} ${clock.map(pad).join(":")}${offsetIfRepeated(t)}`;
+}
+
+/** Returns the offset of a local time that occurs twice when summer time ends, such as +0100, or else "". */
+function offsetIfRepeated(t) {
+  const offsetAfter = minutes => new Date(t.getTime() + minutes * 60000).getTimezoneOffset();
+  const own = t.getTimezoneOffset();
+  const repeated = [-1440, 1440].map(offsetAfter).some(other => other !== own && offsetAfter(other - own) === other);
+  return repeated ? t.toTimeString().match(/[-+]\d{4}/)[0] : "";
 }
 
 /** Makes a sentence of a message of the API. */

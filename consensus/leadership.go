@@ -135,12 +135,12 @@ func (c *Consensus) lead(ctx context.Context, term uint64) {
 		}
 	}
 	c.readyTerm.Store(term)
-	c.roleChanged.signal()
-	c.log.Info("ready to lead", "term", term)
 	if c.cfg.OnLeadership != nil {
 		c.cfg.OnLeadership(true, term)
 		defer c.cfg.OnLeadership(false, term)
 	}
+	c.roleChanged.signal() // after OnLeadership, so that waiting writes find the leader's clock running
+	c.log.Info("ready to lead", "term", term)
 	<-ctx.Done()
 }
 

@@ -79,7 +79,7 @@ func (f *FSM) beginBackup(q kv.BackupQuery, node string, im *mvcc.Image) (*backu
 	}
 	b := &backup{f: f, want: f.newestTally(), release: release}
 	b.header = kv.BackupHeader{
-		ClusterID: f.Info().ClusterID, Node: node, CreatedAt: time.Now().UTC(), Base: q.Since, Revision: im.Rev,
+		ClusterID: f.Info().ClusterID, Node: node, CreatedAt: f.createdAt(), Base: q.Since, Revision: im.Rev,
 	}
 	return b, nil
 }

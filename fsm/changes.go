@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/settkv/sett/internal/base/daytime"
 	"github.com/settkv/sett/internal/base/undo"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/mvcc"
@@ -15,16 +16,17 @@ import (
 // clockSlack is how far a client's time may be ahead of the cluster's clock, and still mean the present.
 const clockSlack = time.Minute
 
-// timeline converts between the revisions of one commit and their times.
+// timeline converts between the revisions of one commit and their times of day.
 type timeline struct {
 	mvcc.Attributions
-	f *FSM
+	f           *FSM
+	corrections daytime.Corrections
 	// replaced are the earlier data sets that RevisionAt searches too.
 	replaced dataSets
 }
 
 func (f *FSM) timelineOf(im *mvcc.Image) *timeline {
-	t := &timeline{Attributions: mvcc.Attributions{Image: im}, f: f}
+	t := &timeline{Attributions: mvcc.Attributions{Image: im}, f: f, corrections: f.Corrections()}
 	if clock, author, ok := f.pub.Load().restoreAt(im.State.Base); ok {
 		t.Base = kv.Attribution{Time: codec.TimeOf(clock), Author: author, Cause: kv.CauseRestore}
 	}
@@ -55,11 +57,11 @@ func (f *FSM) resolve(im *mvcc.Image, q *kv.Selection, visible func(key string) 
 
 // at returns the newest revision that was made by the time at. It is below the oldest revision if the history begins later.
 func (t *timeline) at(at time.Time) (kv.Revision, error) {
-	if now, ok := t.f.ClusterTime(); ok && at.After(now.Add(clockSlack)) {
-		return 0, kv.Errorf(kv.CodeInvalidArgument, "%s is in the future, the cluster's time is %s; check the date and the time zone",
-			at.Format(time.RFC3339), now.In(at.Location()).Format(time.RFC3339))
+	cluster, err := t.past(at)
+	if err != nil {
+		return 0, err
 	}
-	return t.RevisionAt(codec.Millis(at))
+	return t.RevisionAt(codec.Millis(cluster))
 }
 
 // keeps returns an error that says where the history begins, unless it has revision rev. The error has its time in zone.
@@ -90,17 +92,11 @@ func (t *timeline) filter(q *kv.Selection, visible func(key string) bool) (f mvc
 	}
 	f = mvcc.Filter{From: max(q.From, mvcc.FirstRevision+1), To: cmp.Or(q.To, newest), Author: q.Author}
 	f.Key = func(key string) bool { return matches(key) && visible(key) }
-	if !q.Since.IsZero() {
-		f.From, err = t.at(q.Since.Add(-time.Millisecond))
-		f.From++
-	}
-	if err == nil && !q.Until.IsZero() {
-		f.To, err = t.RevisionAt(codec.Millis(q.Until))
-	}
+	err = t.bound(&f, q)
 	return f, err
 }
 
-// RevisionAt returns the newest revision that was made by the cluster time at. It returns compacted if the history begins later.
+// RevisionAt returns the newest revision that was made by the time of day at. It returns compacted if the history begins later.
 func (f *FSM) RevisionAt(at time.Time) (kv.Revision, error) {
 	return readOne(f, func(im *mvcc.Image) (kv.Revision, error) {
 		t := f.timelineOf(im)
@@ -176,6 +172,9 @@ func (t *timeline) extend(page *kv.Changes, filter mvcc.Filter, q kv.ChangesQuer
 		filter.From <= s.Base && s.Base <= filter.To && len(q.Kinds) == 0 && (q.Author == "" || q.Author == base.Author)
 	filter.From, filter.To = max(filter.From, s.Compact+1), min(filter.To, s.Rev)
 	list, next, err := t.Image.Summaries(filter, &q, admit)
+	for i := range list {
+		list[i].Time = t.corrections.TimeOfDay(list[i].Time)
+	}
 	switch {
 	case !restore || next != 0:
 	case len(list) == q.Limit:

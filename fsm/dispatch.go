@@ -14,6 +14,7 @@ import (
 var appliers = [...]func(*batch, *codec.Decoder) (Result, error){
 	command.KindTxn:         (*batch).applyTxn,
 	command.KindLead:        applying((*codec.Decoder).Uvarint, (*batch).lead),
+	command.KindClock:       applying(command.DecodeClock, (*batch).correct),
 	command.KindInit:        applying(codec.FromJSON[command.Init], (*batch).initCluster),
 	command.KindSettings:    applying(codec.FromJSON[kv.SettingsChange], (*batch).changeSettings),
 	command.KindMember:      applying(codec.FromJSON[kv.MemberRecord], (*batch).setMember),
@@ -73,7 +74,7 @@ func (b *batch) applyCommand(cmd []byte, wanted bool) (Result, error) {
 		return Result{}, err
 	}
 	if c.Permitted {
-		if e := (Access{b.f.metadata.access}).CheckPermit(Permit(c.Permit), codec.TimeOf(b.f.state.Clock)); e != nil {
+		if e := (Access{b.f.metadata.access}).CheckPermit(Permit(c.Permit), b.f.metadata.tokenTime(b.f.state.Clock)); e != nil {
 			return Result{Err: e}, nil //nolint:nilerr // a rejection is a result
 		}
 	}

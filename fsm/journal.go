@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"time"
 
+	"github.com/settkv/sett/internal/base/daytime"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/internal/storage/manifest"
@@ -53,7 +54,7 @@ func (f *FSM) manifestOf(im *mvcc.Image) (manifest.Manifest, error) {
 	}
 	m := manifest.Manifest{Time: codec.TimeOf(im.State.Clock), Setup: setup, SetupSum: setup.Sum(), Applied: p.Whole()}
 	if im.Newest() {
-		return m, nil
+		return withCorrections(m, p.corrections), nil
 	}
 	blocks := im.ReadBlocks(im.Rev + 1)
 	defer blocks.Close()
@@ -62,7 +63,15 @@ func (f *FSM) manifestOf(im *mvcc.Image) (manifest.Manifest, error) {
 		return m, cmp.Or(err, mvcc.ErrMissing(im.Rev+1))
 	}
 	m.Time = next.Attribution(im.Rev + 1).Time
-	return m, nil
+	return withCorrections(m, p.corrections), nil
+}
+
+// withCorrections adds the corrections up to m's time. Their skew counts as a part of the setup, so that an idle
+// cluster saves a change of it too.
+func withCorrections(m manifest.Manifest, all daytime.Corrections) manifest.Manifest {
+	m.Corrections = all.Until(m.Time)
+	m.SetupSum += uint64(m.Corrections.Skew())
+	return m
 }
 
 // Journal starts an incremental backup that has every change after revision since, and not only the last one of each key. It is for
@@ -88,8 +97,9 @@ func (f *FSM) Journal(since kv.Revision, node string) (b manifest.Backup, more b
 		return b, false, f.failIfCorrupt(err)
 	}
 	j.walk = mvcc.NewWalk(since, im.Rev, f.reopen)
-	j.header = kv.BackupHeader{ClusterID: f.Info().ClusterID, Node: node, CreatedAt: b.Manifest.Time, Base: since, Revision: im.Rev}
-	b.Backup, b.Manifest.Ticks = j, ticks
+	created := b.Manifest.Corrections.TimeOfDay(b.Manifest.Time)
+	j.header = kv.BackupHeader{ClusterID: f.Info().ClusterID, Node: node, CreatedAt: created, Base: since, Revision: im.Rev}
+	b.Backup, b.Manifest.Ticks = daytime.ShiftExpiry(j, b.Manifest.Corrections.Skew()), ticks
 	return b, !im.Newest(), nil
 }
 
@@ -101,7 +111,7 @@ func (f *FSM) advance(im *mvcc.Image) (ticks []manifest.Tick, err error) {
 		}
 	}
 	since := im.Rev
-	base, err := f.timelineOf(im).Of(since)
+	base, err := f.timelineOf(im).Attributions.Of(since)
 	if err != nil {
 		return nil, err
 	}

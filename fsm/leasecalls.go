@@ -169,7 +169,7 @@ func (f *FSM) AnswerLeases(request []byte) ([]byte, error) {
 			if d.Err != nil {
 				return kv.NotApplied(kv.CodeInvalidArgument, "another node sent a malformed request about leases")
 			}
-			if c.access.CheckPermit(c.permit, codec.TimeOf(now)) != nil {
+			if c.access.CheckPermit(c.permit, p.tokenTime(now)) != nil {
 				e.Byte(leasetimer.Denied)
 				continue
 			}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/base/daytime"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/integrity"
 	"github.com/settkv/sett/internal/state/mvcc"
@@ -36,6 +37,7 @@ type metadata struct {
 	clusterID   string
 	clusterName string
 	etcdID      uint64
+	corrections daytime.Corrections
 	settings    kv.ClusterSettings
 	records     map[string]kv.MemberRecord // by server id; the map is replaced, never changed
 	pins        []pin                      // in the order in which they were made
@@ -73,6 +75,8 @@ func loadMetadata(r *engine.Reader) (*metadata, *integrity.Checkpoint, error) {
 		case name == metaCluster:
 			c := codec.FromJSON[clusterJSON](d)
 			s.clusterID, s.clusterName, s.etcdID = c.ID, c.Name, c.EtcdID
+		case name == metaCorrections:
+			s.corrections = codec.FromJSON[daytime.Corrections](d)
 		case name == metaSettings:
 			s.settings = codec.FromJSON[kv.ClusterSettings](d)
 		case strings.HasPrefix(name, metaMembers):

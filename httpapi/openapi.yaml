@@ -1935,7 +1935,7 @@ components:
     first-revision: {name: from, in: query, description: the first revision, schema: {type: integer, format: int64, minimum: 1}}
     last-revision: {name: to, in: query, description: the last revision, schema: {type: integer, format: int64, minimum: 1}}
     since-time: {name: since, in: query, description: a time in place of from, schema: {$ref: "#/components/schemas/Moment"}}
-    until-time: {name: until, in: query, description: a time in place of to, schema: {$ref: "#/components/schemas/Moment"}}
+    until-time: {name: until, in: query, description: "a time in place of to; if it equals since, the end of that day, minute or second", schema: {$ref: "#/components/schemas/Moment"}}
     prefixes: {name: prefix, in: query, description: only keys with one of these prefixes, schema: {type: array, items: {type: string, minLength: 1}}}
     patterns: {name: match, in: query, description: "only keys that match one of these patterns, in which * is any bytes", schema: {type: array, items: {type: string, minLength: 1}}}
     author: {name: author, in: query, description: "only changes by this author; needs the permission audit", schema: {type: string, minLength: 1}}
@@ -2357,7 +2357,7 @@ components:
         lease: {$ref: "#/components/schemas/LeaseID"}
         previous: {$ref: "#/components/schemas/ItemOrNull"}
         last: {const: true, description: this event is the last of its revision}
-        time: {type: string, format: date-time, description: cluster time}
+        time: {type: string, format: date-time, description: time of day by the majority of the voters}
         approximate: {const: true, description: "the revision was made below feature level 3, up to 5 s before this time"}
         author: {type: string, description: "the token, the user or the client's address; needs the permission audit"}
         cause: {enum: [expiry, lease-end, restore, undo], description: absent for an ordinary write}
@@ -2368,7 +2368,7 @@ components:
       additionalProperties: false
       properties:
         revision: {$ref: "#/components/schemas/Revision"}
-        time: {type: string, format: date-time, description: cluster time}
+        time: {type: string, format: date-time, description: time of day by the majority of the voters}
         approximate: {const: true, description: "the revision was made below feature level 3, up to 5 s before this time"}
         author: {type: string, description: "the token, the user or the client's address; needs the permission audit"}
         cause: {enum: [expiry, lease-end, restore, undo], description: absent for an ordinary write}

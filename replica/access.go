@@ -119,7 +119,7 @@ func errNoToken() error {
 
 // passed reports whether end, the expiry of a token, has been reached. The zero time never is.
 func (r *Replica) passed(end time.Time) bool {
-	return !end.IsZero() && !r.clock().Before(end)
+	return !end.IsZero() && !r.tokenTime().Before(end)
 }
 
 // clock returns the cluster's time as far as this node knows it.
@@ -171,7 +171,7 @@ func (r *Replica) checkPermit(ctx context.Context, p fsm.Permit) error {
 	if _, err := r.consensus.AwaitReady(ctx); err != nil { // earlier, this node may lack changes that other leaders have made
 		return err
 	}
-	if e := r.fsm.Access().CheckPermit(p, r.clock()); e != nil {
+	if e := r.fsm.Access().CheckPermit(p, r.tokenTime()); e != nil {
 		return e
 	}
 	return nil

@@ -47,6 +47,8 @@ func (s jobStore) Propose(ctx context.Context, cmd []byte) (fsm.Result, error) {
 
 func (s jobStore) Confirm(ctx context.Context) error { return s.confirmLead(ctx) }
 
+func (s jobStore) Barrier(ctx context.Context) error { return s.consensus.Barrier(ctx) }
+
 func (s jobStore) Reserve(t kv.Txn) (release func(error), ok bool, err error) {
 	n, err := s.measure(t)
 	if err == nil {

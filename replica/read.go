@@ -21,7 +21,9 @@ func (s *Session) Get(ctx context.Context, key string, o kv.ReadOptions, admit k
 		return kv.Item{}, 0, err
 	}
 	defer record(&w.Read, time.Now())
-	return s.r.fsm.Get(key, o.Revision, admit)
+	it, rev, err := s.r.fsm.Get(key, o.Revision, admit)
+	s.r.skew().show(&it.ExpiresAt)
+	return it, rev, err
 }
 
 // Scan reads a range at one revision. ctx bounds only the start of the scan. The caller must close the scanner.
@@ -35,7 +37,7 @@ func (s *Session) Scan(ctx context.Context, q kv.Scan, o kv.ReadOptions, w *kv.T
 		return nil, err
 	}
 	scan.Admit(budget.From(ctx))
-	return &guardedScanner{scan, guard{session: s, allowed: allowed}}, nil
+	return &guardedScanner{s.r.skew().shownScanner(scan), guard{session: s, allowed: allowed}}, nil
 }
 
 // List is like Scan, for a range that the caller may want to count. A stale listing of a revision that this node lacks
@@ -57,7 +59,7 @@ func (s *Session) List(ctx context.Context, q kv.Scan, o kv.ReadOptions, w *kv.T
 		return nil, err
 	}
 	l.Admit(budget.From(ctx))
-	return &guardedListing{guardedScanner{l, guard{session: s, allowed: allowed}}, l}, nil
+	return &guardedListing{guardedScanner{s.r.skew().shownScanner(l), guard{session: s, allowed: allowed}}, l}, nil
 }
 
 // Backup reads a backup of the data from this node. ctx bounds only the start. The caller must close the backup.
@@ -74,7 +76,7 @@ func (s *Session) Backup(ctx context.Context, q kv.BackupQuery, w *kv.Trace) (kv
 	if b, ok := b.(interface{ Admit(*budget.Hold) }); ok {
 		b.Admit(budget.From(ctx))
 	}
-	return &guardedBackup{b, guard{session: s, allowed: has(kv.PermissionSnapshots)}}, nil
+	return &guardedBackup{s.r.skew().shownBackup(b), guard{session: s, allowed: has(kv.PermissionSnapshots)}}, nil
 }
 
 // View evaluates the read-only transaction t at one revision. admit is called before each item is read.
@@ -83,7 +85,9 @@ func (s *Session) View(ctx context.Context, t kv.Txn, o kv.ReadOptions, admit kv
 		return kv.TxnResult{}, err
 	}
 	defer record(&w.Read, time.Now())
-	return s.r.fsm.ViewContext(ctx, t, o.Revision, admit)
+	res, err := s.r.fsm.ViewContext(ctx, t, o.Revision, admit)
+	s.r.skew().showResult(&res)
+	return res, err
 }
 
 // History returns a page of the changes of a key. admit is called before each change is read.
@@ -94,6 +98,7 @@ func (s *Session) History(ctx context.Context, q kv.HistoryQuery, admit kv.Admit
 	defer record(&w.Read, time.Now())
 	h, err := s.r.fsm.History(q, admit)
 	if err == nil {
+		s.r.skew().showEvents(h.Changes)
 		err = s.attribute(h.Changes)
 	}
 	return h, err
@@ -104,7 +109,11 @@ func (s *Session) Pins(ctx context.Context, o kv.ReadOptions, w *kv.Trace) ([]kv
 	if err := s.prepare(ctx, has(kv.PermissionMembers), o, w); err != nil {
 		return nil, err
 	}
-	return s.r.fsm.Pins(), nil
+	pins := s.r.fsm.Pins()
+	for i := range pins {
+		s.r.skew().show(&pins[i].ExpiresAt)
+	}
+	return pins, nil
 }
 
 // Usage returns what directories hold. next and rev are those of fsm.FSM.Usage.

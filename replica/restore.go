@@ -62,7 +62,7 @@ func (s *Session) restore(ctx context.Context, b kv.BackupFiles, exact bool, w *
 	})
 	defer kept.Wait()
 	defer end()
-	loads, err := s.restoreEntries(ctx, id, b, exact)
+	loads, err := s.restoreEntries(ctx, id, s.r.storedBackup(b), exact)
 	rev, encodeSwitch := b.Header().Revision, fsm.EncodeRestoreExact
 	if err == nil && !exact {
 		rev, encodeSwitch, err = s.restoreRevision(ctx, id, b.Header())

@@ -95,7 +95,7 @@ func (r *Replica) Revision() kv.Revision { return r.fsm.Info().Revision }
 // FeatureLevel returns the cluster's feature level as far as this node has applied it.
 func (r *Replica) FeatureLevel() uint64 { return r.fsm.Info().Level }
 
-// Now returns the cluster's time. A node that has not heard it since its start asks the leader. After an error, the write
+// Now returns the time of day. A node that has not heard it since its start asks the leader. After an error, the write
 // that needs the time was not applied.
 func (r *Replica) Now(ctx context.Context) (time.Time, error) {
 	if _, ok := r.fsm.ClusterTime(); !ok {
@@ -103,7 +103,8 @@ func (r *Replica) Now(ctx context.Context) (time.Time, error) {
 			return time.Time{}, notApplied(err)
 		}
 	}
-	return r.clock(), nil
+	now, _ := r.fsm.TimeOfDay()
+	return now, nil
 }
 
 // learnTime waits until this node knows the cluster time. The leader sends the time with a read index. A leader that

@@ -104,12 +104,13 @@ func (g *guardedWatcher) tokenLeft() time.Duration {
 	if g.session.until.IsZero() {
 		return 0
 	}
-	return max(g.session.until.Sub(g.session.r.clock()), guardPeriod/10)
+	return max(g.session.until.Sub(g.session.r.tokenTime()), guardPeriod/10)
 }
 
 // Next implements kv.Watcher.
 func (g *guardedWatcher) Next(ctx context.Context) (kv.WatchBatch, error) {
 	batch, err := g.next(ctx)
+	g.session.r.skew().showEvents(batch.Events)
 	if err == nil && g.attributed && len(batch.Events) > 0 {
 		err = g.session.attribute(batch.Events)
 	}

@@ -28,7 +28,7 @@ func (s *Session) WholeBackup(ctx context.Context, w *kv.Trace) (kv.Backup, kv.A
 		b.Close()
 		return nil, kv.AccessState{}, err
 	}
-	return &guardedBackup{b, guard{session: now, allowed: allowed}}, access, nil
+	return &guardedBackup{s.r.skew().shownBackup(b), guard{session: now, allowed: allowed}}, access, nil
 }
 
 func seesPasswords(s *Session) error {

@@ -37,6 +37,9 @@ func (s *Session) txnCommand(ctx context.Context, t kv.Txn) (c command, err erro
 		return c, err
 	}
 	by := s.author(ctx)
+	if by.Cause != kv.CauseUndo { // an undo has its expiry times from the state machine
+		t = s.r.skew().storedTxn(t)
+	}
 	c = command{txn: t, big: readsValues(&t), encode: func() ([]byte, error) {
 		cmd, err := fsm.EncodeTxnBy(t, received, by)
 		return s.alias(key, cmd), err
@@ -59,6 +62,7 @@ func (s *Session) executeTxn(ctx context.Context, c command, w *kv.Trace) (kv.Tx
 	if got, want := len(res.Txn.Ops), len(t.Branch(res.Txn.Succeeded)); err == nil && got != want {
 		err = fmt.Errorf("the state machine returned %d results for %d operations", got, want)
 	}
+	s.r.skew().showResult(&res.Txn)
 	return res.Txn, err
 }
 
@@ -137,6 +141,7 @@ func (s *Session) change(ctx context.Context, cmd []byte, w *kv.Trace) (fsm.Resu
 // request with the same idempotency key. It is also valid with an error.
 func (s *Session) Pin(ctx context.Context, rev kv.Revision, ttl time.Duration, once kv.Idempotency, w *kv.Trace) (p kv.Pin, replayed bool, err error) {
 	res, err := s.onceCommand(ctx, kv.PermissionMembers, fsm.EncodePin(rev, ttl), once, w)
+	s.r.skew().show(&res.Pin.ExpiresAt)
 	return res.Pin, res.Txn.Replayed, err
 }
 

@@ -46,6 +46,9 @@ type stored struct {
 // save writes b as the file f, whose Cluster and Encrypted it sets.
 func (t *transfer) save(ctx context.Context, f archive.File, b kv.Backup) (stored, error) {
 	f.Cluster, f.Encrypted = t.Cluster, t.secret != nil
+	if b, ok := b.(manifest.Backup); ok {
+		f.Skew = b.Manifest.Corrections.Skew()
+	}
 	sum := sha256.New()
 	err := t.Target.Put(ctx, f.Name(), func(w io.Writer) error {
 		w = io.MultiWriter(writer{w, t.progress}, sum)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -50,9 +51,6 @@ func (s *sourceFlags) moment() (m backups.Moment, err error) {
 		}
 		return m, usagef("bad value %q for --at: %w", s.at, err)
 	}
-	if time.Until(m.At) > time.Minute {
-		return m, usagef("--at %s is in the future; check the date and the time zone", m.At.Format(time.RFC3339))
-	}
 	return m, nil
 }
 
@@ -67,6 +65,8 @@ func (s *sourceFlags) chain(args []string) (c *backups.Chain, err error) {
 		c, err = backups.FindMoment(s.cmd.Context(), args[0], m, secret)
 	}
 	switch {
+	case errors.Is(err, archive.ErrFuture):
+		return nil, usagef("--at %w", err)
 	case err != nil:
 		return nil, err
 	case c == nil && s.at+s.revision+s.cluster != "":
@@ -78,8 +78,8 @@ func (s *sourceFlags) chain(args []string) (c *backups.Chain, err error) {
 	}
 	p := c.Plan
 	fmt.Fprintf(s.app.err, "sett: %s is revision %d: %s and %d files of changes\n",
-		shownMoment(p.End), p.End.Revision, backups.Printable(p.Full.Name()), p.Journals())
-	if p.End.Time.Before(m.At) {
+		shownMoment(p.ShownEnd()), p.End.Revision, backups.Printable(p.Full.Name()), p.Journals())
+	if p.End.Time.Before(p.At) {
 		fmt.Fprintln(s.app.err, "sett: the target has no later change up to the time of --at")
 	}
 	s.app.warnOf(c.Warning)

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/settkv/sett/backup/diff"
 	"github.com/settkv/sett/client"
@@ -61,13 +60,13 @@ func (c *connection) confirmRestore(chain *backups.Chain, part partialRestore) e
 func describeOrigin(chain *backups.Chain, running string) string {
 	h := chain.Header
 	if chain.Plan != nil {
-		h.Revision, h.CreatedAt = chain.Plan.End.Revision, chain.Plan.End.Time
+		h.Revision, h.CreatedAt = chain.Plan.End.Revision, chain.Plan.ShownEnd().Time
 	}
 	origin := "this cluster"
 	if h.ClusterID != running {
 		origin = "another cluster, " + backups.Printable(h.ClusterID)
 	}
-	at := h.CreatedAt.Local().Format(time.DateTime)
+	at := input.FormatTime(h.CreatedAt.Local())
 	return fmt.Sprintf("The backup is from %s: revision %d of %s.", origin, h.Revision, at)
 }
 

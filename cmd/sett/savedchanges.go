@@ -1,6 +1,8 @@
 package main
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -8,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/backup/target"
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/backups"
 	"github.com/settkv/sett/internal/storage/archive"
 	"github.com/settkv/sett/kv"
@@ -57,21 +60,27 @@ func namesTarget(arg string) bool {
 }
 
 // parseSelection sets q. A duration counts back from this machine's clock, because the cluster may be lost.
-func (s *savedChanges) parseSelection(q *kv.Selection, args []string) (err error) {
-	for name, t := range map[string]*time.Time{"since": &q.Since, "until": &q.Until} {
-		flag := s.cmd.Flags().Lookup(name)
-		if !flag.Changed {
-			continue
-		}
-		*t, err = localTime(flag.Value.String(), time.Now())
-		if err != nil {
-			return usagef("bad value %q for --%s: %w", flag.Value, name, err)
-		}
+func (s *savedChanges) parseSelection(q *kv.Selection, args []string) error {
+	since, badSince := s.period("since")
+	until, badUntil := s.period("until")
+	if err := cmp.Or(badSince, badUntil); err != nil {
+		return err
 	}
-	if time.Until(q.Since) > time.Minute {
-		return usagef("--since %s is in the future; check the date and the time zone", q.Since.Format(time.RFC3339))
-	}
+	q.Since, q.Until = since.First, until.Until(since.First)
 	return s.app.completeSelection(q, args)
+}
+
+// period parses a flag with a time. The result is zero if the flag is not given.
+func (s *savedChanges) period(name string) (input.Period, error) {
+	flag := s.cmd.Flags().Lookup(name)
+	if !flag.Changed {
+		return input.Period{}, nil
+	}
+	p, err := localPeriod(flag.Value.String(), time.Now())
+	if err != nil {
+		return p, usagef("bad value %q for --%s: %w", flag.Value, name, err)
+	}
+	return p, nil
 }
 
 // list prints the changes that q selects. q.Limit bounds all of them; 0 means no limit.
@@ -92,6 +101,9 @@ func (s *savedChanges) list(conn *connection, q kv.ChangesQuery) error {
 		listed += len(page)
 		return conn.printSummaries(page, listed == len(page), q.Keys > 1)
 	})
+	if errors.Is(err, archive.ErrFuture) {
+		return usagef("--since %w", err)
+	}
 	if err != nil {
 		return err
 	}

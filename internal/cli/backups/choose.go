@@ -9,6 +9,7 @@ import (
 
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/backup/target"
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/storage/archive"
 	"github.com/settkv/sett/kv"
 )
@@ -65,7 +66,11 @@ func (c chooser) choose(ctx context.Context, ids []string) (*archive.Archive, er
 }
 
 func (c chooser) open(ctx context.Context, id string) (*archive.Archive, error) {
-	return archive.Open(ctx, archive.Series{Target: c.target, Cluster: id}, c.secret)
+	a, err := archive.Open(ctx, archive.Series{Target: c.target, Cluster: id}, c.secret)
+	if err == nil {
+		a.ReadCorrections(ctx)
+	}
+	return a, err
 }
 
 // isEmpty reports whether a cluster has nothing to restore. The running one may have keys that it hasn't saved yet.
@@ -92,7 +97,7 @@ func (c chooser) meansOwn(ctx context.Context, own candidate, all []candidate) b
 	began, _ := own.Extent()
 	return err == nil && !slices.ContainsFunc(all, func(o candidate) bool {
 		first, _ := o.Extent()
-		older := o.Cluster != own.Cluster && !first.After(began)
+		older := o.Cluster != own.Cluster && !o.TimeOfDay(first).After(own.TimeOfDay(began))
 		return older && (o.err != nil || o.newest.End.Revision > full.Revision)
 	})
 }
@@ -103,7 +108,7 @@ func (c chooser) describe(ctx context.Context, all []candidate) string {
 	for _, o := range all {
 		first, last := o.Extent()
 		text := fmt.Sprintf("saved from %s to %s, %s",
-			first.Local().Format(time.DateTime), last.Local().Format(time.DateTime), c.content(ctx, o))
+			input.FormatTime(o.TimeOfDay(first).Local()), input.FormatTime(o.TimeOfDay(last).Local()), c.content(ctx, o))
 		if o.Cluster == c.into.id {
 			text = "the running cluster, " + text
 		}

@@ -61,7 +61,7 @@ func FindMoment(ctx context.Context, address string, m Moment, secret *backup.Se
 		return nil, err
 	}
 	full := c.Plan.Full.Name()
-	c.files = []backupFile{{name: Printable(full), open: func(ctx context.Context) (io.ReadCloser, error) { return t.Open(ctx, full) }}}
+	c.files = []backupFile{{name: Printable(full), open: c.Plan.OpenFull}}
 	if c.Plan.Journals() > 0 {
 		c.files = append(c.files, backupFile{name: Printable(address), open: func(ctx context.Context) (io.ReadCloser, error) {
 			return changesOf(ctx, c.Plan), nil
@@ -77,7 +77,7 @@ func (m Moment) plan(ctx context.Context, a *archive.Archive) (*archive.Plan, er
 	if m.Revision != 0 {
 		return a.PlanRevision(ctx, m.Revision)
 	}
-	return a.Plan(ctx, m.At)
+	return a.PlanTimeOfDay(ctx, m.At)
 }
 
 // changesOf returns the incremental backups that continue a plan's full backup.
@@ -140,7 +140,11 @@ func Spans(ctx context.Context, address string, secret *backup.Secret) (all []ar
 		var spans []archive.Span
 		a, failure := archive.Open(ctx, archive.Series{Target: t, Cluster: id}, secret)
 		if failure == nil {
+			a.ReadCorrections(ctx)
 			spans, failure = a.Spans(ctx)
+		}
+		for i, s := range spans {
+			spans[i].From, spans[i].To = a.Shown(s.From), a.Shown(s.To)
 		}
 		if len(spans) > 0 {
 			_, failure = a.Setup(ctx)

@@ -60,7 +60,7 @@ func (c *Chain) checkReach(ctx context.Context, m Moment, into destination) (war
 	_, last := c.archive.Extent()
 	switch {
 	case into.client == nil:
-	case end.Time.Before(m.At) && last.Before(m.At):
+	case end.Time.Before(c.Plan.At) && last.Before(c.Plan.At), c.lacksCorrection(ctx, m.At, into):
 		return "", c.checkUnsaved(ctx, m.At, into)
 	case m.newest() && into.id == c.archive.Cluster && into.revision > end.Revision:
 		return fmt.Sprintf("the cluster has later changes, which the target lacks: revisions %d to %d; "+
@@ -71,9 +71,20 @@ func (c *Chain) checkReach(ctx context.Context, m Moment, into destination) (war
 	return "", nil
 }
 
+// lacksCorrection reports whether the running cluster reads the time at as a revision beyond the target. The target
+// reads it as an earlier one if the clocks were set back after its last file.
+func (c *Chain) lacksCorrection(ctx context.Context, at time.Time, into destination) bool {
+	runs := c.archive.Runs()
+	if at.IsZero() || into.id != c.archive.Cluster || len(runs) == 0 {
+		return false
+	}
+	had, exact, err := into.revisionAt(ctx, at)
+	return err == nil && exact && had > runs[len(runs)-1].End.Revision
+}
+
 // checkUnsaved returns an error if the cluster has changes between the end of the target and the time at.
 func (c *Chain) checkUnsaved(ctx context.Context, at time.Time, into destination) error {
-	end := c.Plan.End
+	end := c.Plan.ShownEnd()
 	had, exact, err := into.revisionAt(ctx, at)
 	if err != nil || had <= end.Revision {
 		return err
@@ -118,5 +129,5 @@ func ChangesBeside(ctx context.Context, address string, secret *backup.Secret) s
 	}
 	return fmt.Sprintf("this file ends with revision %d, but the changes beside it reach revision %d of %s; "+
 		"to include them, name its directory instead",
-		full.Revision, last.Revision, last.Time.Local().Format(archive.TimeFormat))
+		full.Revision, last.Revision, last.TimeOfDay().Local().Format(archive.TimeFormat))
 }

@@ -44,6 +44,7 @@ const (
 	KindNumbered = 24 // a KindOnce whose key names a sequence, with a number in it
 	KindAuthor   = 25 // another command with the author of its revision
 
+	KindClock = 26 // correct the time of day
 	KindErase = 29 // compact all history, and the values that the newest revision has replaced
 )
 
@@ -91,6 +92,7 @@ var kinds = [...]kindInfo{
 	KindRevoke:      {Name: "revoke", level: 2, check: checking((*codec.Decoder).Lease), describe: describeLease},
 	KindEndLeases:   {Name: "end leases", level: 2, describe: describeLeaseExpiry},
 
+	KindClock: {Name: "clock", level: FourthLevel, describe: codec.DescribeNumbers},
 	KindErase: {Name: "erase", level: FourthLevel, check: checking(NoBody), describe: (*codec.Decoder).Rest},
 }
 

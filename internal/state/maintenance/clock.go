@@ -9,12 +9,8 @@ import (
 	"github.com/settkv/sett/fsm"
 )
 
-const (
-	// restartSlack is how far the cluster clock stays behind the wall clocks after a restart of all nodes.
-	restartSlack = 500 * time.Millisecond
-	// clockAlarm is the largest difference between the voters' wall clocks that is not logged as an error.
-	clockAlarm = time.Second
-)
+// restartSlack is how far the cluster clock stays behind the wall clocks after a restart of all nodes.
+const restartSlack = 500 * time.Millisecond
 
 // LeaderCommand returns the first command of a new leader. It sets the time from which the cluster clock
 // continues.
@@ -28,12 +24,19 @@ func (j *Jobs) LeaderCommand(ctx context.Context) ([]byte, error) {
 	if now, ok := j.cfg.FSM.ClusterTime(); ok {
 		return fsm.EncodeLead(now), nil
 	}
-	now, err := j.wallTime(ctx)
+	if err := j.store.Barrier(ctx); err != nil { // the log may have corrections that the state lacks
+		return nil, err
+	}
+	clocks, err := j.wallClocks(ctx)
 	if err != nil {
 		return nil, err
 	}
+	now, timeOfDay := resume(clocks, j.cfg.FSM.Info().Clock, j.cfg.FSM.Corrections().Offset())
 	j.restart.Store(&clockReading{now, time.Now()})
-	return fsm.EncodeLead(now), nil
+	if !j.cfg.FSM.KeepsTimeOfDay() {
+		return fsm.EncodeLead(now), nil
+	}
+	return fsm.EncodeRestart(now, timeOfDay), nil
 }
 
 // clockReading is a cluster time with the instant at which it was valid.
@@ -49,38 +52,41 @@ func (j *Jobs) startClock() {
 	j.cfg.FSM.Lead()
 }
 
-// wallTime returns the time from which the cluster clock continues after a restart of all nodes. Only the wall clocks
-// tell how long the cluster was down. The clock continues behind them by restartSlack, which is more than it can have
-// lost. wallTime fails until a majority of the voters has reported its wall clock.
-//
-// Invariant (clock forwards): the cluster's clock moves forwards only. After a restart of all nodes it goes by the median
-// of a majority of wall clocks, so that one wrong clock can't expire keys early.
-func (j *Jobs) wallTime(ctx context.Context) (time.Time, error) {
+// wallClocks returns the voters' wall clocks. It fails until a majority has reported them.
+func (j *Jobs) wallClocks(ctx context.Context) ([]time.Time, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	clocks := j.cfg.Cluster.Clocks(ctx)
 	if need := j.store.Voters()/2 + 1; len(clocks) < need {
 		// The leader must not stamp commands before the clock is set. A later correction would move the clock
 		// forwards by the time it had stood still, and expire keys early.
-		return time.Time{}, fmt.Errorf("%d of %d voters reported their clocks, %d are needed", len(clocks), j.store.Voters(), need)
+		return nil, fmt.Errorf("%d of %d voters reported their clocks, %d are needed", len(clocks), j.store.Voters(), need)
 	}
+	return clocks, nil
+}
+
+// resume returns the cluster time and the time of day after a restart of all nodes. last is the cluster time of the
+// last entry, and offset the lead of the time of day then. Only the wall clocks tell how long the cluster was down. The
+// cluster clock continues behind them by more than it was before.
+//
+// Invariant (clock forwards): the cluster's clock moves forwards only. After a restart of all nodes it goes by the
+// median of a majority of wall clocks, so that one wrong clock can't expire keys early.
+func resume(clocks []time.Time, last time.Time, offset time.Duration) (cluster, timeOfDay time.Time) {
 	median, _ := medianOf(clocks)
-	if j.cfg.FSM.Info().Clock.IsZero() { // a new cluster
-		return median, nil
+	if last.IsZero() { // a new cluster
+		return median, median
 	}
-	return median.Add(-restartSlack), nil
+	cluster = median.Add(-max(restartSlack, offset+clockTolerance))
+	if next := last.Add(time.Millisecond); cluster.Before(next) {
+		cluster = next
+	}
+	if median.Before(last.Add(offset)) { // of two clocks in the middle, this one is certainly behind
+		return cluster, clocks[len(clocks)/2]
+	}
+	return cluster, median
 }
 
-// compareClocks logs an error if the voters' wall clocks differ too much for the next restart of all nodes.
-func (j *Jobs) compareClocks(ctx context.Context) {
-	median, spread := medianOf(j.cfg.Cluster.Clocks(ctx))
-	if spread > clockAlarm {
-		j.cfg.Logger.Error("the voters' clocks differ by more than a second; synchronise them, for instance with NTP",
-			"difference", spread, "own_difference", j.cfg.WallClock().Sub(median))
-	}
-}
-
-// medianOf returns the median of clocks and the largest difference between two of them. Of an even number of clocks, the
+// medianOf sorts clocks. It returns their median and the largest difference between two of them. Of an even number of clocks, the
 // median is the lower of the two in the middle.
 func medianOf(clocks []time.Time) (median time.Time, spread time.Duration) {
 	if len(clocks) == 0 {

@@ -19,6 +19,8 @@ type Store interface {
 	Propose(ctx context.Context, cmd []byte) (fsm.Result, error)
 	// Confirm waits like a renewal: until a quorum has confirmed that this node leads, and it has applied the committed log.
 	Confirm(ctx context.Context) error
+	// Barrier waits until this node, which must lead but need not be ready, has applied its whole log.
+	Barrier(ctx context.Context) error
 	// Reserve reserves disk space for t, if there is enough. The caller must call release with the error of the proposal.
 	Reserve(t kv.Txn) (release func(error), ok bool, err error)
 	// Survey calls statuses, records the free space of the voters and returns the result.

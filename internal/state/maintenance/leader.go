@@ -71,7 +71,7 @@ func (j *Jobs) lead(ctx context.Context) {
 	full := 0
 	var behind backlog
 	j.wg.Go(func() { j.watchVoters(ctx) })
-	j.wg.Go(func() { j.compareClocks(ctx) })
+	j.wg.Go(func() { j.followClocks(ctx) })
 	for {
 		select {
 		case <-ctx.Done():

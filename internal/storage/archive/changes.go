@@ -37,9 +37,9 @@ func (a *Archive) Runs() (runs []Run) {
 		switch last := len(runs) - 1; {
 		case j.Base == j.Revision:
 		case last < 0 || j.Base > runs[last].End.Revision:
-			runs = append(runs, Run{j.Base, Point{j.Revision, j.Time}})
+			runs = append(runs, Run{j.Base, a.Shown(Point{j.Revision, j.Time})})
 		case j.Revision > runs[last].End.Revision:
-			runs[last].End = Point{j.Revision, j.Time}
+			runs[last].End = a.Shown(Point{j.Revision, j.Time})
 		}
 	}
 	return runs
@@ -48,6 +48,11 @@ func (a *Archive) Runs() (runs []Run) {
 // Changes calls visit with pages of the revisions that q selects, the newest first. q.Limit bounds all pages together,
 // unless it is 0. Each journal is verified before its revisions are listed.
 func (a *Archive) Changes(ctx context.Context, q kv.ChangesQuery, visit func([]kv.RevisionSummary) error) error {
+	span, err := a.clusterSpan(ctx, q.Since, q.Until)
+	if err != nil {
+		return err
+	}
+	q.Since, q.Until = span.First, span.Last
 	l := lister{a: a, q: q, matches: q.Matcher(), left: cmp.Or(q.Limit, math.MaxInt), visit: visit}
 	files := a.selectJournals(&q.Selection)
 	ctx, cancel := context.WithCancel(ctx)
@@ -148,7 +153,7 @@ func (l *lister) read(p *page, j File, r io.Reader, to kv.Revision) error {
 		}
 		k := kv.ChangedKey{Key: e.Item.Key, Kind: kindOf(e, by)}
 		if l.wants(k.Kind) && (l.q.Author == "" || l.q.Author == by.Name) {
-			p.add(rev, kv.Attribution{Time: at, Author: by.Name, Cause: by.Cause}, k)
+			p.add(rev, kv.Attribution{Time: l.a.TimeOfDay(at), Author: by.Name, Cause: by.Cause}, k)
 		}
 	}
 	return b.Err()

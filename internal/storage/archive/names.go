@@ -22,8 +22,8 @@ const (
 )
 
 var (
-	fullName    = regexp.MustCompile(`^sett-(.+)-(\d{8}T\d{6}Z)\.backup(\.age)?$`)
-	journalName = regexp.MustCompile(`/([\d.T]+Z)-(\d+)-(\d+)(-setup)?\.backup(\.age)?$`)
+	fullName    = regexp.MustCompile(`^sett-(.+)-(\d{8}T\d{6}Z` + skewName + `)\.backup(\.age)?$`)
+	journalName = regexp.MustCompile(`/([\d.T]+Z` + skewName + `)-(\d+)-(\d+)(-setup)?\.backup(\.age)?$`)
 )
 
 // File is a full backup or a journal, as far as its name describes it.
@@ -31,6 +31,8 @@ type File struct {
 	Cluster string
 	// Time is the second in which a full backup was begun. For a journal it is the Time of its manifest.
 	Time time.Time
+	// Skew is the time of day, which the name shows, minus the cluster time Time. It has whole seconds.
+	Skew time.Duration
 	// A journal has the changes after Base, up to Revision. Both are 0 for a full backup.
 	Base, Revision kv.Revision
 	// Setup is set if a journal's manifest has a setup.
@@ -41,9 +43,9 @@ type File struct {
 // Name returns the file's name at the target.
 func (f File) Name() string {
 	t := f.Time.UTC()
-	name := "sett-" + f.Cluster + "-" + t.Format(fullTime)
+	name := "sett-" + f.Cluster + "-" + f.stamp(fullTime)
 	if f.Base != 0 {
-		name = fmt.Sprintf("%s%s/%s-%d-%d", journalsOf(f.Cluster), t.Format(hourTime), t.Format(journalTime), f.Base, f.Revision)
+		name = fmt.Sprintf("%s%s/%s-%d-%d", journalsOf(f.Cluster), t.Format(hourTime), f.stamp(journalTime), f.Base, f.Revision)
 	}
 	if f.Setup {
 		name += "-setup"
@@ -60,12 +62,12 @@ func journalsOf(cluster string) string { return "changes/" + cluster + "/" }
 func parse(name, cluster string) (f File) {
 	if m := fullName.FindStringSubmatch(name); m != nil {
 		f = File{Cluster: m[1], Encrypted: m[3] != ""}
-		f.Time, _ = time.Parse(fullTime, m[2])
+		f.Time, f.Skew = parseStamp(fullTime, m[2])
 	} else if m := journalName.FindStringSubmatch(name); m != nil {
 		base, _ := strconv.ParseUint(m[2], 10, 64)
 		rev, _ := strconv.ParseUint(m[3], 10, 64)
 		f = File{Cluster: cluster, Base: kv.Revision(base), Revision: kv.Revision(rev), Setup: m[4] != "", Encrypted: m[5] != ""}
-		f.Time, _ = time.Parse(journalTime, m[1])
+		f.Time, f.Skew = parseStamp(journalTime, m[1])
 	}
 	return f
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/backup"
+	"github.com/settkv/sett/internal/base/daytime"
 	"github.com/settkv/sett/internal/storage/manifest"
 	"github.com/settkv/sett/kv"
 )
@@ -19,6 +20,7 @@ const TimeFormat = "2006-01-02T15:04:05.000Z07:00"
 // Archive is a listing of a series.
 type Archive struct {
 	Series
+	corrections     daytime.Corrections
 	secret          *backup.Secret
 	fulls, journals []File
 }
@@ -52,6 +54,8 @@ type Point struct {
 
 // Plan is the chain that restores a moment.
 type Plan struct {
+	// At is the cluster time of the moment, if PlanTimeOfDay has made the plan.
+	At   time.Time
 	Full File
 	// End is the result. Its time is before the moment if the target has no later change.
 	End   Point
@@ -99,11 +103,12 @@ func (a *Archive) Plan(ctx context.Context, at time.Time) (*Plan, error) {
 		}
 		beyond := func(j File) bool { return j.Revision > p.End.Revision && !j.Time.Before(p.End.Time) }
 		if next.Revision != 0 && next.Revision != p.End.Revision || next.Revision == 0 && slices.ContainsFunc(a.journals, beyond) {
-			return nil, &GapError{p.End, next.Time}
+			return nil, &GapError{p.ShownEnd(), a.TimeOfDay(next.Time)}
 		}
 		return p, nil
 	}
-	return nil, fmt.Errorf("the backups do not reach back that far: the oldest one is of %s", next.Time.Local().Format(TimeFormat))
+	return nil, fmt.Errorf("the backups do not reach back that far: the oldest one is of %s",
+		a.TimeOfDay(next.Time).Local().Format(TimeFormat))
 }
 
 // follow continues a full backup up to the time at, unless that is zero. It ends sooner if no journal continues it.

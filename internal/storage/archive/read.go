@@ -81,7 +81,7 @@ func (p *Plan) WriteChanges(ctx context.Context, w io.Writer) error {
 		d := <-ahead[0]
 		ahead = ahead[1:]
 		if d.err == nil {
-			d.err = part.copy(w, d.buffered, p.a.secret)
+			d.err = part.copy(w, d.buffered, p.a)
 		}
 		if d.close(); d.err != nil {
 			return &FileError{part.Name(), d.err}
@@ -119,8 +119,8 @@ func (a *Archive) fetch(ctx context.Context, f File) <-chan download {
 }
 
 // copy reads the part's journal from r, and writes its revisions to w.
-func (p part) copy(w io.Writer, r io.Reader, secret *backup.Secret) error {
-	b, m, err := p.Read(r, secret)
+func (p part) copy(w io.Writer, r io.Reader, a *Archive) error {
+	b, m, err := p.Read(r, a.secret)
 	if err != nil {
 		return err
 	}
@@ -129,7 +129,7 @@ func (p part) copy(w io.Writer, r io.Reader, secret *backup.Secret) error {
 	}
 	header := b.Header()
 	header.Base, header.Revision = p.from.Revision, p.to
-	_, err = backup.Write(w, excerpt{b, header})
+	_, err = backup.Write(w, a.corrected(p.File, excerpt{b, header}))
 	return err
 }
 

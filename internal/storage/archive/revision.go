@@ -35,7 +35,7 @@ func (a *Archive) PlanRevision(ctx context.Context, rev kv.Revision) (*Plan, err
 				rev, p.End.Revision, next)
 		}
 		return nil, fmt.Errorf("the target can't restore revision %d: its chain ends with revision %d of %s",
-			rev, p.End.Revision, p.End.Time.Local().Format(TimeFormat))
+			rev, p.End.Revision, p.ShownEnd().Time.Local().Format(TimeFormat))
 	}
 	return nil, fmt.Errorf("the backups do not reach back to revision %d: the oldest one has revision %d", rev, next)
 }
@@ -58,7 +58,7 @@ func (p *Plan) endAt(ctx context.Context, rev kv.Revision) error {
 	return nil
 }
 
-// Extent returns the times in the names of the oldest full backup and of the newest file.
+// Extent returns the cluster times of the oldest full backup and of the newest file.
 func (a *Archive) Extent() (first, last time.Time) {
 	last = a.fulls[len(a.fulls)-1].Time
 	if n := len(a.journals); n > 0 && a.journals[n-1].Time.After(last) {

@@ -15,6 +15,7 @@ import (
 	"sort"
 	"time"
 
+	"github.com/settkv/sett/internal/base/daytime"
 	"github.com/settkv/sett/internal/storage/framing"
 	"github.com/settkv/sett/kv"
 )
@@ -40,6 +41,8 @@ type Manifest struct {
 	SetupSum uint64
 	Setup    *Setup
 	Applied  uint64
+	// Corrections were made by Time. The expiry times of the backup have their Skew.
+	Corrections daytime.Corrections
 }
 
 // Backup is a backup with its manifest.
@@ -107,7 +110,7 @@ func (m *Manifest) Write(w io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("encode the tokens, policies, quotas and settings: %w", err)
 	}
-	b = framing.Seal(append(b, setup...))
+	b = framing.Seal(appendCorrections(append(b, setup...), m.Corrections))
 	_, err = w.Write(append(binary.LittleEndian.AppendUint32([]byte(Magic), uint32(len(b))), b...))
 	if err != nil {
 		return err
@@ -162,6 +165,10 @@ func decode(sealed []byte) (*Manifest, error) {
 	}
 	if d.Bad {
 		return nil, errors.New("malformed manifest")
+	}
+	d.Rest, m.Corrections, err = cutCorrections(d.Rest)
+	if err != nil {
+		return nil, err
 	}
 	// The checksum is right, so a newer version has written this. Ignoring a field could open the cluster to others.
 	if err := kv.UnmarshalStrict(d.Rest, &m.Setup); err != nil {

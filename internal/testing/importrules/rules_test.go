@@ -8,9 +8,10 @@ const (
 // ours lists which packages of Sett each package may import. Packages are named by their directory. All other imports of
 // this module are forbidden.
 var ours = map[string][]string{
-	// The parsers for the values and files that people give.
-	everywhere:            {"internal/base/input"},
-	"internal/base/input": {},
+	// The parsers for the values and files that people give, and the time of day.
+	everywhere:              {"internal/base/input", "internal/base/daytime"},
+	"internal/base/input":   {},
+	"internal/base/daytime": {"kv"},
 
 	// The command line. It needs kv for the codes that determine exit codes.
 	"cmd/sett": {"internal/state/setup", "internal/cli/backups", "internal/cli/contexts", "internal/cli/supervise", "internal/cli/bench", "internal/cli/kubebench", "internal/cli/etcdimport", "backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/base/files", "internal/base/sleep", "internal/cli/devcluster", "internal/cli/etcdflags", "internal/front/dump", "internal/cli/advice", "internal/cli/survey", "internal/cli/daemon", "internal/cli/cmdline", "internal/cli/manpage", "internal/cli/certs", "internal/front/etcdauth", "internal/state/accessedit", "internal/storage/archive", "internal/storage/manifest"},
@@ -204,7 +205,7 @@ var oursInTests = map[string][]string{
 	"internal/cli/kubebench":       {"config", "node", "internal/testing/testnode"},
 	"cluster":                      {"internal/testing/faultnet"},
 	"consensus":                    {"internal/testing/faultnet"},
-	"internal/testing/testcluster": {"kv", "engine", "fsm", "snapshot", "peer", "replica", "httpapi", "wire"},
+	"internal/testing/testcluster": {"kv", "engine", "fsm", "snapshot", "peer", "replica", "httpapi", "wire", "internal/cli/backups"},
 	"internal/storage/recovery":    {"internal/testing/badgertest", "internal/testing/crash"},
 	"internal/storage/tree":        {"internal/testing/badgertest", "internal/storage/recovery"},
 	"internal/storage/table":       {"internal/testing/badgertest"},

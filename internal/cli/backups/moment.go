@@ -98,7 +98,11 @@ func (c *Chain) findSetup(ctx context.Context) (err error) {
 // inArchive converts an error in a file of a target to a *fileError.
 func inArchive(err error) error {
 	if e, ok := errors.AsType[*archive.FileError](err); ok {
-		return unreadable(Printable(e.Name), e.Err)
+		bad := unreadable(Printable(e.Name), e.Err)
+		if !errors.Is(err, backup.ErrEncrypted) && !errors.Is(err, kv.ErrUnknownVersion) {
+			bad.cause += "; if it stays unreadable, move it away to restore from the other files"
+		}
+		return bad
 	}
 	return err
 }
@@ -146,7 +150,7 @@ func Spans(ctx context.Context, address string, secret *backup.Secret) (all []ar
 		for i, s := range spans {
 			spans[i].From, spans[i].To = a.Shown(s.From), a.Shown(s.To)
 		}
-		if len(spans) > 0 {
+		if len(spans) > 0 && failure == nil {
 			_, failure = a.Setup(ctx)
 		}
 		all, err = append(all, spans...), errors.Join(err, inArchive(failure))

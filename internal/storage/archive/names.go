@@ -78,6 +78,9 @@ type Series struct {
 	Cluster string
 }
 
+// File returns the file with a name that this series has listed.
+func (s Series) File(name string) File { return parse(name, s.Cluster) }
+
 // list returns the files whose names begin with prefix. It ignores names of another form, which are not ours to delete.
 func (s Series) list(ctx context.Context, prefix string) (files []File, err error) {
 	names, err := s.Target.List(ctx, prefix)

@@ -3,7 +3,6 @@ package archive
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -23,11 +22,14 @@ type Archive struct {
 	corrections     daytime.Corrections
 	secret          *backup.Secret
 	fulls, journals []File
+	// head is readHead, unless a Checker knows the files.
+	head func(context.Context, File) (Point, *manifest.Manifest, error)
 }
 
 // Open lists a series that has a full backup. secret opens its encrypted files, and may be nil.
 func Open(ctx context.Context, s Series, secret *backup.Secret) (*Archive, error) {
 	a := &Archive{Series: s, secret: secret}
+	a.head = a.readHead
 	hours, err := s.Hours(ctx)
 	if err != nil {
 		return nil, err
@@ -41,7 +43,7 @@ func Open(ctx context.Context, s Series, secret *backup.Secret) (*Archive, error
 	}
 	// These come last, because the full backup that ends a gap is written before the journals that continue it.
 	if a.fulls, err = s.Fulls(ctx); err == nil && len(a.fulls) == 0 {
-		err = fmt.Errorf("the target has no full backup of the cluster %s", s.Cluster)
+		err = fmt.Errorf("%w %s", ErrNoFull, s.Cluster)
 	}
 	return a, err
 }
@@ -88,8 +90,13 @@ func (e *GapError) Error() string {
 // Plan returns the chain of the newest revision that was made by the time at. The zero time means the newest one of all.
 func (a *Archive) Plan(ctx context.Context, at time.Time) (*Plan, error) {
 	var next Point // of the oldest full backup after at
+	var unread error
 	for _, full := range slices.Backward(a.fulls) {
 		start, _, err := a.head(ctx, full)
+		if err != nil && !at.IsZero() && full.Time.After(at) && full != a.fulls[0] { // an older chain may do without it
+			unread = err
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -101,14 +108,23 @@ func (a *Archive) Plan(ctx context.Context, at time.Time) (*Plan, error) {
 		if err != nil || p.End.Time.Equal(at) {
 			return p, err
 		}
-		beyond := func(j File) bool { return j.Revision > p.End.Revision && !j.Time.Before(p.End.Time) }
-		if next.Revision != 0 && next.Revision != p.End.Revision || next.Revision == 0 && slices.ContainsFunc(a.journals, beyond) {
+		if next.Revision != 0 && next.Revision != p.End.Revision || next.Revision == 0 && a.goesBeyond(p.End) {
 			return nil, &GapError{p.ShownEnd(), a.TimeOfDay(next.Time)}
+		}
+		if next.Revision == 0 && unread != nil { // only that file tells whether changes are missing
+			return nil, unread
 		}
 		return p, nil
 	}
 	return nil, fmt.Errorf("the backups do not reach back that far: the oldest one is of %s",
 		a.TimeOfDay(next.Time).Local().Format(TimeFormat))
+}
+
+// goesBeyond reports whether a journal has changes after end.
+func (a *Archive) goesBeyond(end Point) bool {
+	return slices.ContainsFunc(a.journals, func(j File) bool {
+		return j.Revision > end.Revision && !j.Time.Before(end.Time)
+	})
 }
 
 // follow continues a full backup up to the time at, unless that is zero. It ends sooner if no journal continues it.
@@ -122,7 +138,21 @@ func (a *Archive) follow(ctx context.Context, full File, start Point, at time.Ti
 			}
 		}
 	}
+	p.linger(ctx, at)
 	return p, nil
+}
+
+// linger moves the end towards the time at, as far as journals without changes show that the cluster was idle.
+func (p *Plan) linger(ctx context.Context, at time.Time) {
+	for _, j := range p.a.journals {
+		if j.Base != p.End.Revision || j.Revision != j.Base || !j.Time.After(p.End.Time) || !at.After(p.End.Time) {
+			continue
+		}
+		_, m, err := p.a.head(ctx, j)
+		if err == nil && m.Continues(p.End.Revision, p.End.Time) { // the keys don't need the file
+			p.End.Time = slices.MinFunc([]time.Time{j.Time, at}, time.Time.Compare)
+		}
+	}
 }
 
 // cut removes the revisions after the time at from the last journal.
@@ -151,14 +181,16 @@ type Span struct {
 }
 
 // Spans returns the spans in order. There is a gap between each two. It returns none if there are no journals.
-func (a *Archive) Spans(ctx context.Context) (spans []Span, err error) {
+// The spans are valid even with an error, which is the first unreadable file, or a gap after the last span.
+func (a *Archive) Spans(ctx context.Context) (spans []Span, problem error) {
 	if len(a.journals) == 0 {
 		return nil, nil
 	}
 	for _, full := range slices.Backward(a.fulls) {
 		start, _, err := a.head(ctx, full)
 		if err != nil {
-			return nil, err
+			problem = cmp.Or(problem, err)
+			continue
 		}
 		var until time.Time
 		if len(spans) > 0 {
@@ -168,15 +200,31 @@ func (a *Archive) Spans(ctx context.Context) (spans []Span, err error) {
 			continue
 		}
 		switch p, err := a.follow(ctx, full, start, until); {
-		case err != nil:
-			return nil, err
-		case len(spans) > 0 && (p.End.Time.Equal(until) || p.End.Revision == spans[0].From.Revision):
+		case err != nil: // in the last journal
+			problem = cmp.Or(problem, err)
+			spans = slices.Insert(spans, 0, Span{a.Cluster, start, p.parts[len(p.parts)-1].from})
+		case len(spans) > 0 && p.reaches(spans[0].From):
 			spans[0].From = start
 		default:
 			spans = slices.Insert(spans, 0, Span{a.Cluster, start, p.End})
 		}
 	}
-	return spans, nil
+	if n := len(spans); n > 0 && a.goesBeyond(spans[n-1].To) {
+		problem = cmp.Or[error](problem, &GapError{After: a.Shown(spans[n-1].To)})
+	}
+	return spans, problem
+}
+
+// reaches reports whether a plan of the moment before next leads on to it. The times alone don't tell, because the gap
+// of a restore can be shorter than a millisecond.
+func (p *Plan) reaches(next Point) bool {
+	n := len(p.parts)
+	if p.End.Revision == next.Revision || n == 0 {
+		return p.End.Revision == next.Revision
+	}
+	last := p.parts[n-1]
+	continued := func(j File) bool { return j.Base < next.Revision && next.Revision <= j.Revision }
+	return !last.Time.Before(next.Time) && slices.ContainsFunc(p.a.journals, continued)
 }
 
 // Setup returns the newest setup, or nil if the backups of an older version have none. A restore of an earlier moment takes it too,
@@ -203,7 +251,7 @@ func (a *Archive) Setup(ctx context.Context) (*manifest.Setup, error) {
 		}
 	}
 	if known[newest.SetupSum] == nil && newest.SetupSum != 0 {
-		return nil, errors.New("the target lacks the file with the newest tokens, policies, quotas and settings; sett node restore needs --keys-only")
+		return nil, fmt.Errorf("%w; a restore needs --keys-only", errNoSetup)
 	}
 	return known[newest.SetupSum], nil
 }

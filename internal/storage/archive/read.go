@@ -46,8 +46,8 @@ func (f File) Read(r io.Reader, secret *backup.Secret) (b *backup.Reader, m *man
 	return b, m, nil
 }
 
-// head returns the end and the manifest of a file.
-func (a *Archive) head(ctx context.Context, f File) (Point, *manifest.Manifest, error) {
+// readHead returns the end and the manifest of a file.
+func (a *Archive) readHead(ctx context.Context, f File) (Point, *manifest.Manifest, error) {
 	r, err := a.Target.Open(ctx, f.Name())
 	if err != nil {
 		return Point{}, nil, &FileError{f.Name(), err}

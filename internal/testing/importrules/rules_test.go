@@ -124,7 +124,7 @@ var ours = map[string][]string{
 	// The format of backup files, the places where they are kept, and scheduled backups.
 	"backup":                    {"kv", "internal/storage/framing", "internal/storage/manifest"},
 	"internal/storage/manifest": {"kv", "internal/storage/framing"},
-	"internal/storage/archive":  {"kv", "backup", "backup/target", "internal/storage/manifest"},
+	"internal/storage/archive":  {"kv", "internal/storage/framing", "backup", "backup/target", "internal/storage/manifest"},
 	"backup/diff":               {"kv", "engine", "internal/cli/tempindex"},
 	"backup/target":             {"internal/base/files"},
 	"backup/schedule":           {"kv", "backup", "backup/target", "internal/base/sleep", "internal/storage/archive", "internal/storage/manifest"},

@@ -216,6 +216,8 @@ type Status struct {
 	UptimeS      int64  `json:"uptime_s"`
 	// OldestTime is the time of OldestRevision. An undo reaches back to it. It is zero if nothing is compacted.
 	OldestTime time.Time `json:"oldest_time,omitzero"`
+	// Backup is zero if the cluster has no scheduled backups.
+	Backup BackupState `json:"backup,omitzero"`
 }
 
 // DatabaseStats has the sizes of a database's files in bytes, and its counters since it was opened. The data store is
@@ -326,6 +328,8 @@ type BackupStatus struct {
 	// ChangesIntervalS is 0 without continuous backup. SavedAt is when the node, as the leader, last had all changes at the target.
 	ChangesIntervalS int64  `json:"changes_interval_s,omitempty"`
 	SavedAt          string `json:"saved_at,omitempty"`
-	// Failing is set if the node leads, and its last attempt to save the changes has failed.
+	// Failing is set if the node leads, and the target is behind or fails its check.
 	Failing bool `json:"failing,omitempty"`
+	// Keys is a hash of the public keys in the node's backup-key-file, or empty.
+	Keys string `json:"keys,omitempty"`
 }

@@ -1,11 +1,13 @@
 // Package schedule makes backups of the cluster at intervals, verifies them and deletes old ones.
 //
 // Every node runs a Schedule. Store.OnDuty decides which node makes a backup, and the target's listing tells whether it was
-// made, so nothing about backups is stored in the cluster. If the nodes disagree about which one is on duty, for instance during
+// made. If the nodes disagree about which one is on duty, for instance during
 // a leader change, two of them may make a backup each.
 //
 // Between the full backups, the leader saves all changes in journals. It continues the newest journal at the target. A deposed
 // leader does no harm, because it saves only committed changes, and journals may overlap.
+//
+// The leader also checks that a restore of the present would work, and starts a new chain if not. State has the result.
 //
 // Invariants:
 //

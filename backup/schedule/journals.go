@@ -6,7 +6,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/storage/archive"
 	"github.com/settkv/sett/internal/storage/manifest"
 	"github.com/settkv/sett/kv"
@@ -32,73 +31,142 @@ const (
 	outageHold = time.Hour
 	// logEvery bounds the log lines of an outage.
 	logEvery = time.Minute
-	// listEvery is how often the leader checks that the target still has a full backup and the last journal.
-	listEvery = time.Minute
 	// lastSave bounds the journal of a node that stops. It saves one if it has led within handOver.
 	lastSave = 3 * time.Second
 	handOver = time.Minute
 )
 
-// errNoChain means that no file at the target can be continued.
-var errNoChain = errors.New("the saved changes can't be continued before the next full backup")
+// The reasons why the journalist can't continue a chain, besides those of package archive.
+var (
+	errNoHistory = errors.New("the cluster's history does not continue the saved changes")
+	errNoJournal = errors.New("the target has no file of changes")
+)
 
-// journalist saves the changes while this node leads.
+// journalist saves the changes while this node leads, and starts chains.
 type journalist struct {
 	*Schedule
-	last    stored    // the newest journal that this node knows; its Revision is 0 if there is none
-	listed  time.Time // when the target was asked for it; zero if it must be asked again
-	setup   uint64    // the sum of last's setup; 0 if this node has not written last
-	start   time.Time // of the full backup with which this node last began a chain; no older one leads to last
-	release func()    // of the history after last
+	last    archive.File // the newest journal that this node knows; its Revision is 0 if there is none
+	located bool         // unless it is set, the target must be asked for last
+	setup   uint64       // the sum of last's setup; 0 if this node has not written last
+	keys    string       // the fingerprint of the keys in the last step
+	release func()       // of the history after last
+	logged  time.Time    // when the current outage was last logged
 
-	// If chains keep breaking, full backups must not fill the target. The next one waits until fullAfter.
+	unreadable streak
+	renewal    renewal
+	// The next chain starts after fullAfter, which is fullPause after the last attempt.
 	fullAfter time.Time
 	fullPause time.Duration
-	inGap     bool // the gap after last is reported
+}
+
+// Flush saves the changes up to this moment at once, and starts a chain if that needs one. It does nothing unless this
+// node leads and saves changes.
+func (s *Schedule) Flush(ctx context.Context) error {
+	if s.cfg.ChangesInterval == 0 {
+		return nil
+	}
+	failure, err := call(ctx, s.flushes)
+	return cmp.Or(err, failure)
 }
 
 func (j *journalist) run(ctx context.Context) {
 	defer func() { j.release() }()
-	var logged, led time.Time
+	var led, next time.Time
+	var flush chan<- error
 	leading := false
-	for next := time.Now(); sleep.For(ctx, time.Until(next)) && ctx.Err() == nil; {
-		began := time.Now()
-		if _, leads := j.cfg.History.Leads(); !leads {
-			j.release()
-			j.failing.Store(false)
-			j.listed, leading, next = time.Time{}, false, began.Add(leadPoll)
-			continue
+	for ctx.Err() == nil {
+		if _, leads := j.cfg.History.Leads(); leads != leading {
+			leading = leads
+			next = time.Time{}
+			j.lead(leads)
 		}
-		if !leading { // the target may be unable to say what it needs
-			j.hold(j.last.Revision)
+		var err error
+		if leading && (flush != nil || !time.Now().Before(next)) {
+			led = time.Now()
+			next, err = j.step(ctx, flush != nil)
 		}
-		leading, led = true, began
-		more, err := j.extend(ctx)
-		if errors.Is(err, errNoChain) && began.After(j.fullAfter) {
-			more, err = true, j.startChain(ctx)
+		if flush != nil {
+			flush <- err
+			flush = nil
 		}
-		j.failing.Store(err != nil)
-		switch next = began.Add(max(j.cfg.ChangesInterval, leadPoll)); {
-		case ctx.Err() != nil:
-		case err != nil:
-			j.listed = time.Time{}
-			j.failures.Add(1)
-			if time.Since(logged) > logEvery {
-				logged = time.Now()
-				j.cfg.Logger.Error("could not save the newest changes; retrying", "error", err)
-			}
-		case more:
-			next = began
-		default:
-			j.saved.Store(began.Unix())
-			if !logged.IsZero() {
-				logged = time.Time{}
-				j.cfg.Logger.Info("the newest changes are saved again", "revision", j.last.Revision)
-			}
+		pause := leadPoll
+		if leading {
+			pause = min(pause, time.Until(next))
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(pause):
+		case <-j.saveSoon:
+			next = time.Time{}
+		case flush = <-j.flushes:
 		}
 	}
-	if leading || time.Since(led) < handOver+j.cfg.ChangesInterval {
+	if j.cfg.ChangesInterval > 0 && (leading || time.Since(led) < handOver+j.cfg.ChangesInterval) {
 		j.finish(ctx)
+	}
+}
+
+func (j *journalist) lead(leads bool) {
+	j.chain.lead(leads)
+	j.located = false
+	j.unreadable = streak{}
+	if leads && j.cfg.ChangesInterval > 0 { // the target may be unable to say what it needs
+		j.hold(j.last.Revision)
+	} else {
+		j.release()
+	}
+}
+
+// step extends the chain or starts one, and returns when the next step is due.
+func (j *journalist) step(ctx context.Context, evenIdle bool) (next time.Time, err error) {
+	began := time.Now()
+	before, _ := j.chain.current()
+	more, cause := false, before.renew
+	if j.cfg.ChangesInterval > 0 {
+		more, err = j.extend(ctx, evenIdle)
+	}
+	// A corrupt journal has been deleted, and the next step saves its changes again.
+	broken := archive.Broken(err) && !errors.Is(err, archive.ErrCorrupt)
+	unreadable := j.unreadable.exceeds(err, j.checkInterval())
+	if broken || unreadable || errors.Is(err, errNoHistory) || errors.Is(err, errNoJournal) {
+		cause = err
+	}
+	j.located = j.located && err == nil
+	if cause != nil {
+		err = j.renew(ctx, cause)
+		more = err == nil
+	} else if err == nil && before.sound {
+		j.renewal = renewal{}
+	}
+	if ctx.Err() == nil {
+		j.note(err)
+	}
+	after, _ := j.chain.current()
+	keys := j.secret().Fingerprint()
+	changed := cause != nil || before.saveErr != nil || keys != j.keys
+	if err == nil && (changed || !after.sound && after.checkErr == nil) {
+		j.keys = keys
+		signal(j.checkSoon)
+	}
+	if more {
+		return began, err
+	}
+	return began.Add(max(cmp.Or(j.cfg.ChangesInterval, j.checkInterval()/journalsPerCheck), leadPoll)), err
+}
+
+// note publishes and logs the result of a step.
+func (j *journalist) note(err error) {
+	j.chain.update(func(c *chain) { c.saveErr = err })
+	switch {
+	case err != nil:
+		j.failures.Add(1)
+		if time.Since(j.logged) > logEvery {
+			j.logged = time.Now()
+			j.cfg.Logger.Error("could not save the newest changes; retrying", "error", err)
+		}
+	case !j.logged.IsZero():
+		j.logged = time.Time{}
+		j.cfg.Logger.Info("the newest changes are saved again", "revision", j.last.Revision)
 	}
 }
 
@@ -106,7 +174,7 @@ func (j *journalist) run(ctx context.Context) {
 func (j *journalist) finish(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastSave)
 	defer cancel()
-	more, err := j.extend(ctx)
+	more, err := j.extend(ctx, false)
 	if newest, _ := j.cfg.History.Leads(); (more || err != nil) && newest >= j.last.Revision {
 		j.cfg.Logger.Warn("the node stops before the backup target has the newest changes; the next leader saves them", "error", err)
 	}
@@ -119,106 +187,91 @@ func (j *journalist) hold(rev kv.Revision) {
 	j.release = release
 }
 
-// extend saves a journal that continues the last one, if anything has changed. more reports whether changes are left.
-func (j *journalist) extend(ctx context.Context) (more bool, err error) {
+// extend saves a journal that continues the last one, if anything has changed. With evenIdle, the passing of time is
+// enough. more reports whether changes are left.
+func (j *journalist) extend(ctx context.Context, evenIdle bool) (more bool, err error) {
 	ctx, t, end := j.begin(ctx, journalStall)
 	defer end()
-	if time.Since(j.listed) > listEvery {
+	if !j.located {
 		if err := j.resume(ctx, t); err != nil {
 			return false, err
 		}
 	}
-	b, more, err := j.cfg.History.Journal(j.last.Revision)
-	if errors.Is(err, kv.ErrCompacted) {
-		return false, errNoChain
-	} else if err != nil {
+	began, now := time.Now(), j.cfg.Store.Now()
+	b, more, err := j.next()
+	if err != nil {
 		return false, err
 	}
 	defer b.Close()
-	if !b.Manifest.Continues(j.last.Revision, j.last.Time) {
-		return false, errNoChain
-	}
-	byOther := j.setup == 0 && j.last.Setup && !b.Manifest.Time.After(j.last.Time) // another leader has saved this very moment
-	if b.Header().Revision == j.last.Revision && (b.Manifest.SetupSum == j.setup || byOther) {
-		j.hold(j.last.Revision)
-		return false, nil
-	}
-	// Reading the last journal back only now also finds a target that was emptied or replaced meanwhile.
-	if j.last.verifiable() {
-		if _, err := t.verify(ctx, j.last); err != nil {
+	tip := archive.Point{Revision: b.Header().Revision, Time: b.Manifest.Time}
+	later := tip.Time.After(j.last.Time)
+	byOther := j.setup == 0 && j.last.Setup && !later // another leader has saved this very moment
+	if tip.Revision != j.last.Revision || b.Manifest.SetupSum != j.setup && !byOther || evenIdle && later {
+		// Reading the last journal again finds a target that was emptied or replaced meanwhile, and a change of the keys.
+		if _, err := j.verify(ctx, t, j.last); err != nil {
+			return false, err
+		}
+		if err := j.save(ctx, t, b); err != nil {
 			return false, err
 		}
 	}
-	if err := j.save(ctx, t, b); err != nil {
-		return false, err
+	if !more && now.After(tip.Time) {
+		tip.Time = now
 	}
-	j.fullAfter, j.fullPause = time.Time{}, 0
+	j.hold(tip.Revision)
+	j.advance(tip, began.Add(-max(now.Sub(tip.Time), 0)))
 	return more, nil
+}
+
+// next opens the journal that continues the last one.
+func (j *journalist) next() (b manifest.Backup, more bool, err error) {
+	if j.last.Revision == 0 {
+		return b, false, errNoJournal
+	}
+	b, more, err = j.cfg.History.Journal(j.last.Revision)
+	if errors.Is(err, kv.ErrCompacted) {
+		return b, false, errNoHistory
+	}
+	if err == nil && !b.Manifest.Continues(j.last.Revision, j.last.Time) {
+		b.Close()
+		return b, false, errNoHistory
+	}
+	return b, more, err
 }
 
 // resume finds the last journal at the target.
 func (j *journalist) resume(ctx context.Context, t *transfer) error {
-	var last archive.File
 	fulls, err := t.Fulls(ctx)
-	if n := len(fulls); n > 0 && !fulls[n-1].Time.Before(j.start) {
-		last, err = t.Last(ctx)
+	if len(fulls) == 0 {
+		return cmp.Or(err, archive.ErrNoFull)
 	}
+	last, err := t.Last(ctx)
 	if last.Revision == 0 {
-		return cmp.Or(err, errNoChain)
+		return cmp.Or(err, errNoJournal)
 	}
-	if j.listed = time.Now(); last.Name() != j.last.Name() {
-		j.last, j.setup = stored{File: last}, 0
+	j.located = true
+	if last.Name() != j.last.Name() {
+		j.last, j.setup = last, 0
+		j.chain.jump()
 	}
 	return nil
 }
 
+// save writes a journal, and reads it back.
 func (j *journalist) save(ctx context.Context, t *transfer, b manifest.Backup) error {
 	h := b.Header()
 	if b.Manifest.SetupSum == j.setup {
 		b.Manifest.Setup = nil
 	}
 	f := archive.File{Time: b.Manifest.Time, Base: h.Base, Revision: h.Revision, Setup: b.Manifest.Setup != nil}
-	saved, err := t.save(ctx, f, b)
+	f, err := t.save(ctx, f, b)
 	if err == nil {
-		j.last, j.setup, j.inGap = saved, b.Manifest.SetupSum, false
+		_, err = j.verify(ctx, t, f)
+	}
+	if err == nil {
+		j.last, j.setup = f, b.Manifest.SetupSum
+		j.located = true
 		j.hold(h.Revision)
 	}
 	return err
-}
-
-// startChain saves a full backup, and then the first journal that continues it. If it is interrupted, the next leader finds the
-// same gap.
-func (j *journalist) startChain(ctx context.Context) error {
-	defer func() {
-		j.fullPause = min(max(2*j.fullPause, j.cfg.ChangesInterval), j.retryPause())
-		j.fullAfter = time.Now().Add(j.fullPause)
-	}()
-	if j.last.Revision != 0 && !j.inGap {
-		j.inGap = true
-		j.gaps.Add(1)
-		j.cfg.Logger.Warn("the saved changes have a gap, because the history or the files at the target are gone; making a full backup",
-			"event", "backup-gap", "after_revision", j.last.Revision, "after", j.last.Time)
-	}
-	since, _ := j.cfg.History.Leads()
-	defer j.cfg.History.Hold(since, kv.MaxPinTTL)()
-	// A follower may save a backup under the same name. From the next second on, that one has the revision since too.
-	sleep.For(ctx, time.Second)
-	j.oneFull.Lock()
-	defer j.oneFull.Unlock()
-	ctx, t, end := j.begin(ctx, stallTimeout)
-	defer end()
-	full, err := j.saveFull(ctx, t)
-	if err == nil {
-		err = j.verifyFull(ctx, t, full)
-	}
-	if err != nil {
-		return err
-	}
-	b, _, err := j.cfg.History.Journal(since)
-	if err != nil {
-		return err
-	}
-	defer b.Close()
-	j.setup, j.start = 0, full.Time.Truncate(time.Second)
-	return j.save(ctx, t, b)
 }

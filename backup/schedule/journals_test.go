@@ -30,6 +30,7 @@ type world struct {
 	nodes   [2]*Schedule
 	leading [2]atomic.Bool
 	down    atomic.Bool // the target
+	hook    atomic.Pointer[func(op string) error]
 
 	mu     sync.Mutex
 	times  []time.Time // of the revisions from 1 on
@@ -48,7 +49,10 @@ func inWorlds(t *testing.T, test func(*testing.T, *world)) {
 		t.Run(fmt.Sprint("encrypted=", encrypted), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := &world{t: t, times: []time.Time{time.Now()}, target: &flaky{files: map[string][]byte{}}}
-				w.target.fault = func(context.Context, string) error {
+				w.target.fault = func(_ context.Context, op string) error {
+					if hook := w.hook.Load(); hook != nil {
+						return (*hook)(op)
+					}
 					if w.down.Load() {
 						return errors.New("the target is down")
 					}
@@ -260,7 +264,7 @@ func TestChainOutlastsLeadersAndOutages(t *testing.T) {
 		if !slices.Equal(files, w.files("")) || len(w.files("sett-")) != 1 || time.Now().Unix()-w.nodes[1].LastSaved() > 5 {
 			t.Errorf("an idle cluster went from %q to %q, and has saved at %d", files, w.files(""), w.nodes[1].LastSaved())
 		}
-		for _, name := range files {
+		for _, name := range append(w.files("sett-"), w.files("changes/")...) {
 			if content := w.content(name); bytes.HasPrefix(content, []byte("age-")) != (w.secret != nil) {
 				t.Errorf("%s begins with %.20q", name, content)
 			}

@@ -47,7 +47,8 @@ func (t *transfer) delete(ctx context.Context, files []archive.File) error {
 		if err := t.Target.Delete(ctx, f.Name()); err != nil {
 			return err
 		}
-		t.progress()
+		t.DeleteReceipt(ctx, f)
+		t.Progress()
 	}
 	return nil
 }

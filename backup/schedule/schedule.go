@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -43,6 +44,16 @@ type Config struct {
 	// ChangesInterval, if not 0, is how often the leader saves the changes in History.
 	ChangesInterval time.Duration
 	History         History
+	// Keys, if not nil, takes the place of Secret.
+	Keys Keys
+	// Metered is set if the target charges for requests and downloads. Checks then read known files again more slowly.
+	Metered bool
+}
+
+// Keys provides keys that can change while a Schedule runs.
+type Keys interface {
+	// Secret returns the keys for the next file, or nil if it is not to be encrypted.
+	Secret() *backup.Secret
 }
 
 // stallTimeout is how long a transfer to or from the target may make no progress.
@@ -56,20 +67,30 @@ type Schedule struct {
 	runner sync.WaitGroup
 
 	oneFull  sync.Mutex                   // held while a full backup is made and verified
-	own      stored                       // the last full backup that this node has made
 	unpruned atomic.Pointer[archive.File] // a verified full backup, until the older files are deleted
 
 	verified, saved atomic.Int64
 	failures, gaps  atomic.Uint64
-	failing         atomic.Bool
+
+	checker *archive.Checker
+	chain   chain
+	// The journalist receives from saveSoon and flushes, and the inspector from checkSoon and orders.
+	saveSoon, checkSoon chan struct{}
+	flushes             chan chan<- error
+	orders              chan chan<- ordered
 }
 
 // Open starts a schedule. The first backup is due at once.
 func Open(cfg Config) *Schedule {
 	ctx, cancel := context.WithCancel(context.Background())
-	s := &Schedule{cfg: cfg, cancel: cancel}
+	s := &Schedule{
+		cfg: cfg, cancel: cancel, checker: archive.NewChecker(budgetOf(cfg)),
+		saveSoon: make(chan struct{}, 1), checkSoon: make(chan struct{}, 1),
+		flushes: make(chan chan<- error), orders: make(chan chan<- ordered),
+	}
 	s.runner.Go(func() { s.run(ctx) })
-	if cfg.ChangesInterval > 0 {
+	if cfg.History != nil {
+		s.runner.Go(func() { (&inspector{Schedule: s}).run(ctx) })
 		s.runner.Go(func() { (&journalist{Schedule: s, release: func() {}}).run(ctx) })
 	}
 	return s
@@ -90,8 +111,8 @@ func (s *Schedule) Failures() uint64 { return s.failures.Load() }
 // LastSaved returns the last Unix time at which this node, as the leader, had all earlier changes at the target, or 0.
 func (s *Schedule) LastSaved() int64 { return s.saved.Load() }
 
-// Failing reports whether this node leads, and its last attempt to save the changes has failed.
-func (s *Schedule) Failing() bool { return s.failing.Load() }
+// Failing reports whether this node leads, and the target is behind or fails its check.
+func (s *Schedule) Failing() bool { return s.State().Warning != "" }
 
 // Gaps returns how often this node has begun a full backup because it could not continue the saved changes.
 func (s *Schedule) Gaps() uint64 { return s.gaps.Load() }
@@ -125,52 +146,81 @@ func (s *Schedule) poll(ctx context.Context) error {
 	}
 	s.oneFull.Lock()
 	defer s.oneFull.Unlock()
-	ctx, t, end := s.begin(ctx, stallTimeout)
+	ctx, t, end := s.beginLong(ctx)
 	defer end()
 	fulls, err := t.Fulls(ctx)
 	if err != nil {
 		return err
 	}
-	t.progress()
+	t.Progress()
 	// The file may exist already: another node made it, or this one could not verify it.
-	var current stored
-	switch i := slices.IndexFunc(fulls, func(f archive.File) bool { return !f.Time.Before(due) && f.Time.Before(due.Add(s.cfg.Interval)) }); {
-	case i >= 0 && fulls[i].Name() == s.own.Name():
-		current = s.own
-	case i >= 0:
-		current.File = fulls[i]
-	default:
-		current, err = s.saveFull(ctx, t)
-	}
-	if err == nil && current.verifiable() {
-		err = s.verifyFull(ctx, t, current)
+	var current archive.File
+	fulls = slices.DeleteFunc(fulls, func(f archive.File) bool {
+		return f.Time.Before(due) || !f.Time.Before(due.Add(s.cfg.Interval))
+	})
+	if len(fulls) > 0 {
+		current = fulls[len(fulls)-1]
+	} else {
+		current, err = s.saveFull(ctx, t, fulls)
 	}
 	if err == nil {
-		s.done = due
+		_, err = s.verifyFull(ctx, t, current)
 	}
-	return err
+	if err != nil && !errors.Is(err, archive.ErrNoReceipt) && !errors.Is(err, archive.ErrOtherKeys) {
+		return err
+	}
+	s.done = due // the leader replaces a file that this node can't vouch for
+	return nil
 }
 
-// saveFull makes a full backup. Its name has a time before its revision was read. The caller holds oneFull.
-func (s *Schedule) saveFull(ctx context.Context, t *transfer) (stored, error) {
-	f := archive.File{Time: s.cfg.Store.Now()}
+// makeFull saves a full backup and verifies it. If the target has unverified, it verifies that in place of a new one.
+// After an error it returns the file for the next attempt, which may be zero.
+func (s *Schedule) makeFull(ctx context.Context, unverified archive.File) (archive.File, kv.Revision, error) {
+	s.oneFull.Lock()
+	defer s.oneFull.Unlock()
+	ctx, t, end := s.beginLong(ctx)
+	defer end()
+	full := unverified
+	fulls, err := t.Fulls(ctx)
+	listed := slices.ContainsFunc(fulls, func(f archive.File) bool { return f.Name() == full.Name() })
+	if err == nil && (!listed || s.cfg.Store.Now().Sub(full.Time) > s.cfg.Interval) {
+		full, err = s.saveFull(ctx, t, fulls)
+	}
+	if err != nil {
+		return full, 0, err
+	}
+	rev, err := s.verifyFull(ctx, t, full)
+	if archive.Broken(err) {
+		full = archive.File{}
+	}
+	return full, rev, err
+}
+
+// saveFull makes a full backup. Its name has a time before its revision was read. fulls are those at the target.
+// The caller holds oneFull.
+func (s *Schedule) saveFull(ctx context.Context, t *transfer, fulls []archive.File) (archive.File, error) {
+	now := s.cfg.Store.Now()
+	second := now.Truncate(time.Second)
+	if slices.ContainsFunc(fulls, func(f archive.File) bool { return f.Time.Equal(second) }) { // the name is taken
+		sleep.For(ctx, time.Second-now.Sub(second))
+		second = second.Add(time.Second)
+	}
 	b, err := s.cfg.Store.Backup(ctx)
 	if err != nil {
-		return stored{}, fmt.Errorf("read the data: %w", err)
+		return archive.File{}, fmt.Errorf("read the data: %w", err)
 	}
 	defer b.Close()
-	s.own, err = t.save(ctx, f, b)
-	return s.own, err
+	return t.save(ctx, archive.File{Time: second}, b)
 }
 
 // verifyFull verifies a full backup, and lets run delete the files that it makes unnecessary.
-func (s *Schedule) verifyFull(ctx context.Context, t *transfer, f stored) error {
-	header, err := t.verify(ctx, f)
+func (s *Schedule) verifyFull(ctx context.Context, t *transfer, f archive.File) (kv.Revision, error) {
+	header, err := s.verify(ctx, t, f)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	s.verified.Store(time.Now().Unix())
 	s.cfg.Logger.Info("verified the newest backup at the target", "file", f.Name(), "revision", header.Revision, "made_by", header.Node)
-	s.unpruned.Store(&f.File)
-	return nil
+	s.unpruned.Store(&f)
+	return header.Revision, nil
 }

@@ -1,8 +1,6 @@
 package schedule
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -18,9 +16,8 @@ import (
 
 // transfer is a series of calls of the target.
 type transfer struct {
-	archive.Series
-	secret   *backup.Secret
-	progress func()
+	archive.Access
+	secret *backup.Secret
 }
 
 // begin starts a transfer. The returned context ends if the transfer makes no progress for the time stall.
@@ -30,44 +27,70 @@ func (s *Schedule) begin(ctx context.Context, stall time.Duration) (_ context.Co
 		cancel(fmt.Errorf("the backup target made no progress for %v; check the target and the network", stall))
 	})
 	series := archive.Series{Target: s.cfg.Target, Cluster: s.cfg.Store.ClusterID()}
-	return ctx, &transfer{series, s.cfg.Secret, func() { timer.Reset(stall) }}, func() {
+	secret := s.secret()
+	access := archive.Access{Series: series, Keys: secret.Fingerprint(), Progress: func() { timer.Reset(stall) }}
+	return ctx, &transfer{access, secret}, func() {
 		timer.Stop()
 		cancel(nil)
 	}
 }
 
-// stored is a file at the target. Only a file that this node has written has a header and a sum, which is the SHA-256 of its bytes.
-type stored struct {
-	archive.File
-	header kv.BackupHeader
-	sum    []byte
+// beginLong starts the transfer of a full backup or of a check. Its progress shows that checks are not stuck.
+func (s *Schedule) beginLong(ctx context.Context) (_ context.Context, t *transfer, end func()) {
+	ctx, t, end = s.begin(ctx, stallTimeout)
+	postpone := t.Progress
+	t.Progress = func() {
+		postpone()
+		s.chain.update(func(c *chain) { c.heard = time.Now() })
+	}
+	return ctx, t, end
 }
 
-// save writes b as the file f, whose Cluster and Encrypted it sets.
-func (t *transfer) save(ctx context.Context, f archive.File, b kv.Backup) (stored, error) {
+func (s *Schedule) secret() *backup.Secret {
+	if s.cfg.Keys != nil {
+		return s.cfg.Keys.Secret()
+	}
+	return s.cfg.Secret
+}
+
+// save writes b as the file f, and returns f with its Cluster and Encrypted.
+func (t *transfer) save(ctx context.Context, f archive.File, b kv.Backup) (archive.File, error) {
 	f.Cluster, f.Encrypted = t.Cluster, t.secret != nil
 	if b, ok := b.(manifest.Backup); ok {
 		f.Skew = b.Manifest.Corrections.Skew()
 	}
-	sum := sha256.New()
 	err := t.Target.Put(ctx, f.Name(), func(w io.Writer) error {
-		w = io.MultiWriter(writer{w, t.progress}, sum)
-		if !f.Encrypted {
-			return write(w, b)
+		w = writer{w, t.Progress}
+		if f.Encrypted {
+			return t.encrypt(ctx, w, f, b)
 		}
-		sealed, err := t.secret.Encrypt(w)
-		if err == nil {
-			err = write(sealed, b)
-		}
-		if err != nil {
-			return err
-		}
-		return sealed.Close()
+		return write(w, b)
 	})
 	if err != nil {
-		return stored{}, fmt.Errorf("save %s: %w", f.Name(), err)
+		return archive.File{}, fmt.Errorf("save %s: %w", f.Name(), err)
 	}
-	return stored{f, b.Header(), sum.Sum(nil)}, nil
+	return f, nil
+}
+
+// encrypt writes the content of f to w, and stores its receipt.
+func (t *transfer) encrypt(ctx context.Context, w io.Writer, f archive.File, b kv.Backup) error {
+	sum := sha256.New()
+	sealed, err := t.secret.Encrypt(io.MultiWriter(w, sum))
+	if err == nil {
+		err = write(sealed, b)
+	}
+	if err == nil {
+		err = sealed.Close()
+	}
+	if err != nil {
+		return err
+	}
+	r := archive.Receipt{SHA256: sum.Sum(nil), Keys: t.Keys, Node: b.Header().Node, Revision: b.Header().Revision}
+	r.Manifest.Time = b.Header().CreatedAt
+	if b, ok := b.(manifest.Backup); ok {
+		r.Manifest = b.Manifest
+	}
+	return t.PutReceipt(ctx, f, r)
 }
 
 func write(w io.Writer, b kv.Backup) error {
@@ -80,46 +103,33 @@ func write(w io.Writer, b kv.Backup) error {
 	return err
 }
 
-// verifiable reports whether this node can verify the file. It has no key for an encrypted one.
-func (f stored) verifiable() bool { return !f.Encrypted || f.sum != nil }
-
-// verify reads a verifiable file from the target. If the file is corrupt, verify deletes it, so that the next attempt makes another
-// one. If the file can't be read, or a newer version has written it, it stays.
-func (t *transfer) verify(ctx context.Context, f stored) (h kv.BackupHeader, err error) {
-	defer func() {
-		if err != nil {
-			err = fmt.Errorf("verify %s: %w", f.Name(), err)
-		}
-	}()
-	file, err := t.Target.Open(ctx, f.Name())
+// verify reads a file from the target. If the file is corrupt, verify deletes it, so that the next attempt makes
+// another one. If the file can't be read, or a newer version has written it, it stays.
+func (s *Schedule) verify(ctx context.Context, t *transfer, f archive.File) (kv.BackupHeader, error) {
+	h, err := s.checker.Verify(ctx, t.Access, f)
+	if errors.Is(err, archive.ErrCorrupt) {
+		err = errors.Join(err, t.delete(ctx, []archive.File{f}))
+	}
 	if err != nil {
-		return h, err
+		return h, fmt.Errorf("verify %w", err)
 	}
-	defer file.Close()
-	r := &reader{r: file, progress: t.progress}
-	if h, err = f.check(r); err == nil || r.err != nil || errors.Is(err, kv.ErrUnknownVersion) {
-		return h, cmp.Or(r.err, err)
-	}
-	return h, errors.Join(fmt.Errorf("the target returned a corrupt file: %w", err), t.Target.Delete(ctx, f.Name()))
+	return h, nil
 }
 
-// check reads the file to its end.
-func (f stored) check(r io.Reader) (kv.BackupHeader, error) {
-	if f.Encrypted {
-		sum := sha256.New()
-		if _, err := io.Copy(sum, r); err != nil || !bytes.Equal(sum.Sum(nil), f.sum) {
-			return f.header, cmp.Or(err, errors.New("its bytes differ from those that were written"))
-		}
-		return f.header, nil
-	}
-	b, _, err := f.Read(r, nil)
+func (t *transfer) rename(ctx context.Context, from, to string) error {
+	r, err := t.Target.Open(ctx, from)
 	if err != nil {
-		return kv.BackupHeader{}, err
+		return err
 	}
-	for b.Next() {
-		continue
+	err = t.Target.Put(ctx, to, func(w io.Writer) error {
+		_, err := io.Copy(writer{w, t.Progress}, r)
+		return err
+	})
+	_ = r.Close() // it was only read
+	if err != nil {
+		return err
 	}
-	return b.Header(), b.Err()
+	return t.Target.Delete(ctx, from)
 }
 
 // writer reports progress after each write.
@@ -131,23 +141,5 @@ type writer struct {
 func (w writer) Write(p []byte) (int, error) {
 	n, err := w.w.Write(p)
 	w.progress()
-	return n, err
-}
-
-// reader reports progress after each read, and records any error other than io.EOF.
-type reader struct {
-	r        io.Reader
-	progress func()
-	err      error
-}
-
-func (r *reader) Read(p []byte) (int, error) {
-	n, err := r.r.Read(p)
-	if n > 0 {
-		r.progress()
-	}
-	if err != nil && !errors.Is(err, io.EOF) {
-		r.err = err
-	}
 	return n, err
 }

@@ -27,6 +27,7 @@ var appliers = [...]func(*batch, *codec.Decoder) (Result, error){
 	command.KindRestore:     (*batch).applyRestore,
 	command.KindAccess:      applying(codec.FromJSON[kv.AccessChange], (*batch).changeAccess),
 	command.KindQuota:       deciding(command.DecodeQuota, (*batch).setQuota),
+	command.KindBackups:     applying(codec.FromJSON[command.Backups], (*batch).recordBackups),
 	command.KindPastTxn:     (*batch).applyTxn,
 	command.KindCompactOnce: applying((*codec.Decoder).Revision, (*batch).compactOnce),
 	command.KindGrant:       deciding(command.DecodeGrant, (*batch).grant),

@@ -63,7 +63,7 @@ func TestNamedPinIsRenewed(t *testing.T) {
 }
 
 func TestEraseAndNamedPinsNeedTheFourthLevel(t *testing.T) {
-	for want, cmd := range map[string][]byte{"\x1d": EncodeErase(), "\x09\x01\x00\x01p": EncodeNamedPin("p", 1, 0)} {
+	for want, cmd := range map[string][]byte{"\x1b": EncodeErase(), "\x09\x01\x00\x01p": EncodeNamedPin("p", 1, 0)} {
 		_, err := Check(cmd)
 		if err != nil || string(cmd) != want || command.Level(cmd) != command.FourthLevel {
 			t.Errorf("%q has level %d, want %q: %v", cmd, command.Level(cmd), want, err)

@@ -39,6 +39,7 @@ type metadata struct {
 	etcdID      uint64
 	corrections daytime.Corrections
 	settings    kv.ClusterSettings
+	backups     BackupRecord
 	records     map[string]kv.MemberRecord // by server id; the map is replaced, never changed
 	pins        []pin                      // in the order in which they were made
 	restore     *restoring                 // in progress, or nil; replaced, never changed
@@ -79,6 +80,8 @@ func loadMetadata(r *engine.Reader) (*metadata, *integrity.Checkpoint, error) {
 			s.corrections = codec.FromJSON[daytime.Corrections](d)
 		case name == metaSettings:
 			s.settings = codec.FromJSON[kv.ClusterSettings](d)
+		case name == metaBackups:
+			s.backups = codec.FromJSON[BackupRecord](d)
 		case strings.HasPrefix(name, metaMembers):
 			m := codec.FromJSON[kv.MemberRecord](d)
 			s.records[m.ServerID] = m

@@ -1718,6 +1718,37 @@ paths:
         "500": {$ref: "#/components/responses/Internal"}
         "503": {$ref: "#/components/responses/Unavailable"}
 
+  /v1/backup:
+    parameters: *common
+    post:
+      tags: [cluster]
+      operationId: backupNow
+      summary: Save a full backup at the backup target
+      description: >-
+        The response comes once the leader has verified the backup; the timeout bounds only the wait for a leader.
+        It is 409 if the leader has no target, or the target fails. It needs the permission snapshots.
+      parameters:
+        - {$ref: "#/components/parameters/ignored-key"}
+      responses:
+        "200":
+          description: The backup can be restored
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [file, revision]
+                additionalProperties: false
+                properties: {file: {type: string}, revision: {type: integer, format: int64}}
+        "307": {$ref: "#/components/responses/Redirect"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+
   /v1/snapshot/etcd:
     parameters: *common
     get:
@@ -2713,7 +2744,8 @@ components:
                   failures: {type: integer, format: int64}
                   changes_interval_s: {type: integer, format: int64, description: absent without continuous backup}
                   saved_at: {type: string, format: date-time, description: "when it last had all changes at the target, as the leader"}
-                  failing: {type: boolean, description: "it leads, and its last attempt to save the changes has failed"}
+                  failing: {type: boolean, description: "it leads, and the target is behind or fails its check"}
+                  keys: {type: string, description: a hash of the public keys in its backup-key-file}
     Settings:
       type: object
       required: [history_retention, history_retention_bytes, max_key_bytes, max_value_bytes, max_request_bytes]
@@ -2784,6 +2816,19 @@ components:
         feature_level: {type: integer, minimum: 0, description: "the cluster's value, as far as this node has applied the log"}
         uptime_s: {type: integer, minimum: 0}
         oldest_time: {type: string, format: date-time, description: "the time of oldest_revision, back to which an undo reaches"}
+        backup:
+          type: object
+          description: "the scheduled backups, if there are any; the leader has the newest state"
+          required: [scheduled, encrypted, checks]
+          additionalProperties: false
+          properties:
+            restorable_revision: {type: integer, format: int64, description: absent unless a restore is known to work}
+            restorable_time: {type: string, format: date-time, description: when that revision was the newest one}
+            scheduled: {type: boolean, description: the cluster or this node has a backup target}
+            encrypted: {type: boolean}
+            checks: {type: integer, format: int64, description: the checks of the target that this node has finished}
+            warning: {type: string, description: a problem that needs an operator}
+            notice: {type: string, description: a problem that was repaired in the last hour}
     DatabaseStats:
       description: "counters begin at 0 when the node starts; those of the data store also when it installs a snapshot"
       type: object

@@ -257,6 +257,7 @@ func (d *description) seeSuccess(t *testing.T) {
 		{req: "GET /v1/pins?consistency=stale&max_staleness=5s&min_revision=1", status: 200}, {req: "DELETE /v1/pins/{pin}", status: 204}, {req: "GET /v1/pins", status: 200},
 		{req: "GET /v1/cluster", status: 200}, {req: "GET /v1/status", status: 200}, {req: "POST /v1/snapshot", status: 200},
 		{req: "GET /v1/snapshot?since=3&revision=4&consistency=stale", status: 200}, {req: "GET /v1/snapshot/etcd", status: 200},
+		{req: "POST /v1/backup", status: 200},
 		{req: "POST /v1/cluster/members", headers: []string{"Content-Type: application/json"}, body: `{"id":"n4","raft_addr":"h:1","http_addr":"h:2","voter":false}`, status: 201},
 		{req: "POST /v1/cluster/members", headers: []string{"Content-Type: application/json"}, body: `{"id":"n4","raft_addr":"h:1","http_addr":"h:2"}`, status: 200},
 		{req: "POST /v1/cluster/members", headers: []string{"Content-Type: application/json", "Idempotency-Key: m"}, body: `{"id":"n4","raft_addr":"h:1","http_addr":"h:2"}`, status: 200},
@@ -400,6 +401,7 @@ func theRequests(backupFile string) []step {
 		{req: "POST /v1/cluster/members/n4/promote?"}, {req: "POST /v1/cluster/members/n4/demote?"}, {req: "POST /v1/cluster/transfer?", body: `{}`, headers: js},
 		{req: "PUT /v1/cluster/settings?", body: `{}`, headers: js}, {req: "GET /v1/status?"}, {req: "GET /badger/stats?"}, {req: "POST /v1/snapshot?"}, {req: "GET /v1/snapshot?"},
 		{req: "GET /v1/snapshot/etcd?"},
+		{req: "POST /v1/backup?"},
 		{req: "PUT /v1/snapshot?", body: backupFile, headers: []string{"Content-Type: application/octet-stream"}},
 		{req: "GET /v1/revision?at=now&"}, {req: "GET /v1/changes?"}, {req: "GET /v1/undo?from=2&"}, {req: "POST /v1/undo?from=2&"},
 		{req: "GET /v1/history?key=k&"}, {req: "GET /v1/auth/whoami?"},
@@ -561,6 +563,8 @@ func (d *description) seeFailures(t *testing.T) {
 			return all + "disk-full"
 		case s.req == "GET /v1/snapshot/etcd?":
 			return all + "disk-full"
+		case s.req == "POST /v1/backup?":
+			return all + "conflict"
 		case s.req == "GET /v1/locks?":
 			return all + "too-large"
 		case strings.HasPrefix(s.req, "PUT /v1/snapshot"):

@@ -325,6 +325,13 @@ func (s *store) Backup(ctx context.Context, q kv.BackupQuery, w *kv.Trace) (kv.B
 	return b, err
 }
 
+func (s *store) BackupNow(context.Context, time.Time, *kv.Trace) (kv.SavedBackup, error) {
+	if s.fail != nil {
+		return kv.SavedBackup{}, s.fail
+	}
+	return kv.SavedBackup{File: "sett-c1-20300301T000004Z.backup", Revision: 1}, nil
+}
+
 func (s *store) WholeBackup(ctx context.Context, w *kv.Trace) (kv.Backup, kv.AccessState, error) {
 	if s.fail != nil {
 		return nil, kv.AccessState{}, s.fail

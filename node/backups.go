@@ -23,7 +23,7 @@ func (n *Node) backupConfig() (c schedule.Config, err error) {
 		return c, nil
 	}
 	c = schedule.Config{
-		Store: backupStore{n}, History: backupStore{n}, Logger: n.log.With("component", "backup", "target", n.cfg.BackupTarget),
+		Metered: target.Remote(n.cfg.BackupTarget), Logger: n.log.With("component", "backup", "target", n.cfg.BackupTarget),
 		Interval: n.cfg.BackupInterval, Keep: n.cfg.BackupKeep, KeepFor: n.cfg.BackupKeepFor, ChangesInterval: n.cfg.BackupChangesInterval,
 	}
 	if c.Target, err = target.Open(n.cfg.BackupTarget, os.Getenv); err != nil {
@@ -65,18 +65,20 @@ func (n *Node) backupStatus() *kv.BackupStatus {
 		s.SavedAt = time.Unix(at, 0).UTC().Format(time.RFC3339)
 	}
 	s.ChangesIntervalS = int64((n.cfg.BackupChangesInterval + time.Second - 1) / time.Second)
+	s.Keys = n.monitor.store.own.Fingerprint()
 	return s
 }
 
 // closeBackups ends the scheduled backups. It does not wait for long, because a target such as a network directory can hang.
 func (n *Node) closeBackups() {
-	if n.backups == nil {
-		return
-	}
+	n.monitor.stop()
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		n.backups.Close()
+		if n.backups != nil {
+			n.backups.Close()
+		}
+		n.monitor.loops.Wait()
 	}()
 	select {
 	case <-ended:
@@ -85,8 +87,11 @@ func (n *Node) closeBackups() {
 	}
 }
 
-// backupStore implements schedule.Store and schedule.History.
-type backupStore struct{ n *Node }
+// backupStore implements schedule.Store, schedule.History and schedule.Keys.
+type backupStore struct {
+	n   *Node
+	own *backup.Secret // of backup-key-file, or nil
+}
 
 func (s backupStore) ClusterID() string { return s.n.fsm.Info().ClusterID }
 
@@ -99,7 +104,7 @@ func (s backupStore) Now() time.Time {
 }
 
 func (s backupStore) OnDuty(ctx context.Context, number uint64) bool {
-	return s.n.replica.Load().OnDuty(ctx, number)
+	return s.keysKnown() && s.n.replica.Load().OnDuty(ctx, number)
 }
 
 func (s backupStore) Backup(ctx context.Context) (kv.Backup, error) {
@@ -117,7 +122,7 @@ func (s backupStore) Backup(ctx context.Context) (kv.Backup, error) {
 
 func (s backupStore) Leads() (kv.Revision, bool) {
 	_, ready := s.n.consensus.Ready()
-	ready = ready && s.n.fsm.RecordsAuthors()
+	ready = ready && s.n.fsm.RecordsAuthors() && s.keysKnown()
 	info := s.n.fsm.Info()
 	return info.Revision, ready && info.ClusterID != ""
 }

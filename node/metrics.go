@@ -130,6 +130,10 @@ func (n *Node) registerState() {
 	counter("sett_log_files_collected_total", "Value-log files of the Raft log that were freed.", func() float64 {
 		return float64(n.logs.Stats().CollectedFiles)
 	})
+	gauge("sett_backup_restorable_seconds",
+		"Unix time up to which the backup target restores the cluster, 0 if unknown. The leader has the newest value.",
+		n.monitor.restorableSeconds)
+	gauge("sett_backup_warning", "1 if this node's status has a warning about the backups.", n.monitor.warningValue)
 	if s := n.backups; s != nil {
 		gauge("sett_backup_last_verified_seconds",
 			"Unix time at which this node last read a scheduled backup back and verified it, 0 if never.",

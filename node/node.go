@@ -112,6 +112,7 @@ type Node struct {
 	cluster   *cluster.Cluster
 	replica   atomic.Pointer[replica.Replica] // nil until the node is assembled; consensus runs earlier
 	backups   *schedule.Schedule              // nil without backup-target
+	monitor   *backupMonitor                  // of the backups
 	http      *httpapi.Server
 	etcd      *etcdapi.Server // nil without etcd-addr
 	probes    probes

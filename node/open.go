@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/settkv/sett/backup/schedule"
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/consensus"
@@ -79,9 +78,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 	// No step below may fail, because abort does not stop these parts.
 	memory := budget.New(n.cfg.MaxInflightBytes)
 	n.openReplica(memory)
-	if backups.Target != nil {
-		n.backups = schedule.Open(backups)
-	}
+	n.openBackups(backups)
 	n.openTraces(ctx)
 	n.registerState()
 	n.serveClients(ports, conns, memory)

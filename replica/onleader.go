@@ -20,6 +20,8 @@ const (
 	askRecentIndex = 3 // like askReadIndex, for reads at the level kv.Leader
 	askMembers     = 4 // body: a change of the membership as JSON; response: its result as JSON
 	askLeases      = 5 // body and response: see fsm.FSM.AnswerLeases; only at the feature level of leases
+	askBackup      = 6 // no body; response: a kv.SavedBackup as JSON
+	askFlush       = 7 // no body and no response; see saveChanges
 )
 
 // request is a request of this node to the leader.
@@ -56,6 +58,9 @@ func (r *Replica) serveRequest(ctx context.Context, b []byte) (a peer.Answer, er
 		return a, err
 	case askLeases:
 		a.Result, err = r.answerLeases(ctx, body)
+		return a, err
+	case askBackup, askFlush:
+		a.Result, err = r.serveBackups(ctx, kind, permit)
 		return a, err
 	case askMembers:
 		var c change

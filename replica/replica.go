@@ -82,6 +82,7 @@ type Replica struct {
 	confirmed  atomic.Int64 // when this node last got a read index, as the time since started
 	ownWrites  ownWrites
 	freezes    freezes
+	backups    atomic.Pointer[Backups]
 	anonymous  atomic.Pointer[Session]         // the newest session without a token, which all such callers share
 	watches    atomic.Pointer[context.Context] // see watchLife
 	passwords  *login.Passwords

@@ -71,6 +71,8 @@ func (s *Session) restore(ctx context.Context, b kv.BackupFiles, exact bool, w *
 		_, _ = s.restoreAbort(id) // the state machine ends the restore after a while
 		return kv.Restored{}, unchanged(err)
 	}
+	s.r.saveChanges(ctx)
+	defer s.r.saveChanges(ctx)
 	res, err := s.restoreStep(ctx, fsm.EncodeBy(s.author(ctx), encodeSwitch(id, loads, rev, b.SHA256())), w)
 	if err != nil {
 		// After the abort, the restore is either complete or will never be.

@@ -24,7 +24,7 @@ func (r *Replica) Status() kv.Status {
 		ID: r.cfg.ID, ServerID: r.cfg.ServerID, Role: r.consensus.Role(), Term: r.consensus.Term(), Leader: leader.ID,
 		CommitIndex: r.consensus.CommitIndex(), AppliedIndex: i.Applied, LastLogIndex: r.consensus.LastIndex(),
 		SnapshotIndex: r.consensus.SnapshotIndex(), Revision: i.Revision, OldestRevision: i.Oldest, Keys: i.Keys,
-		Digest: digest, Disk: r.cfg.Disk.Status(), OldestTime: oldest,
+		Digest: digest, Disk: r.cfg.Disk.Status(), OldestTime: oldest, Backup: r.backupState(),
 		Version: r.cfg.Version, FeatureLevel: i.Level, UptimeS: int64(time.Since(r.started) / time.Second),
 	}
 }

@@ -27,6 +27,7 @@ func (s Session) Status() kv.Status {
 	s.c.Revision = st.Revision
 	if s.c.backend.May(expired, kv.PermissionDebug) != nil {
 		st.Digest.Hash, st.Digest.ContentHash = "", ""
+		st.Backup = withoutCauses(st.Backup)
 	}
 	return st
 }
@@ -49,6 +50,7 @@ func (s Session) Health(ctx context.Context) *kv.ClusterHealth {
 			h.Nodes[i].Activity = nil
 			if n.Status != nil {
 				n.Status.Digest.Hash, n.Status.Digest.ContentHash = "", ""
+				n.Status.Backup = withoutCauses(n.Status.Backup)
 			}
 		}
 	}

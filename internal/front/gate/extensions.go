@@ -18,6 +18,7 @@ type extendedBackend interface {
 	CompactOnce(ctx context.Context, rev kv.Revision, w *kv.Trace) (kv.Compaction, kv.Revision, error)
 	CompactAll(ctx context.Context, w *kv.Trace) (kv.Compaction, error)
 	Identity(ctx context.Context) (kv.Identity, error)
+	BackupNow(ctx context.Context, begin time.Time, w *kv.Trace) (kv.SavedBackup, error)
 	RevisionAt(ctx context.Context, at time.Time, o kv.ReadOptions, w *kv.Trace) (kv.Revision, error)
 	Changes(ctx context.Context, q kv.ChangesQuery, admit kv.Admit, w *kv.Trace) (kv.Changes, error)
 	PlanUndo(ctx context.Context, q kv.Undo, w *kv.Trace) (undo.Plan, error)

@@ -44,8 +44,9 @@ const (
 	KindNumbered = 24 // a KindOnce whose key names a sequence, with a number in it
 	KindAuthor   = 25 // another command with the author of its revision
 
-	KindClock = 26 // correct the time of day
-	KindErase = 29 // compact all history, and the values that the newest revision has replaced
+	KindClock   = 26 // correct the time of day
+	KindErase   = 27 // compact all history, and the values that the newest revision has replaced
+	KindBackups = 28 // the record of the scheduled backups
 )
 
 // MaxBytes bounds one command, staged or not. Invariant (bounded apply): it is a constant of the format, equal
@@ -92,8 +93,9 @@ var kinds = [...]kindInfo{
 	KindRevoke:      {Name: "revoke", level: 2, check: checking((*codec.Decoder).Lease), describe: describeLease},
 	KindEndLeases:   {Name: "end leases", level: 2, describe: describeLeaseExpiry},
 
-	KindClock: {Name: "clock", level: FourthLevel, describe: codec.DescribeNumbers},
-	KindErase: {Name: "erase", level: FourthLevel, check: checking(NoBody), describe: (*codec.Decoder).Rest},
+	KindClock:   {Name: "clock", level: FourthLevel, describe: codec.DescribeNumbers},
+	KindErase:   {Name: "erase", level: FourthLevel, check: checking(NoBody), describe: (*codec.Decoder).Rest},
+	KindBackups: {Name: "backups", level: 4, check: checking(codec.FromJSON[Backups]), describe: codec.DescribeJSON},
 }
 
 // checking returns a kindInfo.check that accepts a body if decode reads all of it without a failure.

@@ -98,6 +98,7 @@ func routeCases(backup string) map[string]routeCase {
 		"GET /v1/status":                        {},
 		"GET /v1/snapshot":                      {need: need(kv.PermissionSnapshots)},
 		"GET /v1/snapshot/etcd":                 {need: need(kv.PermissionSnapshots)},
+		"POST /v1/backup":                       {need: need(kv.PermissionSnapshots)},
 		"POST /v1/snapshot":                     {need: members},
 		"PUT /v1/snapshot":                      {need: need(kv.PermissionSnapshots), body: backup},
 		"GET /livez":                            {anybody: true},

@@ -228,6 +228,8 @@ func TestEveryOperationNeedsAPermission(t *testing.T) {
 				args[j] = reflect.ValueOf(foreign.ID)
 			case reflect.TypeFor[time.Duration]():
 				args[j] = reflect.ValueOf(time.Hour)
+			case reflect.TypeFor[time.Time]():
+				args[j] = reflect.ValueOf(time.Now().Add(time.Minute))
 			case reflect.TypeFor[[]kv.ListedMember]():
 				args[j] = reflect.ValueOf([]kv.ListedMember{{Number: 7}})
 			case reflect.TypeFor[kv.BackupFiles]():

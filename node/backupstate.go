@@ -1,0 +1,198 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/settkv/sett/backup/schedule"
+	"github.com/settkv/sett/backup/target"
+	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/kv"
+)
+
+const (
+	// weakenedFor is how long the leader warns after the target or the keys have ended.
+	weakenedFor = 7 * 24 * time.Hour
+	// A follower looks for the leader's full backup each sharedPoll until it has seen it, and then each sharedEvery.
+	sharedPoll  = 5 * time.Second
+	sharedEvery = 10 * time.Minute
+	// warnEvery is how often the log repeats a warning about the backups.
+	warnEvery = 10 * time.Minute
+)
+
+// backupMonitor describes the cluster's backups on each node, even without a target. It implements replica.Backups.
+type backupMonitor struct {
+	n      *Node
+	store  backupStore
+	target target.Target // nil without backup-target
+	stop   context.CancelFunc
+	loops  sync.WaitGroup
+
+	unshared atomic.Pointer[string] // why this node does not see the leader's files, or nil
+	logged   string                 // the beginning of the last warning in the log
+	loggedAt time.Time
+}
+
+// openBackups starts the scheduled backups, if this node has a target, and their monitor.
+func (n *Node) openBackups(c schedule.Config) {
+	ctx, stop := context.WithCancel(context.Background())
+	m := &backupMonitor{n: n, store: backupStore{n, c.Secret}, target: c.Target, stop: stop}
+	if c.Target != nil {
+		c.Store, c.History, c.Keys = m.store, m.store, m.store
+		n.backups = schedule.Open(c)
+		m.loops.Go(func() { m.watchShared(ctx) })
+	}
+	m.loops.Go(func() { (&backupRecorder{backupMonitor: m}).run(ctx) })
+	n.monitor = m
+	n.replica.Load().BackUpWith(m)
+}
+
+// own returns the state of this node's schedule.
+func (m *backupMonitor) own() schedule.State {
+	if m.target == nil {
+		return schedule.State{}
+	}
+	return m.n.backups.State()
+}
+
+// timeOfDay converts a cluster time for users.
+func (m *backupMonitor) timeOfDay(t time.Time) time.Time { return t.UTC() }
+
+func (m *backupMonitor) State() kv.BackupState {
+	record, _ := m.n.fsm.BackupRecord()
+	own := m.own()
+	s := kv.BackupState{
+		Scheduled: record.Target != "" || m.target != nil, Encrypted: record.Keys != "" || m.store.own != nil,
+		Checks: own.Checks, Warning: cmp.Or(own.Warning, m.settingsWarning(record)), Notice: own.Notice,
+	}
+	switch {
+	case own.Lost && own.Revision != 0:
+		s.Warning += "; it was restorable up to " + m.timeOfDay(own.Time).Format(time.RFC3339)
+	case own.Lost:
+	case own.Revision != 0:
+		s.RestorableRevision, s.RestorableTime = own.Revision, m.timeOfDay(own.Time)
+	default:
+		s.RestorableRevision, s.RestorableTime = record.Checked.Revision, m.timeOfDay(record.Checked.Time)
+	}
+	return s
+}
+
+// settingsWarning says how this node's settings differ from the cluster's, or that those have become weaker.
+func (m *backupMonitor) settingsWarning(record fsm.BackupRecord) string {
+	_, leads := m.n.consensus.Ready()
+	unshared := m.unshared.Load()
+	switch {
+	case record.Target != "" && m.target == nil:
+		return fmt.Sprintf("the cluster has the backup target %q, but this node has none, so nothing is saved while it "+
+			"leads; set backup-target on all nodes, or on none", record.Target)
+	case record.Keys != "" && record.Keys != m.store.own.PublicKeys():
+		return "this node's backup-key-file is missing or differs from the cluster's keys; backups are encrypted to " +
+			"those until all members run with the same setting"
+	case unshared != nil && !leads:
+		return *unshared
+	case !leads || m.store.Now().Sub(record.Weakened) > weakenedFor:
+		return ""
+	}
+	since := m.timeOfDay(record.Weakened).Format(time.RFC3339)
+	if record.Target == "" {
+		return "scheduled backups ended at " + since + ", because no node has a backup-target any more"
+	}
+	return "backups are not encrypted since " + since + ", because no node has a backup-key-file any more"
+}
+
+// logWarning logs the warning of the status. The schedule can't, if it is stuck in a call of the target.
+func (m *backupMonitor) logWarning() {
+	warning := m.State().Warning
+	kind := warning[:strings.IndexAny(warning+":", ":0123456789")] // causes and ages vary
+	if warning != "" && (kind != m.logged || time.Since(m.loggedAt) > warnEvery) {
+		m.logged, m.loggedAt = kind, time.Now()
+		m.n.log.Warn("the backups need attention", "component", "backup", "problem", warning)
+	}
+}
+
+// watchShared finds out whether this node's target is the one at which the leader saves.
+func (m *backupMonitor) watchShared(ctx context.Context) {
+	var full string
+	var next time.Time
+	misses := 0
+	for sleep.For(ctx, sharedPoll) {
+		record, _ := m.n.fsm.BackupRecord()
+		if record.Checked.Full == "" || record.Checked.Full == full && time.Now().Before(next) {
+			continue
+		}
+		full = record.Checked.Full
+		problem, replaced := m.lookFor(ctx, full)
+		if problem == "" {
+			misses = 0
+			next = time.Now().Add(sharedEvery)
+			m.unshared.Store(nil)
+			continue
+		}
+		// A network directory can show a file late. A backup that was pruned stays in the record until the next check.
+		misses++
+		next = time.Now().Add(min(time.Duration(misses-1)*sharedPoll, time.Minute))
+		if misses > 1 && !replaced || misses > int(time.Minute/sharedPoll) {
+			m.unshared.Store(&problem)
+		}
+	}
+}
+
+// lookFor returns why this node can't see a full backup, or "". replaced reports whether it sees a later one.
+func (m *backupMonitor) lookFor(ctx context.Context, full string) (problem string, replaced bool) {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	names, err := m.target.List(ctx, "sett-"+m.store.ClusterID())
+	if err != nil {
+		return "this node can't read the backup target: " + err.Error(), false
+	}
+	i, found := slices.BinarySearch(names, full)
+	if found {
+		return "", false
+	}
+	return fmt.Sprintf("this node's backup target %q lacks the leader's %s, so it is not shared; give all nodes the "+
+		"same bucket or network directory", m.n.cfg.BackupTarget, full), i < len(names)
+}
+
+func (m *backupMonitor) Flush(ctx context.Context) error {
+	if m.target == nil {
+		return nil
+	}
+	return m.n.backups.Flush(ctx)
+}
+
+func (m *backupMonitor) BackupNow(ctx context.Context) (saved kv.SavedBackup, err error) {
+	switch {
+	case m.target == nil:
+		return saved, kv.NotApplied(kv.CodeConflict, "the leader %s has no backup-target; set it on all nodes", m.n.cfg.ID)
+	case !m.store.keysKnown():
+		return saved, kv.NotApplied(kv.CodeNotReady, "the nodes have not compared their backup settings yet; retry")
+	}
+	saved, err = m.n.backups.BackupNow(ctx)
+	switch {
+	case err == nil:
+		return saved, nil
+	case ctx.Err() != nil:
+		return saved, kv.Unknown(err, "the wait for the full backup has ended; check the target")
+	}
+	return saved, kv.NotApplied(kv.CodeConflict, "the backup target has no new backup that can be restored: %v", err)
+}
+
+// restorableSeconds is the value of sett_backup_restorable_seconds.
+func (m *backupMonitor) restorableSeconds() float64 {
+	return float64(max(m.State().RestorableTime.Unix(), 0))
+}
+
+// warningValue is the value of sett_backup_warning.
+func (m *backupMonitor) warningValue() float64 {
+	if m.State().Warning != "" {
+		return 1
+	}
+	return 0
+}

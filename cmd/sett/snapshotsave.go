@@ -89,6 +89,7 @@ standard output or a pipe.`,
 			return conn.printResult(r, r.Revision, fmt.Sprintf("saved revision %d: %d entries", r.Revision, r.Keys))
 		})
 	}
+	addBackupNow(cmd, conn)
 	return cmd
 }
 

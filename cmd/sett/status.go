@@ -11,6 +11,7 @@ import (
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/internal/cli/survey"
+	"github.com/settkv/sett/internal/storage/archive"
 	"github.com/settkv/sett/kv"
 )
 
@@ -21,7 +22,7 @@ func (a *app) statusCommand() *cobra.Command {
 		Long: `Show the status of every endpoint and of every other member. One endpoint is enough: its
 node collects the status of the others. Below the table is the reason why a node is not
 ready, and what to do. Once history is compacted, standard error says how far back an undo
-reaches.
+reaches. With a backup-target, it says up to which time that can restore the cluster.
 
 On a terminal the table has the columns that fit into 100 characters. In a pipe, and with
 --output wide, it has all.`,
@@ -34,7 +35,8 @@ On a terminal the table has the columns that fit into 100 characters. In a pipe,
 			return err
 		}
 		nodes := surveyor.Nodes(ctx, s, false)
-		warnings := slices.Concat(s.Conflicts(), survey.Divergences(nodes), failingBackups(s.Best.Health))
+		backups, unsaved := survey.Backups(nodes, s.Best.Health)
+		warnings := slices.Concat(s.Conflicts(), survey.Divergences(nodes), unsaved)
 		reasons := conn.output != outputJSON && conn.output != outputRaw
 		if reasons { // the reasons below the table need no repetition
 			warnings = slices.DeleteFunc(warnings, func(w string) bool {
@@ -45,19 +47,24 @@ On a terminal the table has the columns that fit into 100 characters. In a pipe,
 		if err := conn.printTable(nodes, survey.Table(nodes, conn.width())); err != nil || !reasons {
 			return err
 		}
+		defer conn.printRestorable(backups)
 		defer conn.printReach(nodes)
 		return conn.printReasons(nodes)
 	})
 }
 
-// failingBackups warns of a leader that can't save the changes. h may be nil.
-func failingBackups(h *kv.ClusterHealth) (warnings []string) {
-	for _, n := range cmp.Or(h, new(kv.ClusterHealth)).Nodes {
-		if b := n.Backups; b != nil && b.Failing {
-			warnings = append(warnings, fmt.Sprintf("%s has saved no changes at the backup target since %s; its log says why", n.ID, cmp.Or(b.SavedAt, "its start")))
-		}
+// printRestorable says on standard error how far the backup target reaches, if there is one.
+func (c *connection) printRestorable(b kv.BackupState) {
+	switch {
+	case b.RestorableRevision != 0:
+		fmt.Fprintf(c.app.err, "sett: restorable up to %s (revision %d)\n",
+			b.RestorableTime.Local().Format(archive.TimeFormat), b.RestorableRevision)
+	case b.Scheduled:
+		fmt.Fprintln(c.app.err, "sett: nothing is known to be restorable from the backup target")
 	}
-	return warnings
+	if b.Notice != "" {
+		fmt.Fprintln(c.app.err, c.fit("sett: in the last hour, "+advice.OneLine(b.Notice)))
+	}
 }
 
 // printReach says how far back the history goes, unless it is complete. It writes to standard error, because scripts count the

@@ -60,6 +60,13 @@ groups:
           summary: The changes of the last {{ $value | humanizeDuration }} are not at the backup target
           description: Look for "could not save the newest changes" in the leader's log.
 
+      - alert: SettBackupAtRisk
+        expr: max(sett_backup_warning) > 0
+        for: 10m
+        annotations:
+          summary: A restore from the backup target would fail or lack changes, or the nodes' backup settings differ
+          description: sett status says why, and up to which time the cluster is restorable.
+
       - alert: SettBackupGap
         expr: sum(increase(sett_backup_gaps_total[1h])) > 0
         annotations:

@@ -105,6 +105,7 @@ tests:
       - {series: 'sett_backup_changes_interval_seconds{instance="node1"}', values: "5x40"}
       - {series: 'sett_backup_last_saved_seconds{instance="node1"}', values: "0+60x10 600x30"}
       - {series: 'sett_backup_gaps_total{instance="node1"}', values: "0x30 1x10"}
+      - {series: 'sett_backup_warning{instance="node1"}', values: "0x10 1x30"}
     alert_rule_test:
       - {eval_time: 15m, alertname: SettChangesNotSaved}
       - eval_time: 20m
@@ -113,6 +114,13 @@ tests:
           - exp_annotations:
               summary: The changes of the last 10m 0s are not at the backup target
               description: Look for "could not save the newest changes" in the leader's log.
+      - {eval_time: 20m, alertname: SettBackupAtRisk}
+      - eval_time: 25m
+        alertname: SettBackupAtRisk
+        exp_alerts:
+          - exp_annotations:
+              summary: A restore from the backup target would fail or lack changes, or the nodes' backup settings differ
+              description: sett status says why, and up to which time the cluster is restorable.
       - {eval_time: 29m, alertname: SettBackupGap}
       - eval_time: 35m
         alertname: SettBackupGap

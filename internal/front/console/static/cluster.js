@@ -57,18 +57,19 @@ export function banner(session) {
 
 const tile = (label, value, detail) => h("div.card.tile", h("dt", label), h("dd.value", value), h("dd", detail));
 
-function backup(nodes) {
-  const all = nodes.flatMap(node => node.backups ?? []);
-  if (all.length === 0) return ["Not scheduled", ["Set ", code("backup-target"), " on the nodes"]];
-  const interval = Math.min(...all.map(b => b.interval_s)), failures = all.reduce((n, b) => n + b.failures, 0);
-  const last = Math.max(...all.map(b => Date.parse(b.verified_at) || 0)), age = (now() - last) / 1000;
-  const failed = failures > 0 && `${count(failures, "failed attempt")}; see the logs`;
-  const saved = Math.max(...all.map(b => Date.parse(b.saved_at) || 0)), behind = (now() - saved) / 1000, overdue = age > 2 * interval + 60;
-  if (saved && behind > 60 + Math.max(...all.map(b => b.changes_interval_s ?? 0))) return [status(`${span(behind)} ago`, "bad"), "Newer changes are not saved; see the logs"];
-  if (saved && !(last && overdue)) return [h("span", {title: date(saved)}, `${span(Math.max(behind, 0))} ago`), `All changes, and a full one every ${span(interval)}`];
-  if (!last && nodes.some(node => !node.responded)) return ["Unknown", "A node that is down may have verified one"];
-  if (!last) return [status("None yet", failed ? "bad" : "warn"), failed || "None since the nodes started"];
-  return [h("span", {title: date(last)}, overdue ? status(`${span(age)} ago`, "bad") : `${span(age)} ago`), failed || (overdue ? "Overdue; see the logs" : `One every ${span(interval)}`)];
+function backup(nodes, leader) {
+  const states = nodes.flatMap(node => node.status?.backup ? {id: node.id, ...node.status.backup} : []);
+  const schedules = nodes.flatMap(node => node.backups ?? []);
+  if (!states.length && !schedules.length) return ["Not scheduled", ["Set ", code("backup-target"), " on the nodes"]];
+  const state = states.find(s => s.id === leader), known = state ?? states[0];
+  const warned = [state, ...states].find(s => s?.warning), time = Date.parse(known?.restorable_time);
+  const problem = warned ? `${warned.id}: ${warned.warning}` : !state && "No leader checks the backup target";
+  if (!time) return [status("Nothing known", problem ? "bad" : "warn"), problem || "The target is being checked"];
+  const age = `${span(Math.max(now() - time, 0) / 1000)} ago`;
+  if (problem) return [status(age, "bad"), `${date(time)}. ${problem}`];
+  const every = span(Math.min(...schedules.map(b => b.interval_s)));
+  const what = schedules.some(b => b.changes_interval_s) ? "All changes, and a full one" : "A full backup";
+  return [age, `${date(time)}. ${state.notice ? sentence(state.notice) : `${what} every ${every}`}`];
 }
 
 function tiles(feed) {
@@ -78,7 +79,7 @@ function tiles(feed) {
     tile("Health", status(...summary(feed)), `${members.filter(m => healthOf(feed.data, m)[1] === "good").length} of ${count(members.length, "node")} ready`),
     tile("Leader", leaderOf(feed.data) || "None", `Term ${number(term)}`),
     newest.disk && tile("Keys", number(newest.keys), `${size(newest.disk.live_bytes)} at revision ${newest.revision}`),
-    tile("Last backup", ...backup(health.nodes)));
+    tile("Restorable up to", ...backup(health.nodes, leaderOf(feed.data))));
 }
 
 function transfer(feed, member) {

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"net/http"
 
 	"github.com/settkv/sett/kv"
@@ -12,8 +11,8 @@ import (
 // wait; Config.Timeout does not. The error matches kv.ErrConflict if the leader has no target, or the target fails.
 func (c *Client) BackupNow(ctx context.Context) (saved kv.SavedBackup, err error) {
 	// The next request would retry without a limit, so a read first finds out whether the cluster has a leader.
-	_, err = c.do(ctx, read("/v1/kv/k"))
-	if err != nil && !errors.Is(err, kv.ErrNotFound) && !errors.Is(err, kv.ErrForbidden) {
+	_, err = c.Now(ctx)
+	if err != nil {
 		return saved, err
 	}
 	r := change(http.MethodPost, "/v1/backup", nil)

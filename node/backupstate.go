@@ -63,7 +63,9 @@ func (m *backupMonitor) own() schedule.State {
 }
 
 // timeOfDay converts a cluster time for users.
-func (m *backupMonitor) timeOfDay(t time.Time) time.Time { return t.UTC() }
+func (m *backupMonitor) timeOfDay(t time.Time) time.Time {
+	return m.n.fsm.Corrections().TimeOfDay(t).UTC()
+}
 
 func (m *backupMonitor) State() kv.BackupState {
 	record, _ := m.n.fsm.BackupRecord()

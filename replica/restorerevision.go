@@ -25,7 +25,11 @@ func (s *Session) restoreRevision(
 	if h.ClusterID == s.r.ClusterID() && h.Revision <= current {
 		return h.Revision, fsm.EncodeRestoreSwitch, err
 	}
-	rev := foreignRevision(h, time.Now())
+	now, ok := s.r.fsm.TimeOfDay() // this node's own clock may be wrong
+	if !ok {
+		now = time.Now()
+	}
+	rev := foreignRevision(h, now)
 	if s.r.FeatureLevel() >= replacedLevel {
 		return rev, fsm.EncodeRestoreAbove, err
 	}

@@ -25,7 +25,7 @@ var receiptFormat = framing.Format{Magic: "SETTRCPT", Version: 1, Name: "receipt
 var ErrNoReceipt = errors.New("the encrypted file has no valid receipt")
 
 // Receipt describes an encrypted file to the nodes, which can't decrypt it. It is stored as plain text, without the
-// content of the setup. A restore does not need it.
+// authors and the content of the setup. A restore does not need it.
 type Receipt struct {
 	// SHA256 is the hash of the encrypted bytes, and Keys the fingerprint of their public keys.
 	SHA256   []byte
@@ -41,6 +41,7 @@ func (f File) receiptName() string {
 
 // PutReceipt stores the receipt of f. Call it before f becomes visible, so that a crash leaves no file without one.
 func (s Series) PutReceipt(ctx context.Context, f File, r Receipt) error {
+	r.Manifest.Authors = nil
 	if r.Manifest.Setup != nil {
 		r.Manifest.Setup = &manifest.Setup{}
 	}

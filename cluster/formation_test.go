@@ -339,6 +339,7 @@ func TestListedFormationCannotSplit(t *testing.T) {
 				s.step()
 			}
 			s.calm(listedGrace + time.Second) // within the partitions; a majority proposes only after a steady view
+			s.exchange(s.rng.IntN(40))
 		}
 		for _, founders := range s.formed {
 			if len(founders) < s.nodes[founders[0].ID].expect {
@@ -349,8 +350,20 @@ func TestListedFormationCannotSplit(t *testing.T) {
 			t.Fatalf("seed %d: nothing was formed after the faults ended", s.seed)
 		}
 	}
+	t.Logf("seeds %d to %d: a mere majority formed %d clusters while there were faults", base, base+runs-1, partial)
 	if partial < runs/20 {
 		t.Errorf("a mere majority formed %d of %d clusters while there were faults: the simulation tries too little", partial, runs)
+	}
+}
+
+// exchange delivers up to n messages in random order, within the partitions. No time passes, so a proposal can get its
+// responses before it expires. The following faults hit the proposals that remain in flight.
+func (s *sim) exchange(n int) {
+	for ; n > 0 && len(s.mail) > 0; n-- {
+		i := s.rng.IntN(len(s.mail))
+		l := s.mail[i]
+		s.mail = slices.Delete(s.mail, i, i+1)
+		s.deliver(l)
 	}
 }
 

@@ -48,6 +48,8 @@ linters:
           msg: the logger is passed in
         - pattern: ^http\.(DefaultServeMux|Handle|HandleFunc)$
           msg: nothing serves the global mux
+        - pattern: ^rapid\.(Check|MakeCheck)$
+          msg: it draws a random seed; call property.Check
       analyze-types: true
     govet:
       enable:

@@ -27,7 +27,7 @@ CONFORMANCE        ?= ./...
 CONFORMANCE_SERVER ?= $(CURDIR)/bin/etcd
 
 .DEFAULT_GOAL := help
-.PHONY: help build release release-test publish ci lint-workflows package-test cross run check lint test test-long race fault soak conformance mutants smoke chart-test bench bench-etcd image clean
+.PHONY: help build release release-test publish ci lint-workflows package-test cross run check lint test test-long seeds race fault soak conformance mutants smoke chart-test bench bench-etcd image clean
 
 help: ## list the commands
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -65,8 +65,6 @@ cross: ## compile sett and the client for macOS and Windows; nothing is run
 run: ## a cluster of three nodes on this machine; Ctrl-C ends it
 	$(GO) run ./cmd/sett dev
 
-check: export TEST_SEED ?= 1
-check: export RAPID_SEED ?= 1
 check: lint ## everything that must hold before a commit
 	@test -z "$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go'))" || { gofmt -d $$(git ls-files -co --exclude-standard '*.go'); exit 1; }
 	$(GO) mod tidy -diff
@@ -96,6 +94,9 @@ test: ## the quick tests of every package, as a newcomer runs them
 test-long: ## all tests at their full size; some need root
 	TEST_LONG=1 $(GO) test -p 3 -timeout 20m $$($(GO) list ./... | grep -v /faulttest); others=$$?; \
 	TEST_LONG=1 $(GO) test -timeout 20m ./internal/testing/faulttest && exit $$others
+
+seeds: ## every seeded test with 100 seeds, a slow one with ten; SEEDS=N changes the number
+	TMPDIR="$(CHECK_TMPDIR)" bash scripts/seeds.sh
 
 # The real processes of faulttest are built without the detector. The package that takes longest starts first, so that the
 # others run beside it. By default the detector sleeps for a second when a process exits, and some tests start dozens.

@@ -24,6 +24,7 @@ import (
 	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/internal/storage/framing"
 	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/internal/testing/property"
 	"github.com/settkv/sett/kv"
 )
 
@@ -97,7 +98,7 @@ var valueSizes = []int{0, 1, 1000, 1<<20 - 30, 3 << 20}
 func TestRoundTrip(t *testing.T) {
 	t.Parallel()
 	sizes := long.Size(valueSizes[:3], valueSizes)
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		keys := rapid.SliceOfNDistinct(rapid.StringN(1, 20, -1), 0, 12, rapid.ID).Draw(t, "keys")
 		h := header(rapid.SampledFrom([]kv.Revision{0, 7}).Draw(t, "base"), 1000)
 		rev := h.Base

@@ -21,6 +21,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/testing/property"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -283,7 +284,7 @@ func (s *store) serve(w http.ResponseWriter, r *http.Request) {
 
 // A scan returns each key once and at one revision, wherever its connections break.
 func TestScanResumes(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	property.Check(t, func(rt *rapid.T) {
 		keys := rapid.SliceOfNDistinct(rapid.SampledFrom([]string{"a", "a\x00", "ab", "b", "\xfe", "\xff", "\xff\xff", "c/d", "ä"}), 0, 6, rapid.ID[string]).Draw(rt, "keys")
 		slices.Sort(keys)
 		s := &store{keys: keys, cuts: rapid.SliceOfN(rapid.IntRange(0, 300), 0, 3).Draw(rt, "cuts")}

@@ -14,6 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/testing/property"
 	"github.com/settkv/sett/kv"
 )
 
@@ -241,7 +242,7 @@ func TestKeysArriveUnchanged(t *testing.T) {
 	for _, key := range []string{"a", "a/b", "a//b", "a/../b", "a/", "/", "..", ".", "%2F", "a b", "a+b", "?x=1", "#f", "\x00", "\xff\xfe", "ä", "a;b,c=d&e"} {
 		check(t, key)
 	}
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		check(t, string(rapid.SliceOfN(rapid.Byte(), 1, 40).Draw(t, "key")))
 	})
 }

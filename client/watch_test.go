@@ -15,6 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/testing/property"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -138,7 +139,7 @@ func TestWatchResumesAtEveryByte(t *testing.T) {
 // Random histories whose connections break several times, at random places.
 func TestWatchResumesAfterRandomFailures(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(rt *rapid.T) {
+	property.Check(t, func(rt *rapid.T) {
 		h := history(rapid.SliceOfN(rapid.SliceOfN(rapid.StringMatching("[a-c]{1,3}"), 0, 4), 1, 8).Draw(rt, "history"))
 		cuts := rapid.SliceOfN(rapid.IntRange(0, 400), 0, 3).Draw(rt, "cuts")
 		calls := 0

@@ -13,6 +13,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/settkv/sett/internal/testing/property"
 	"github.com/settkv/sett/kv"
 )
 
@@ -145,7 +146,7 @@ func testMeta() meta {
 }
 
 func TestMetaRoundTrip(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	property.Check(t, func(rt *rapid.T) {
 		s := rapid.StringN(0, 30, 60)
 		m := meta{
 			Name: rapid.StringN(1, 30, 60).Draw(rt, "name"), ClusterID: s.Draw(rt, "cluster"), RaftAddr: s.Draw(rt, "raft"), HTTPAddr: s.Draw(rt, "http"),

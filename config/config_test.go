@@ -18,6 +18,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/testing/property"
 )
 
 // input holds the sources of one call of Load.
@@ -430,7 +431,7 @@ func TestNames(t *testing.T) {
 }
 
 func TestSizesAndDurationsRoundTrip(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		n := rapid.Uint64Range(0, 1<<40).Draw(t, "n")
 		unit := rapid.SampledFrom([]struct {
 			suffix string

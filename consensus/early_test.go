@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -399,7 +398,7 @@ func crashWhileWriting(t *testing.T, far bool) {
 				}
 			}
 			for _, n := range victims {
-				dc.crash(n, rand.Uint64N(3))
+				dc.crash(n, dc.rng.Uint64N(3))
 			}
 			publish()
 			heal()

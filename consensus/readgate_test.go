@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/testing/property"
 	"github.com/settkv/sett/kv"
 )
 
@@ -283,7 +284,7 @@ func TestRecentReadsNeedNoRound(t *testing.T) {
 // TestQuorumConfirms compares isQuorum and confirms with their definition: a quorum of voters has responded in the term
 // to messages that were sent at a given time or later.
 func TestQuorumConfirms(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	property.Check(t, func(rt *rapid.T) {
 		voters := rapid.IntRange(1, 7).Draw(rt, "voters")
 		acks := newAckTable()
 		t0 := time.Now()

@@ -8,12 +8,14 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/settkv/sett/internal/testing/property"
 )
 
 // TestAgainstModel applies the same random steps to an engine and to an in-memory model, and compares the content
 // that old and new readers see.
 func TestAgainstModel(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	property.Check(t, func(rt *rapid.T) {
 		m := &machine{t: rt, dir: freshDir(t), now: model{}}
 		m.open()
 		defer func() { m.e.Close() }() //nolint:errcheck // only after a failure

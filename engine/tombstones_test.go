@@ -164,7 +164,10 @@ func TestTombstoneRangesNeverHideAKey(t *testing.T) {
 // find the key exactly once.
 func TestTombstoneRangesFollowCommits(t *testing.T) {
 	e := open(t, freshDir(t))
-	name := func() string { return fmt.Sprintf("k%04d", rand.IntN(3000)) }
+	seed := long.Seed(t)
+	t.Logf("seed %d", seed)
+	rnd := rand.New(rand.NewPCG(seed, 0))
+	name := func() string { return fmt.Sprintf("k%04d", rnd.IntN(3000)) }
 	at := name()
 	commitAll(t, e, at, put(at, ""))
 	done := make(chan struct{})
@@ -255,8 +258,11 @@ func TestTombstoneRangesAreBounded(t *testing.T) {
 	if bytes > maxRangeBytes || bytes < maxRangeBytes/2 {
 		t.Errorf("the bounds of %d ranges take %d bytes", len(rs.list), bytes)
 	}
+	seed := long.Seed(t)
+	t.Logf("seed %d", seed)
+	rnd := rand.New(rand.NewPCG(seed, 0))
 	for range 2 * maxClaims {
-		rs.claim([]byte{byte(rand.IntN(200))}, ScanOptions{End: []byte{byte(rand.IntN(200))}})
+		rs.claim([]byte{byte(rnd.IntN(200))}, ScanOptions{End: []byte{byte(rnd.IntN(200))}})
 	}
 	if len(rs.claims) > maxClaims {
 		t.Errorf("%d claims", len(rs.claims))

@@ -8,13 +8,14 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/settkv/sett/internal/testing/property"
 	"github.com/settkv/sett/kv"
 )
 
 // A stamp changes no result, so a node that takes it for a part of the bound continues the listing correctly.
 func TestStampKeepsTheRestOfAListing(t *testing.T) {
 	key := rapid.Map(rapid.SliceOfN(rapid.SampledFrom([]string{"\x00", "/", "0", "a", "\xff"}), 1, 4), func(parts []string) string { return strings.Join(parts, "") })
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		keys := rapid.SliceOfNDistinct(key, 2, 12, rapid.ID[string]).Draw(t, "keys")
 		q, grouped := kv.Scan{Reverse: rapid.Bool().Draw(t, "reverse")}, rapid.Bool().Draw(t, "grouped")
 		if slices.Sort(keys); q.Reverse {

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/settkv/sett/internal/testing/property"
 )
 
 func TestPolicy(t *testing.T) {
@@ -53,7 +55,7 @@ func TestPolicyFollowsModel(t *testing.T) {
 		}
 	}
 	text := rapid.Map(rapid.SliceOfN(rapid.SampledFrom([]byte{0, 'a', 'c', 0xff}), 0, 2), func(b []byte) string { return string(b) })
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		var p Policy
 		for _, prefix := range rapid.SliceOfNDistinct(text, 0, 8, rapid.ID[string]).Draw(t, "prefixes") {
 			r := Rule{Prefix: prefix}

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/settkv/sett/internal/testing/crash"
+	"github.com/settkv/sett/internal/testing/property"
 )
 
 // model is the expected content of the log.
@@ -41,7 +42,7 @@ func (m *model) middle(lo, hi uint64) bool {
 
 // TestAgainstModel compares random appends, deletions, reads, reopens and crashes with a model.
 func TestAgainstModel(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	property.Check(t, func(rt *rapid.T) {
 		root, err := os.MkdirTemp("", "raftstore-model")
 		if err != nil {
 			rt.Fatal(err)

@@ -14,6 +14,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/settkv/sett/internal/testing/property"
 	"github.com/settkv/sett/kv"
 )
 
@@ -106,7 +107,7 @@ func TestLabelRoundTrip(t *testing.T) {
 	if _, found, err := ReadLabel(dir); found || err != nil {
 		t.Fatalf("label in an empty directory: %v, %v", found, err)
 	}
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		want := drawLabel(t)
 		if err := writeLabel(dir, want); err != nil {
 			t.Fatal(err)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/internal/storage/framing"
+	"github.com/settkv/sett/internal/testing/property"
 	"github.com/settkv/sett/kv"
 )
 
@@ -97,7 +98,7 @@ func drawRecords(t *rapid.T) recordList {
 }
 
 func TestStreamRoundTrip(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		h := Header{Label: Label{
 			Index: rapid.Uint64().Draw(t, "index"), Term: rapid.Uint64().Draw(t, "term"),
 			Revision: rapid.Uint64Range(10, 1<<40).Draw(t, "revision"), State: rapid.SliceOfN(rapid.Byte(), 1, 50).Draw(t, "state"),

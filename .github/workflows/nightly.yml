@@ -10,17 +10,17 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [ci, soak]
+        target: [ci, soak, seeds, test-long]
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 300
     steps:
       # The tests of compatibility build earlier versions from the history.
       - uses: actions/checkout@v5
         with: {fetch-depth: 0, persist-credentials: false}
       - uses: actions/setup-go@v6
         with: {go-version: "1.26", check-latest: true, cache: false}
-      # Most faults need root. The soak test draws a new seed, and prints it.
-      - run: sudo env "PATH=$PATH" make ${{ matrix.target }} SOAK='-duration 2h'
+      # Most faults need root. All targets but ci get new seeds each night.
+      - run: sudo env "PATH=$PATH" TEST_SEED=${{ github.run_id }} make ${{ matrix.target }} SOAK='-duration 2h'
   s3:
     runs-on: ubuntu-24.04
     container: golang:1.26-bookworm

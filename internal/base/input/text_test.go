@@ -13,6 +13,8 @@ import (
 	"unicode/utf16"
 
 	"pgregory.net/rapid"
+
+	"github.com/settkv/sett/internal/testing/property"
 )
 
 // encodings returns text in each encoding that Text reads.
@@ -29,7 +31,7 @@ func encodings(text string) map[string][]byte {
 }
 
 func TestTextIsTheSameInEveryEncoding(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		want := rapid.StringMatching(`([{a#\n][^\x00]{0,20})?`).Draw(t, "text")
 		for name, b := range encodings(want) {
 			for _, r := range []io.Reader{Text(bytes.NewReader(b)), iotest.OneByteReader(Text(iotest.OneByteReader(bytes.NewReader(b))))} {

@@ -10,6 +10,7 @@ import (
 	"go.etcd.io/etcd/api/v3/authpb"
 	"pgregory.net/rapid"
 
+	"github.com/settkv/sett/internal/testing/property"
 	"github.com/settkv/sett/kv"
 )
 
@@ -79,7 +80,7 @@ func TestMissingRootIsReportedFirst(t *testing.T) {
 func TestRoleIsNeverMoreOpenThanItsPolicy(t *testing.T) {
 	all := slices.Concat(reading, writing)
 	key, rights := rapid.StringOfN(rapid.RuneFrom([]rune("ab")), 0, 3, -1), rapid.SliceOfDistinct(rapid.SampledFrom(all), rapid.ID)
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		var p kv.Policy
 		for _, prefix := range rapid.SliceOfNDistinct(key, 0, 5, rapid.ID).Draw(t, "prefixes") {
 			p.Rules = append(p.Rules, kv.Rule{Prefix: prefix, Rights: rights.Draw(t, "rights")})

@@ -7,6 +7,8 @@ import (
 
 	"github.com/dgraph-io/badger/v2/pb"
 	"pgregory.net/rapid"
+
+	"github.com/settkv/sett/internal/testing/property"
 )
 
 func drawRecord(t *rapid.T) Record {
@@ -41,7 +43,7 @@ func appendAll(list []byte, records ...Record) []byte {
 
 // TestRecordEncodingMatchesBadger: Badger's protocol-buffer code and this package read and write the same bytes.
 func TestRecordEncodingMatchesBadger(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		want := rapid.SliceOfN(rapid.Custom(drawRecord), 1, 20).Draw(t, "records")
 		list := appendAll(nil, want...)
 		var theirs pb.KVList

@@ -18,6 +18,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/internal/testing/property"
 	"github.com/settkv/sett/kv"
 )
 
@@ -84,7 +85,7 @@ var largeSizes = []int{0, 0, 300 << 10, frameTargetBytes - 10, 3 << 20}
 func TestStreamRoundTrip(t *testing.T) {
 	t.Parallel()
 	sizes := long.Size(largeSizes[:1], largeSizes)
-	rapid.Check(t, func(t *rapid.T) {
+	property.Check(t, func(t *rapid.T) {
 		header := rapid.SliceOfN(rapid.Byte(), 1, 100).Draw(t, "header")
 		var want []Record
 		for range rapid.IntRange(0, 8).Draw(t, "records") {

@@ -164,6 +164,8 @@ var ours = map[string][]string{
 
 	// Separates the long tests from the quick ones.
 	"internal/testing/long": {},
+	// Gives rapid a fixed seed.
+	"internal/testing/property": {"internal/testing/long"},
 	// A real single node for the tests of front ends.
 	"internal/testing/testnode": {"node", "config", "cluster", "kv", "internal/base/sleep"},
 	// Keeps tests away from cloud accounts and metadata services.
@@ -193,7 +195,7 @@ var oursInTests = map[string][]string{
 	"examples":                     {"client", "kv", "internal/testing/blackbox"},
 	"client":                       {"internal/testing/faultnet"},
 	"cmd/sett":                     {"internal/testing/blackbox", "internal/testing/faultnet", "internal/testing/crash"},
-	everywhere:                     {"internal/testing/long", "internal/testing/nocloud", "internal/testing/check", "internal/testing/procs"},
+	everywhere:                     {"internal/testing/long", "internal/testing/nocloud", "internal/testing/check", "internal/testing/procs", "internal/testing/property"},
 	"internal/front/tracing":       {"config", "node", "internal/testing/testnode"},
 	"internal/front/locks":         {"replica", "internal/base/sleep", "internal/testing/testnode"},
 	"internal/front/gate":          {"config", "httpapi", "node", "internal/testing/testnode"},
@@ -302,7 +304,7 @@ var doors = map[string]map[string]reach{
 	"github.com/pb33f/libopenapi-validator": {"httpapi": inTests},
 	"github.com/prometheus/client_model/go": {everywhere: inTests, "internal/front/etcdapi": oneFile},
 	"github.com/hanwen/go-fuse/v2":          {"internal/testing/faultdisk": oneFile},
-	"pgregory.net/rapid":                    {everywhere: inTests},
+	"pgregory.net/rapid":                    {everywhere: inTests, "internal/testing/property": oneFile},
 	"github.com/anishathalye/porcupine":     {"internal/testing/histories": anywhere, "internal/testing/soak": oneFile, "internal/testing/testcluster": inTests, "internal/testing/faulttest": inTests},
 }
 

@@ -3,10 +3,10 @@
 package long
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"hash/fnv"
-	"math/rand/v2"
 	"os"
 	"runtime/debug"
 	"slices"
@@ -70,14 +70,13 @@ func Need(t testing.TB, what string, err error, lacking ...error) {
 	}
 }
 
-// Seed returns the seed of a random test, which the test must print. It is random unless TEST_SEED is set, as in CI. It
-// then depends only on that text and on the name of the test.
-func Seed(t testing.TB) uint64 {
-	fixed := os.Getenv("TEST_SEED")
-	if fixed == "" {
-		return rand.Uint64()
-	}
+// Seed returns the seed of a random test, which the test must print. It depends only on the name of the test and on the
+// variable TEST_SEED, whose default is 1. `make seeds` tries other values.
+func Seed(t testing.TB) uint64 { return SeedOf(t.Name()) }
+
+// SeedOf returns the seed of a named generator that several tests share.
+func SeedOf(name string) uint64 {
 	h := fnv.New64a()
-	h.Write([]byte(fixed + " " + t.Name()))
+	h.Write([]byte(cmp.Or(os.Getenv("TEST_SEED"), "1") + " " + name))
 	return h.Sum64()
 }

@@ -108,7 +108,7 @@ func (l linearizable) try(t *testing.T) porcupine.CheckResult {
 	return result
 }
 
-// seedOf returns a random seed for a test, or that of SETT_SEED, and logs how to reproduce the run.
+// seedOf returns the seed of a test, or that of SETT_SEED, and logs how to reproduce the run.
 func seedOf(t *testing.T) uint64 {
 	t.Helper()
 	seed := long.Seed(t)

@@ -8,7 +8,6 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"slices"
 	"testing"
@@ -30,7 +29,7 @@ const (
 )
 
 func TestSameResponsesAsEtcd(t *testing.T) {
-	seed, rounds, steps := cmp.Or(os.Getenv("TEST_SEED"), fmt.Sprint(rand.Uint32())), 1, 1500
+	seed, rounds, steps := cmp.Or(os.Getenv("TEST_SEED"), "1"), 1, 1500
 	if os.Getenv("TEST_LONG") == "1" {
 		rounds, steps = len(engines), 3000
 	}

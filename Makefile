@@ -17,17 +17,19 @@ BENCH      ?= -clients 1,64 -value-size 256 -duration 10s
 BENCH_ETCD ?= -duration 2.5s -rounds 3 -chart docs/images/bench-etcd.svg
 # Arguments of `make soak`; `make soak SOAK=-h` lists them.
 SOAK ?= -duration 3m
-# `make check` tries the mutants whose files differ from this commit.
+# `make check` tests what the difference from this commit can reach. With BASE= it tests all packages.
 BASE ?= $(shell git merge-base HEAD '@{upstream}' 2>/dev/null || echo HEAD)
 # The tests of `make check` write and sync much. Their files are in memory if /dev/shm has 8 GiB free and may hold programs.
 CHECK_TMPDIR ?= $(shell [ "$$(df --output=avail -k /dev/shm 2>/dev/null | tail -n 1)" -gt 8388608 ] 2>/dev/null && \
 	! grep -q ' /dev/shm .*noexec' /proc/mounts && echo /dev/shm || echo "$${TMPDIR:-/tmp}")
+# The packages of `make race` and `make lint-packages`.
+PACKAGES := ./...
 # The suites of `make conformance`, and the server that they test.
 CONFORMANCE        ?= ./...
 CONFORMANCE_SERVER ?= $(CURDIR)/bin/etcd
 
 .DEFAULT_GOAL := help
-.PHONY: help build release release-test publish ci lint-workflows package-test cross run check lint test test-long seeds race fault soak conformance mutants smoke chart-test bench bench-etcd image clean
+.PHONY: help build release release-test publish ci lint-workflows package-test cross run check lint lint-packages test test-long seeds race fault soak conformance mutants smoke chart-test bench bench-etcd image clean
 
 help: ## list the commands
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -65,12 +67,10 @@ cross: ## compile sett and the client for macOS and Windows; nothing is run
 run: ## a cluster of three nodes on this machine; Ctrl-C ends it
 	$(GO) run ./cmd/sett dev
 
-check: lint ## everything that must hold before a commit
+check: ## what must hold before a commit, for the packages that the change can reach
 	@test -z "$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go'))" || { gofmt -d $$(git ls-files -co --exclude-standard '*.go'); exit 1; }
 	$(GO) mod tidy -diff
-	$(GO) vet ./...
-	TMPDIR="$(CHECK_TMPDIR)" $(MAKE) race
-	TMPDIR="$(CHECK_TMPDIR)" bash scripts/mutants.sh --since $(BASE)
+	GO="$(GO)" TMPDIR="$(CHECK_TMPDIR)" bash scripts/check.sh "$(BASE)"
 
 ci: ## every step of .ci/run; it takes an hour
 	bash .ci/run
@@ -79,9 +79,11 @@ lint-workflows: ## actionlint on the workflows for GitHub
 	$(GO) run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 
 # The suites are linted with the flags of `make conformance`, so that Kubernetes is compiled only once.
-lint: $(GOLANGCI) ## golangci-lint, staticcheck included
-	$(GOLANGCI) run ./...
+lint: lint-packages ## golangci-lint, staticcheck included
 	cd scripts/conformance && CGO_ENABLED=0 GOFLAGS="$(GOFLAGS) -trimpath" ../../$(GOLANGCI) run --build-tags e2e ./...
+
+lint-packages: $(GOLANGCI)
+	$(GOLANGCI) run $(PACKAGES)
 
 # The tools have a module of their own, so that they add nothing to Sett's.
 $(GOLANGCI): scripts/tools/go.mod
@@ -104,7 +106,9 @@ seeds: ## every seeded test with 100 seeds, a slow one with ten; SEEDS=N changes
 race: export CGO_ENABLED = 1
 race: export GORACE ?= atexit_sleep_ms=0
 race: ## the quick tests under the race detector
-	packages=$$($(GO) list -race ./...) && $(GO) test -race -gcflags=all=-d=checkptr=0 -vet=off -timeout 20m ./internal/testing/testcluster $$(echo "$$packages" | grep -v /faulttest)
+	packages=$$($(GO) list -race $(PACKAGES)) || exit; \
+	packages=$$(echo "$$packages" | grep /testcluster; echo "$$packages" | grep -v -e /testcluster -e /faulttest); \
+	[ -z "$$packages" ] || $(GO) test -race -gcflags=all=-d=checkptr=0 -vet=off -timeout 20m $$packages
 
 fault: ## kill -9 on real processes, fifty times
 	TEST_LONG=1 SETT_FAULT_KILLS=50 $(GO) test -count=1 -v -timeout 15m ./internal/testing/faulttest

@@ -24,7 +24,13 @@ type release struct {
 	level int // its highest feature level
 }
 
-var releases = []release{{fromHistory("de6367c"), 1}, {fromHistory("f5198f8"), 2}}
+// thisLevel is the highest feature level of this version.
+const thisLevel = 4
+
+var (
+	release010 = release{fromHistory("bd98a935"), 3}
+	releases   = []release{{fromHistory("de6367c"), 1}, {fromHistory("f5198f8"), 2}, release010}
+)
 
 // forEachRelease runs test for each release, in parallel subtests with the names of their commits.
 func forEachRelease(t *testing.T, test func(*testing.T, release)) {

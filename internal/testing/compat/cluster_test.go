@@ -122,7 +122,7 @@ func (c *cluster) changeSettings(change string, headers ...string) {
 
 func (c *cluster) status(m *member) blackbox.Status {
 	c.t.Helper()
-	s, err := blackbox.FetchStatus(c.ctx, m.URL)
+	s, err := blackbox.FetchStatus(blackbox.WithToken(c.ctx, c.token), m.URL)
 	must(c.t, err)
 	return s
 }
@@ -216,6 +216,15 @@ func (c *cluster) sameItems(what string, got, want []item) {
 	if len(got) != len(want) {
 		c.t.Errorf("%s: %d keys, want %d", what, len(got), len(want))
 	}
+}
+
+// sameContent is sameItems without the revisions, because a restore gives all keys a new one.
+func (c *cluster) sameContent(what string, got, want []item) {
+	c.t.Helper()
+	for i := range min(len(got), len(want)) {
+		got[i].CreateRevision, got[i].ModRevision = want[i].CreateRevision, want[i].ModRevision
+	}
+	c.sameItems(what, got, want)
 }
 
 // settings returns the name and the settings of the cluster, as one node reports them.

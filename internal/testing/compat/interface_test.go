@@ -136,6 +136,9 @@ func compareServers(t *testing.T, r release) {
 		if r.level >= 2 {
 			c.useLevel2(m)
 		}
+		if r.level >= 3 {
+			c.useLevel3(m)
+		}
 		return c
 	}
 	old, this := start(r.version), start(thisVersion)

@@ -218,6 +218,12 @@ func (c *cluster) useLevel3(m *member) {
 	}
 }
 
+// awaitLevel waits until a node reports the feature level.
+func (c *cluster) awaitLevel(m *member, level int) {
+	c.t.Helper()
+	c.awaitSetting(m, fmt.Sprintf(`"feature_level":%d,`, level))
+}
+
 func (c *cluster) awaitSetting(m *member, want string) {
 	c.t.Helper()
 	must(c.t, blackbox.Await(c.ctx, m.ID+" to have "+want, func(context.Context) error {

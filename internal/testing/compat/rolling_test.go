@@ -142,10 +142,16 @@ func upgradeFrom(t *testing.T, from release) {
 		"--bootstrap-expect", "3", "--cluster-secret-file", file("secret"), "--badger-encryption-key-file", file("key"),
 		"--snapshot-threshold", "20", "--snapshot-interval", "1s", "--trailing-logs", fmt.Sprint(trailingLogs),
 	}
+	backupKey(t, file("age"))
+	target := []string{t.TempDir(), "--key-file", file("age")}
+	if from.level >= 3 {
+		args = append(args, targetFlags(target[0])...)
+		args = append(args, "--backup-key-file", file("age.pub"))
+	}
 	c.start(old, c.Nodes, args...)
 	s := c.fill()
 	backupAt := fmt.Sprint(c.status(n1).Revision)
-	c.sett("snapshot", "save", file("full"), "--key-file", backupKey(t, file("age")))
+	c.sett("snapshot", "save", file("full"), "--key-file", file("age"))
 	c.sett("put", "later", "in the increment")
 	c.sett("snapshot", "save", file("increment"), "--since", backupAt, "--key-file", file("age"))
 
@@ -158,8 +164,14 @@ func upgradeFrom(t *testing.T, from release) {
 	checkMixed := func(upgraded, leader *member) {
 		t.Helper()
 		c.lead(leader)
-		c.refusesLevel3(upgraded, n3, from)
-		c.refusesUsersAndMembers(upgraded, n3, from)
+		c.awaitLevel(upgraded, from.level)
+		if from.level < 3 {
+			c.refusesLevel3(upgraded, n3, from)
+			c.refusesUsersAndMembers(upgraded, n3, from)
+		} else {
+			c.useLevel3(upgraded)
+			c.awaitSaved(leader, target...)
+		}
 		if from.level < 2 {
 			c.refusesLevel2(upgraded, n3, from)
 			return
@@ -193,6 +205,7 @@ func upgradeFrom(t *testing.T, from release) {
 		}
 	}
 	for _, m := range c.Nodes {
+		c.awaitLevel(m, thisLevel)
 		c.useLevel2(m)
 		c.useLevel3(m)
 	}
@@ -224,21 +237,21 @@ func upgradeFrom(t *testing.T, from release) {
 	t.Log(ledger.Counts())
 
 	c.client = this
-	c.undoOldDelete()
+	if from.level >= 3 {
+		c.awaitSaved(n1, target...)
+		c.sameContent("the target of both versions", restoredFrom(t, this, target...), s.items)
+	}
+	c.undoOldDelete(from)
 	c.sett("del", "data/first")
 	c.sett("snapshot", "restore", file("full"), file("increment"), "--key-file", file("age"))
-	restored := c.export(n3)
-	for i := range min(len(restored), len(s.items)) { // a restore gives all keys a new revision
-		restored[i].CreateRevision, restored[i].ModRevision = s.items[i].CreateRevision, s.items[i].ModRevision
-	}
-	c.sameItems("restored", restored, s.items)
+	c.sameContent("restored", c.export(n3), s.items)
 	if got := c.sett("get", "later"); got != "in the increment" {
 		t.Errorf("the key of the increment has the value %q", got)
 	}
 }
 
 // undoOldDelete takes back the delete of fill, which a release has applied.
-func (c *cluster) undoOldDelete() {
+func (c *cluster) undoOldDelete(from release) {
 	t := c.t
 	t.Helper()
 	newest := func() (r struct {
@@ -248,24 +261,30 @@ func (c *cluster) undoOldDelete() {
 		must(t, json.Unmarshal([]byte(c.sett("changes", "--match", "data/typed", "--limit", "1", "--output", "json")), &r))
 		return r
 	}
+	author := "" // level 3 adds authors and the undo window
+	if from.level >= 3 {
+		author = "admin"
+	}
 	deleted := newest()
 	c.sett("undo", fmt.Sprint(deleted.Revision), "--yes")
-	if undone := newest(); deleted.Time == "" || deleted.Author != "" || undone.Author != "admin" {
+	if undone := newest(); deleted.Time == "" || deleted.Author != author || undone.Author != "admin" {
 		t.Errorf("the release's delete is %+v, and its undo %+v", deleted, undone)
 	}
 	if got, want := c.sett("get", "data/typed"), c.sett("get", "data/typed", "--revision", fmt.Sprint(deleted.Revision-1)); got != want {
 		t.Errorf("the key has returned as %q, want %q", got, want)
 	}
-	if got := c.request(http.MethodGet, c.Nodes[0].URL+"/v1/cluster", ""); !got.Has(`"undo_window":"0s"`) {
-		t.Errorf("an upgrade has turned the undo window on: %+v", got)
+	got := c.request(http.MethodGet, c.Nodes[0].URL+"/v1/cluster", "")
+	if got.Has(`"undo_window":"0s"`) != (from.level < 3) {
+		t.Errorf("an upgrade has turned the undo window on or off: %+v", got)
 	}
 }
 
-// backupKey writes a key for encrypted backups to path, and returns path.
+// backupKey writes a key for encrypted backups to path, and its public key to path.pub. It returns path.
 func backupKey(t *testing.T, path string) string {
 	t.Helper()
 	key, err := age.GenerateX25519Identity()
 	must(t, err)
 	must(t, os.WriteFile(path, []byte(key.String()+"\n"), 0o600))
+	must(t, os.WriteFile(path+".pub", []byte(key.Recipient().String()+"\n"), 0o600))
 	return path
 }

@@ -77,6 +77,8 @@ func (r *run) newNode(i int) (*node, error) {
 	r.addModeFlags(n)
 	if !r.keysOnly {
 		n.AddFlags("--etcd-addr", n.EtcdAddr)
+	}
+	if !r.keysOnly && !r.careless {
 		n.AddFlags("--backup-target", r.backupTarget(), "--backup-interval", "1m", "--backup-keep", "2", "--backup-changes-interval", "1s")
 	}
 	if i < r.voters {
@@ -238,7 +240,7 @@ func (r *run) awaitWhole(ctx context.Context) ([]*node, error) {
 			}
 		}
 	}
-	if !r.keysOnly {
+	if !r.keysOnly && !r.careless { // the client of etcd's API has no token
 		if err := r.insistViaEtcd(ctx, "the voters to have their ids", r.checkMemberIDs); err != nil {
 			return nil, err
 		}
@@ -293,6 +295,10 @@ type mode struct {
 	// model replaces the mixed load by the traffic of etcd's robustness tests, which their model checks. The model
 	// needs an empty store and must know every write, so such a cluster has one round.
 	model bool
+	// careless replaces the load and the faults by an operator and its mistakes.
+	careless bool
+	// encrypted is set if that operator's backups are encrypted.
+	encrypted bool
 }
 
 var modes = []mode{
@@ -302,6 +308,8 @@ var modes = []mode{
 	{name: "three-tls", voters: 3, tls: true},
 	{name: "five", voters: 5},
 	{name: "five-model", voters: 5, model: true},
+	{name: "careless", voters: 3, careless: true},
+	{name: "careless-age", voters: 3, careless: true, encrypted: true},
 }
 
 func (m mode) String() string { return m.name }

@@ -41,10 +41,12 @@ const (
 	batchRequests    figure = "requests that they shared"
 )
 
-// The run itself counts these two.
+// The run itself counts these.
 const (
 	targetOutages figure = "outages of the backup target"
 	targetChecks  figure = "comparisons of the continuous backup with the cluster"
+	rehearsals    figure = "restores of a revision that status called restorable"
+	rejectedReads figure = "rejected reads of closed data"
 )
 
 var figures = []figure{

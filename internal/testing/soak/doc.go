@@ -29,6 +29,9 @@
 //   - A node gives up its data only if a fault has destroyed that data.
 //   - After the faults all nodes become ready voters again.
 //
+// The careless modes replace the load and the faults by an operator, who makes one mistake in each round. They check
+// that a revision which status calls restorable restores exactly, and that closed data never opens.
+//
 // At most one fault of a round may destroy data, and only that of one node. A fault counts only with evidence of its effect,
 // such as dropped packets, lost sectors or a node's report of corruption.
 //

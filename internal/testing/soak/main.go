@@ -170,7 +170,7 @@ type options struct {
 
 // parseOptions parses a command line. It prints errors and the help itself.
 func parseOptions(args []string) (options, error) {
-	o := options{faults: kinds, modes: modes}
+	o := options{faults: allKinds, modes: modes}
 	flags := flag.NewFlagSet("soak [flags] [-- more flags of sett serve]", flag.ContinueOnError)
 	flags.Uint64Var(&o.seed, "seed", 0, "decides the faults and their order (default: a random one)")
 	flags.DurationVar(&o.duration, "duration", 3*time.Minute, "time after which no new round begins")
@@ -191,7 +191,7 @@ func parseOptions(args []string) (options, error) {
 // arguments returns the command line that gives these options.
 func (o options) arguments() []string {
 	args := []string{"-seed", fmt.Sprint(o.seed), "-duration", o.duration.String(), "-serve-within", o.serveWithin.String(), "-binary", o.binary}
-	if !slices.Equal(o.faults, kinds) {
+	if !slices.Equal(o.faults, allKinds) {
 		args = append(args, "-faults", commas(o.faults))
 	}
 	if !slices.Equal(o.modes, modes) {

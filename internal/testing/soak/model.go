@@ -27,7 +27,9 @@ var unmodeled = []kind{restore, fullDisk, bitFlip, burst, lateRequests}
 
 // faultsOf returns the enabled faults that suit a mode.
 func (r *run) faultsOf(m mode) []kind {
-	unsuited := func(k kind) bool { return m.model && slices.Contains(unmodeled, k) }
+	unsuited := func(k kind) bool {
+		return m.model && slices.Contains(unmodeled, k) || m.careless != slices.Contains(carelessKinds, k)
+	}
 	return slices.DeleteFunc(slices.Clone(r.enabled), unsuited)
 }
 

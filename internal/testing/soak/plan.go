@@ -64,6 +64,17 @@ var (
 		kill, stop, pause, partition, powerCut, fullDisk, memory, bitFlip, ioError, membership, away, restore,
 		linkCut, latePackets, lateRequests, clockJump, revert, burst, memberCalls,
 	}
+
+	// The mistakes of the careless operator. Each has a round of its own.
+	wrongRestore  = kind{name: "wrong-restore"}
+	lostFile      = kind{name: "lost-file"}
+	foreignFile   = kind{name: "foreign-file"}
+	otherSettings = kind{name: "other-settings"}
+	wrongClocks   = kind{name: "wrong-clocks"}
+	totalLoss     = kind{name: "total-loss"}
+
+	carelessKinds = []kind{wrongRestore, lostFile, foreignFile, otherSettings, wrongClocks, totalLoss}
+	allKinds      = slices.Concat(kinds, carelessKinds)
 )
 
 // fault is one planned fault.

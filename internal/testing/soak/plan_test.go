@@ -78,7 +78,7 @@ func TestPrintedArgumentsRepeatThePlan(t *testing.T) {
 }
 
 func TestEveryModeHasRoundsEarlyAndKeepsItsShare(t *testing.T) {
-	for _, length := range []int{10, 500} {
+	for _, length := range []int{14, 500} {
 		played, sum := map[mode]int{}, 0
 		for m, rounds := range planClusters(modes) {
 			if rounds > maxRounds || m.model && rounds != 1 {
@@ -90,7 +90,7 @@ func TestEveryModeHasRoundsEarlyAndKeepsItsShare(t *testing.T) {
 			}
 		}
 		for _, m := range modes {
-			if played[m]*15 < length {
+			if played[m]*21 < length {
 				t.Errorf("%s has %d of the first %d rounds", m, played[m], length)
 			}
 		}

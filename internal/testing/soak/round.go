@@ -48,6 +48,9 @@ func (a activeFault) String() string {
 
 // playRound injects the faults of one round under load, and checks the cluster afterwards.
 func (r *run) playRound(ctx context.Context) error {
+	if r.careless {
+		return r.operator.playRound(ctx)
+	}
 	steps := planRound(r.seed, r.round, r.voters, r.faultsOf(r.mode))
 	if err := r.deleteOldKeys(ctx); err != nil {
 		return err
@@ -196,7 +199,7 @@ func (r *run) violations() error {
 		r.say("  ignored, because the machine stalled: %v", err)
 		errs = nil
 	}
-	if r.restoring == nil {
+	if r.restoring == nil && !r.careless {
 		errs = append(errs, r.load.wrongResponses())
 	}
 	return errors.Join(errs...)

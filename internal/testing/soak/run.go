@@ -55,6 +55,7 @@ type run struct {
 	leftLeases []string  // the ids of the leases that existed at the last check
 	oldLease   *lease    // only the running load uses it; nil if there is none
 	accounts   []account // of the last checked load
+	operator   *operator // only in a careless mode
 
 	// The current round.
 	round         int
@@ -127,6 +128,7 @@ func (r *run) enable() {
 		powerCut: disks, fullDisk: disks, ioError: disks, memory: cgroups, clockJump: tryClockJumps(r.binary),
 		partition: firewall, linkCut: firewall, latePackets: firewall, revert: firewall,
 	}
+	obstacles[wrongClocks] = obstacles[clockJump]
 	if r.keysOnly {
 		obstacles[lateRequests] = errors.New("-keys-only leaves out its clients")
 		obstacles[memberCalls] = errors.New("-keys-only leaves out etcd's API")
@@ -156,6 +158,10 @@ func (r *run) enableModes() {
 			r.say("SKIPPED: %s: %v", m, checker)
 		case m.model && (r.keysOnly || len(r.faultsOf(m)) == 0):
 			r.say("SKIPPED: %s: it needs etcd's API, and a fault other than %s", m, commas(unmodeled))
+		case m.careless && r.keysOnly:
+			r.say("SKIPPED: %s: -keys-only leaves out backups", m)
+		case len(r.faultsOf(m)) == 0:
+			r.say("SKIPPED: %s: it has none of the chosen faults", m)
 		default:
 			r.playable = append(r.playable, m)
 		}
@@ -198,6 +204,13 @@ func (r *run) formCluster(ctx context.Context, m mode) error {
 	if err := errors.Join(r.emptyTarget(), r.addNodes()); err != nil {
 		return err
 	}
+	if m.careless {
+		o, err := r.newOperator(ctx)
+		if err != nil {
+			return err
+		}
+		r.operator = o
+	}
 	for _, n := range r.nodes {
 		n.release()
 	}
@@ -210,6 +223,9 @@ func (r *run) formCluster(ctx context.Context, m mode) error {
 	})
 	if err := errors.Join(exits, err); err != nil || m.model {
 		return err
+	}
+	if m.careless {
+		return r.operator.setUp(ctx)
 	}
 	if err := r.writeStillKeys(ctx); err != nil {
 		return err
@@ -226,6 +242,11 @@ func (r *run) endNodes(diagnose bool) {
 		signal = syscall.SIGQUIT
 	}
 	takeDown(r.everyNode(), signal)
+	if diagnose {
+		if err := os.CopyFS(filepath.Join(r.dir, "backups"), os.DirFS(r.backupTarget())); err != nil {
+			r.say("the copy of the backup target is incomplete: %v", err)
+		}
+	}
 	for _, n := range r.everyNode() {
 		if _, err := os.Stat(n.Dir); diagnose && err == nil {
 			if err := os.CopyFS(filepath.Join(r.dir, n.ID), os.DirFS(n.Dir)); err != nil {
@@ -271,7 +292,7 @@ func (t *tally) print(w io.Writer, enabled []kind) {
 	const row = "%-14s %9v %9v\n"
 	fmt.Fprintf(w, "\n"+row, "fault", "injected", "effective")
 	injected := 0
-	for _, k := range kinds {
+	for _, k := range allKinds {
 		if why := t.skipped[k]; why != nil {
 			fmt.Fprintf(w, "%-14s SKIPPED: %v\n", k.name, why)
 		} else if slices.Contains(enabled, k) {
@@ -285,7 +306,7 @@ func (t *tally) print(w io.Writer, enabled []kind) {
 		fmt.Fprintf(w, "%-14s %9d\n", m, t.rounds[m])
 	}
 	fmt.Fprintf(w, "\nchecked: %d acknowledged writes, %d reads, %d watch events, %d increments\n", t.acked, t.reads, t.events, t.increments)
-	for _, f := range slices.Concat(figures, []figure{targetOutages, targetChecks}) {
+	for _, f := range slices.Concat(figures, []figure{targetOutages, targetChecks, rehearsals, rejectedReads}) {
 		fmt.Fprintf(w, "%9d %s\n", t.figures[f], f)
 	}
 	fmt.Fprintf(w, "etcd's model: %d operations, %d watch events, %d writes that took effect without a response\n",

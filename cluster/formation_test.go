@@ -338,6 +338,7 @@ func TestListedFormationCannotSplit(t *testing.T) {
 			for range s.rng.IntN(150) {
 				s.step()
 			}
+			s.reviveMost()
 			s.calm(listedGrace + time.Second) // within the partitions; a majority proposes only after a steady view
 			s.exchange(s.rng.IntN(40))
 		}
@@ -353,6 +354,15 @@ func TestListedFormationCannotSplit(t *testing.T) {
 	t.Logf("seeds %d to %d: a mere majority formed %d clusters while there were faults", base, base+runs-1, partial)
 	if partial < runs/20 {
 		t.Errorf("a mere majority formed %d of %d clusters while there were faults: the simulation tries too little", partial, runs)
+	}
+}
+
+// reviveMost starts most of the crashed nodes. The steps alone keep about half of all nodes down.
+func (s *sim) reviveMost() {
+	for _, id := range s.ids {
+		if n := s.nodes[id]; n.machine == nil && s.rng.IntN(8) > 0 {
+			s.start(n)
+		}
 	}
 }
 

@@ -130,7 +130,7 @@ type Token struct {
 	// Policy is the first of the token's policies. See Policies.
 	Policy    string            `json:"Policy"`
 	Hash      [sha256.Size]byte `json:"Hash"`
-	ExpiresAt time.Time         `json:"ExpiresAt"` // cluster time; zero means never
+	ExpiresAt time.Time         `json:"ExpiresAt"` // time of day; zero means never
 	// MorePolicies has the names of the other policies, one a line. It is no slice, so that tokens can be compared.
 	MorePolicies string `json:"MorePolicies,omitempty"`
 	// User is set for a user of etcd's API. It may have no policy, and etcd's rules for leases apply to it. Its Hash is
@@ -328,6 +328,6 @@ type Identity struct {
 	Name string
 	// Policy has the permissions of the token; see Union for a token with several policies. It has no meaning without a Name.
 	Policy Policy
-	// ExpiresAt is the end of the token in cluster time; zero means never.
+	// ExpiresAt is the end of the token as a time of day; zero means never.
 	ExpiresAt time.Time
 }

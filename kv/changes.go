@@ -28,7 +28,7 @@ func ParseCause(name string) Cause { return Cause(max(0, slices.Index(causeNames
 
 // Attribution says when a revision was made, and by whom.
 type Attribution struct {
-	// Time is a cluster time with millisecond resolution. It is zero if it is unknown.
+	// Time is a time of day with millisecond resolution. It is zero if it is unknown.
 	Time time.Time
 	// Approximate marks a revision that was made below feature level 3. Its Time may be up to five seconds late, and it has no
 	// Author and no Cause.
@@ -43,7 +43,7 @@ type Attribution struct {
 type Selection struct {
 	// From and To are the first and the last revision.
 	From, To Revision
-	// Since and Until are the first and the last cluster time. They replace From and To.
+	// Since and Until are the first and the last time of day. They replace From and To.
 	Since, Until time.Time
 	// A key must have one of the Prefixes, and match one of the Patterns. In a pattern, * stands for any bytes, slashes
 	// included, and a backslash makes the next byte literal.

@@ -24,7 +24,7 @@ type Item struct {
 	// created again after a delete starts at 1.
 	Version     uint64
 	ContentType string
-	// ExpiresAt is the cluster time at which the key expires, in UTC with millisecond
+	// ExpiresAt is the time of day at which the key expires, in UTC with millisecond
 	// resolution. The zero time means never.
 	ExpiresAt time.Time
 	// Lease is the lease whose end deletes the key, or 0. A key has a lease or an expiry time, never both.
@@ -86,7 +86,7 @@ type Op struct {
 	Value       []byte        // put, append
 	ContentType string        // put
 	TTL         time.Duration // put (0: never expires), touch (required)
-	ExpiresAt   time.Time     // put, instead of TTL: cluster time in whole milliseconds; a past time expires the key at once
+	ExpiresAt   time.Time     // put, instead of TTL: time of day in whole milliseconds; a past time expires the key at once
 	By          int64         // incr
 	// Previous requests the item as it was before the operation. A delete range returns the items in OpResult.Items.
 	Previous bool
@@ -363,7 +363,7 @@ type Work struct {
 }
 
 // Pin protects history from compaction: revisions from Revision on stay readable until
-// ExpiresAt, a cluster time.
+// ExpiresAt, a time of day.
 type Pin struct {
 	ID        string
 	Revision  Revision

@@ -28,7 +28,7 @@ func (s *Session) attribute(events []*kv.Event) error {
 	return s.r.fsm.Attribute(events, now.policy.Has(kv.PermissionAudit))
 }
 
-// RevisionAt returns the newest revision that was made by the cluster time at. It needs no permission.
+// RevisionAt returns the newest revision that was made by the time of day at. It needs no permission.
 func (s *Session) RevisionAt(ctx context.Context, at time.Time, o kv.ReadOptions, w *kv.Trace) (kv.Revision, error) {
 	if err := s.prepare(ctx, anyCaller, o, w); err != nil {
 		return 0, err

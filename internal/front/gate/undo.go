@@ -22,7 +22,7 @@ func (s Session) Now(ctx context.Context) (time.Time, error) {
 	return s.c.g.cfg.Store.Now(s.c.bound(ctx))
 }
 
-// RevisionAt returns the newest revision that was made by the cluster time at. It prepares another operation of the
+// RevisionAt returns the newest revision that was made by the time of day at. It prepares another operation of the
 // call, and so has no audit record of its own.
 func (s Session) RevisionAt(ctx context.Context, at time.Time, o kv.ReadOptions) (kv.Revision, error) {
 	b, unsupported := s.c.extended()

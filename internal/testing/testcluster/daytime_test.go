@@ -82,6 +82,17 @@ func (n timed) awaitSaved(at time.Time, rev kv.Revision) (chain *backups.Chain) 
 	return chain
 }
 
+// awaitRestorable returns the time up to which the status promises a restore, once that includes rev.
+func (n timed) awaitRestorable(rev kv.Revision) time.Time {
+	n.t.Helper()
+	var state kv.BackupState
+	n.cluster.until(time.Minute, "the restorable revision", func() bool {
+		state = n.Running().Replica().Status().Backup
+		return state.RestorableRevision >= rev
+	})
+	return state.RestorableTime
+}
+
 func (n timed) restore(chain *backups.Chain) {
 	n.t.Helper()
 	must(n.t, chain.WithContent(n.t.Context(), io.Discard, func(b kv.BackupFiles) error {
@@ -126,6 +137,7 @@ func TestHistoryFollowsACorrectedClock(t *testing.T) {
 				n.wantSelected(r)
 				n.wantListedAtTarget(r)
 			}
+			n.wantNear("the restorable time", n.awaitRestorable(restarted.Revision), 0)
 			if files, _ := filepath.Glob(n.cfg.BackupTarget + "/changes/*/*/*Z_" + name + "7*"); len(files) == 0 {
 				t.Error("no journal has the skew in its name")
 			}

@@ -37,11 +37,16 @@ func (r *Replica) ask(ctx context.Context, leader kv.LeaderInfo, q request) (pee
 	return r.leaders.Do(ctx, peer.Request{To: r.cluster.Target(leader.ServerID), Body: append(body, q.body...), BigAnswer: q.big})
 }
 
+// serveFollower is serveRequest for a leader that may serve clients. Its followers must not serve in its place.
+func (r *Replica) serveFollower(ctx context.Context, b []byte) (peer.Answer, error) {
+	if why := r.cluster.Displaced(); why != "" {
+		return peer.Answer{}, retryLater(kv.CodeNotReady, "the leader says: %s", why)
+	}
+	return r.serveRequest(ctx, b)
+}
+
 // serveRequest executes another node's request, if this node leads. It never forwards a request.
 func (r *Replica) serveRequest(ctx context.Context, b []byte) (a peer.Answer, err error) {
-	if why := r.cluster.Displaced(); why != "" { // its followers must not serve in its place
-		return a, retryLater(kv.CodeNotReady, "the leader says: %s", why)
-	}
 	permit, body, ok := fsm.CutPermit(b[min(1, len(b)):])
 	if !ok {
 		return a, kv.NotApplied(kv.CodeInvalidArgument, "another node sent a truncated request")

@@ -133,7 +133,7 @@ func Open(cfg Config) *Replica {
 	}
 	r.wg.Go(func() { r.freezes.watch(r.life) })
 	r.wg.Go(func() { r.rounds.Run(r.life, r.askRound) })
-	r.wg.Go(func() { cfg.Port.ServeRequests(r.serveRequest) })
+	r.wg.Go(func() { cfg.Port.ServeRequests(r.serveFollower) })
 	return r
 }
 

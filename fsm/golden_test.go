@@ -113,6 +113,22 @@ func TestAdditionsOfTheThirdLevelAreGolden(t *testing.T) {
 	checkGolden(t, "level3.golden", out)
 }
 
+func TestAdditionsOfTheFourthLevelAreGolden(t *testing.T) {
+	var out []byte
+	for _, cmd := range [][]byte{
+		EncodeRestoreAbove(1, 2, 300, [32]byte{4}), EncodeForgetReplaced(300),
+		EncodeErase(), EncodeNamedPin("undo", 3, time.Hour),
+		EncodeCorrection(time.UnixMilli(1000), time.UnixMilli(2000)), EncodeRestart(time.UnixMilli(3), time.UnixMilli(4)),
+		EncodeBackupRecord(BackupRecord{Target: "/backups"}),
+	} {
+		if level := CommandLevel(cmd); level != command.FourthLevel {
+			t.Errorf("%s needs level %d", command.Describe(cmd), level)
+		}
+		out = fmt.Appendf(out, "%x\n%s\n", cmd, command.Describe(cmd))
+	}
+	checkGolden(t, "level4.golden", out)
+}
+
 // Every later version must read the data of this one. A change of these bytes requires a new format version.
 func TestFormatsAreGolden(t *testing.T) {
 	cmd, err := EncodeTxn(goldenTxn(), 0)

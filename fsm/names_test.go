@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/base/daytime"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/integrity"
@@ -26,6 +27,7 @@ func loggedAsJSON() []any {
 	token := kv.Token{Name: "till", Policy: "shop", Hash: [32]byte{1, 2, 3}, ExpiresAt: codec.TimeOf(1_700_000_000_123)}
 	token.MorePolicies, token.User, token.Password, token.Since = "a\nb", true, "hash", 2
 	edit := kv.AccessEdit{Kind: kv.EditGrantRange, Token: "till", Policy: "shop", Rule: rule, Password: "hash", Hash: [32]byte{4}}
+	checked := CheckedChain{Full: "full", Revision: 1, Time: codec.TimeOf(2)}
 	return []any{
 		settings, policy, token, edit,
 		command.Init{ClusterID: "c-1", ClusterName: "sett", Settings: settings, EtcdID: 8},
@@ -45,6 +47,12 @@ func loggedAsJSON() []any {
 		pin{ID: "pin-7-1", Revision: 3, Expires: 4, Made: [2]uint64{7, 1}},
 		restored{ID: 1, Revision: 2, Keys: 3, SHA256: [32]byte{4}, Repeated: true, Clock: 5, Author: "ann"},
 		integrity.TermStart{Term: 1, Index: 2, Clock: 3},
+		replaced{
+			Until: 1, Set: 2, Base: 3, Compact: 4, Rev: 5, Clock: 6, Keys: 7, Live: 8, History: 9, Digest: "hash",
+			BaseClock: 10, BaseAuthor: "ann",
+		},
+		daytime.Correction{From: 1, Offset: -2, Stopped: 3},
+		checked, BackupRecord{Version: 1, Target: "/backups", Keys: "age1", Weakened: checked.Time, Checked: checked},
 	}
 }
 

@@ -200,7 +200,12 @@ func (f *FSM) PlanUndo(q kv.Undo, permit Permit, visible func(key string) bool) 
 			return filter, kv.AsError(im.State.Compacted(filter.From-1)).Restate(
 				"an undo by author does not reach back to the restore at revision %d; leave the author out", base)
 		}
-		return filter, f.timelineOf(sets.at(filter.From-1)).keeps(filter.From-1, q.Since.Location())
+		err = f.timelineOf(sets.at(filter.From-1)).keeps(filter.From-1, q.Since.Location())
+		if err == nil && q.Strict && sets.at(filter.To).Rev > filter.To {
+			err = kv.NotApplied(kv.CodePreconditionFailed, "the history after revision %d is compacted, so a strict "+
+				"undo can't tell which keys were deleted later; one that is not strict brings them back too", filter.To)
+		}
+		return filter, err
 	})
 	if err != nil {
 		return undo.Plan{}, err

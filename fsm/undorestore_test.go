@@ -77,6 +77,11 @@ func TestUndoOfARestoreKeepsEarlierAndLaterWrites(t *testing.T) {
 		last := m.mustTxn(put("new", "later"), put("rewritten", "later")).Revision
 		if compacted {
 			m.apply(EncodeCompact(last))
+			strict := onlyRevision(rev)
+			strict.Strict = true
+			if _, err := m.takeBack(strict); !errors.Is(err, kv.ErrPreconditionFailed) {
+				t.Errorf("a strict undo without the later history: %v", err)
+			}
 		}
 		m.restart()
 		m.snapshot()
@@ -91,6 +96,19 @@ func TestUndoOfARestoreKeepsEarlierAndLaterWrites(t *testing.T) {
 				t.Errorf("compacted %v: %v, skipped %q: %v", compacted, got, skipped, err)
 			}
 		}
+	}
+}
+
+func TestUndoOfARestoreKeepsLaterWritesOfTheRestoredContent(t *testing.T) {
+	t.Parallel()
+	m := newRestorable(t)
+	m.mustTxn(put("a", "mine"))
+	rev := m.restore(1, itemOf("z", "x")).Revision
+	m.mustTxn(put("a", "later"), put("z", "later"))
+	m.mustTxn(kv.Op{Kind: kv.OpDelete, Key: "a"}, put("z", "x"))
+	skipped, err := m.takeBack(onlyRevision(rev))
+	if want := []string{"z changed", "a changed"}; err != nil || !slices.Equal(skipped, want) {
+		t.Errorf("skipped %q, want %q, with the removal first: %v", skipped, want, err)
 	}
 }
 

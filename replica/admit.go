@@ -67,7 +67,8 @@ func (r *Replica) admit(ctx context.Context, c command) (release func(error), er
 // errDiskFull returns a rejection with the message msg. It names replaced data, which only an administrator discards.
 func (r *Replica) errDiskFull(msg string) error {
 	if kept := r.costs.Info().ReplacedBytes; kept > 0 {
-		msg += fmt.Sprintf("; %d MiB are kept for the undo of a restore, and sett compact now discards them", kept>>20+1)
+		msg += fmt.Sprintf("; %d MiB are kept for the undo of a restore: only if you need no undo, "+
+			"sett compact now discards them for good", kept>>20+1)
 	}
 	return kv.NotApplied(kv.CodeDiskFull, "%s", msg)
 }

@@ -64,7 +64,10 @@ func (s Session) Undo(ctx context.Context, q kv.Undo, begin func(kv.UndoResult),
 		if plan, err = b.PlanUndo(c.bound(ctx), q, &c.Trace); err != nil {
 			return err
 		}
-		return c.Hold.Keep(streamBytes + int64(plan.To-min(plan.To, plan.From))/8) // the planner may have a bit for each revision
+		if q.Author == "" {
+			return c.Hold.Keep(streamBytes)
+		}
+		return c.Hold.Keep(streamBytes + int64(plan.To-min(plan.To, plan.From))/8) // a bit for each revision
 	})
 	if err != nil {
 		c.Write = !q.DryRun

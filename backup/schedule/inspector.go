@@ -137,7 +137,7 @@ func (i *inspector) plan(ctx context.Context, before tenure) (*archive.Plan, err
 		return nil, err
 	}
 	if plan.End.Revision < before.tip.Revision {
-		return nil, &archive.GapError{After: plan.End}
+		return nil, &archive.GapError{After: plan.ShownEnd()}
 	}
 	if newest, _ := i.cfg.History.Leads(); plan.End.Revision > newest {
 		return nil, errAhead

@@ -201,9 +201,15 @@ func (s *Schedule) makeFull(ctx context.Context, unverified archive.File) (archi
 func (s *Schedule) saveFull(ctx context.Context, t *transfer, fulls []archive.File) (archive.File, error) {
 	now := s.cfg.Store.Now()
 	second := now.Truncate(time.Second)
-	if slices.ContainsFunc(fulls, func(f archive.File) bool { return f.Time.Equal(second) }) { // the name is taken
-		sleep.For(ctx, time.Second-now.Sub(second))
-		second = second.Add(time.Second)
+	// The name must follow the others. After a crash, the cluster clock can be some seconds behind the newest one.
+	const maxSetback = 15 * time.Second
+	for _, f := range fulls {
+		if !f.Time.Before(second) && f.Time.Sub(now) < maxSetback {
+			second = f.Time.Add(time.Second)
+		}
+	}
+	if second.After(now) {
+		sleep.For(ctx, second.Sub(now))
 	}
 	b, err := s.cfg.Store.Backup(ctx)
 	if err != nil {

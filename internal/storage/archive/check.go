@@ -91,6 +91,9 @@ func (c *Checker) read(ctx context.Context, a Access, f File, from Point) checke
 	}
 	base := slices.Clone(m.Ticks[:min(1, len(m.Ticks))])
 	k.manifest = manifest.Manifest{Time: m.Time, Ticks: base, SetupSum: m.SetupSum, Applied: m.Applied}
+	if f.Base == 0 {
+		k.manifest.Corrections = m.Corrections // for the times in errors
+	}
 	if m.Setup != nil {
 		k.manifest.Setup = &manifest.Setup{}
 	}
@@ -191,7 +194,10 @@ func (c *Checker) open(ctx context.Context, a Access) (*Archive, error) {
 		k, _ := c.known(f)
 		return Point{k.revision, k.manifest.Time}, &k.manifest, k.failure(a, f)
 	}
-	return &Archive{Series: a.Series, fulls: []File{full}, journals: journals, head: head}, c.visitSome(ctx, a, journals)
+	chain := &Archive{
+		Series: a.Series, fulls: []File{full}, journals: journals, head: head, corrections: start.manifest.Corrections,
+	}
+	return chain, c.visitSome(ctx, a, journals)
 }
 
 // list returns the journals from the time since on.

@@ -93,7 +93,7 @@ func (a *Archive) Plan(ctx context.Context, at time.Time) (*Plan, error) {
 	var unread error
 	for _, full := range slices.Backward(a.fulls) {
 		start, _, err := a.head(ctx, full)
-		if err != nil && !at.IsZero() && full.Time.After(at) && full != a.fulls[0] { // an older chain may do without it
+		if err != nil && !at.IsZero() && full != a.fulls[0] { // an older chain may do without it
 			unread = err
 			continue
 		}

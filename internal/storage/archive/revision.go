@@ -12,10 +12,12 @@ import (
 // PlanRevision returns the chain that ends with exactly the revision rev.
 func (a *Archive) PlanRevision(ctx context.Context, rev kv.Revision) (*Plan, error) {
 	var next kv.Revision // of the oldest full backup after rev
+	var unread error
 	for _, full := range slices.Backward(a.fulls) {
 		start, _, err := a.head(ctx, full)
-		if err != nil {
-			return nil, err
+		if err != nil { // an older chain may do without it
+			unread = err
+			continue
 		}
 		if start.Revision == rev {
 			return &Plan{Full: full, End: start, a: a}, nil
@@ -30,12 +32,17 @@ func (a *Archive) PlanRevision(ctx context.Context, rev kv.Revision) (*Plan, err
 			return nil, err
 		case p.End.Revision >= rev:
 			return p, p.endAt(ctx, rev)
+		case unread != nil:
+			return nil, unread
 		case next != 0:
 			return nil, fmt.Errorf("the target has a gap: it lacks revision %d; choose one up to %d, or from %d on",
 				rev, p.End.Revision, next)
 		}
 		return nil, fmt.Errorf("the target can't restore revision %d: its chain ends with revision %d of %s",
 			rev, p.End.Revision, p.ShownEnd().Time.Local().Format(TimeFormat))
+	}
+	if unread != nil {
+		return nil, unread
 	}
 	return nil, fmt.Errorf("the backups do not reach back to revision %d: the oldest one has revision %d", rev, next)
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/kv"
@@ -23,12 +24,16 @@ func (c *connection) announceUndo() (undoable bool) {
 		if err != nil {
 			return err
 		}
+		tight := undoSpaceWarning(nodeReports(ctx, cl))
 		const final = "this restore can't be undone, because %s; sett backup FILE saves the present data"
-		switch kept := max(info.Settings.UndoWindow, info.Settings.HistoryRetention); {
+		switch kept := replacedFor(info.Settings); {
 		case info.FeatureLevel < undoableRestoreLevel:
 			c.app.warnOf(fmt.Sprintf(final, "the cluster is below feature level 4"))
 		case kept == 0:
 			c.app.warnOf(fmt.Sprintf(final, "undo-window and history-retention are 0"))
+		case tight != "":
+			undoable = true
+			c.app.warnOf(tight)
 		case isTerminal(c.app.err): // a job stays silent
 			undoable = true
 			fmt.Fprintf(c.app.err, "sett: the replaced data stays on disk for %s, for sett undo\n", kv.FormatDuration(kept))
@@ -37,3 +42,56 @@ func (c *connection) announceUndo() (undoable bool) {
 	})
 	return undoable
 }
+
+// nodeReports returns the reports that the endpoints have collected within a few seconds. A node may occur repeatedly.
+func nodeReports(ctx context.Context, cl *client.Client) (nodes []kv.NodeReport) {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	for _, r := range cl.Survey(ctx) {
+		if r.Health != nil {
+			nodes = append(nodes, r.Health.Nodes...)
+		}
+	}
+	return nodes
+}
+
+// undoSpaceWarning names a node whose disk may be too small for the undo of a restore, or returns "".
+func undoSpaceWarning(nodes []kv.NodeReport) string {
+	const (
+		copies       = 3         // the restored keys, those that the undo writes, and the merges of both
+		reserveBytes = 256 << 20 // a node rejects writes before its disk is full
+	)
+	for _, n := range nodes {
+		if n.Status == nil {
+			continue
+		}
+		d := n.Status.Disk
+		if need := copies*d.LiveBytes + reserveBytes; d.FreeBytes < need {
+			return fmt.Sprintf("the disk of %s may be too small to undo this restore: it has %d MiB free, and both may "+
+				"need %d MiB. The replaced data is kept, so an undo can go on once there is more space",
+				shownName(n.ID), d.FreeBytes>>20, need>>20)
+		}
+	}
+	return ""
+}
+
+// warnOfShorterUndo warns if a change of the settings ends the undo of a restore sooner.
+func (c *connection) warnOfShorterUndo(ctx context.Context, cl *client.Client, change kv.SettingsChange) error {
+	if change.UndoWindow == nil && change.HistoryRetention == nil {
+		return nil
+	}
+	status, err := cl.Status(ctx)
+	if err != nil || status.Disk.ReplacedBytes == 0 {
+		return err
+	}
+	info, err := cl.Cluster(ctx)
+	kept := replacedFor(change.Apply(info.Settings))
+	if err == nil && kept < replacedFor(info.Settings) {
+		c.app.warnOf("this also erases the data that a restore has replaced, " + kv.FormatDuration(kept) +
+			" after that restore; it can't be undone afterwards")
+	}
+	return err
+}
+
+// replacedFor returns how long a cluster keeps the data that a restore replaces.
+func replacedFor(s kv.ClusterSettings) time.Duration { return max(s.UndoWindow, s.HistoryRetention) }

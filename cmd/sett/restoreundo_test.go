@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/settkv/sett/kv"
 )
 
 func TestWrongRestoreIsTakenBack(t *testing.T) {
@@ -13,6 +15,7 @@ func TestWrongRestoreIsTakenBack(t *testing.T) {
 	o.do("put later 1")
 	o.run("status", exitDone, "kept for the undo of a restore")
 	o.run("changes", exitDone, "(?s)7 .*restore.*6 .*deleted mistake")
+	o.run("settings set undo-window=2h", exitDone, "also erases")
 	o.run("undo 7 --yes --author somebody", exitOther, "leave the author out")
 	o.run("undo 7 --yes", exitDone, "1 key returned, 1 key reverted")
 	o.run("undo 6 --yes", exitDone, "1 key returned")
@@ -44,4 +47,25 @@ func TestInterruptedUndoKeepsTheReplacedData(t *testing.T) {
 	o.run("undo 5 --yes", exitOutcomeUnknown, "2 keys were undone")
 	o.do("compact now", "compact 6", "quota delete shop/")
 	o.run("undo 5 --yes", exitDone, "1 key returned")
+}
+
+func TestRestoreOfARevisionPassesOverACorruptLaterBackup(t *testing.T) {
+	t.Parallel()
+	o := newSavingOperator(t, t.TempDir())
+	o.do("put k 2")
+	o.dir = o.copyOfTarget(2)
+	cluster := o.run("snapshot list DIR", exitDone, `sett-(\S+)-\w+\.backup`)[1]
+	writeBackupFile(t, o.dir, "sett-"+cluster+"-29990101T000000Z.backup", nil)
+	o.run("restore DIR --revision 2", exitDone, "restored 1 keys")
+	o.run("restore DIR --revision 9", exitOther, "29990101T000000Z")
+}
+
+func TestRestoreWarnsIfAnUndoMayNotFit(t *testing.T) {
+	for free, want := range map[uint64]bool{500 << 20: true, 2 << 30: false} {
+		status := &kv.Status{Disk: kv.DiskStatus{LiveBytes: 300 << 20, FreeBytes: free}}
+		got := undoSpaceWarning([]kv.NodeReport{{ID: "down"}, {ID: "n2", Status: status}})
+		if strings.Contains(got, "n2") != want {
+			t.Errorf("with %d bytes free: %q", free, got)
+		}
+	}
 }

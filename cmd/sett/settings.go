@@ -89,6 +89,9 @@ func setSettings(ctx context.Context, conn *connection, cl *client.Client, args 
 	if err != nil {
 		return err
 	}
+	if err := conn.warnOfShorterUndo(ctx, cl, change); err != nil {
+		return err
+	}
 	now, err := cl.ChangeSettings(ctx, change)
 	if err != nil {
 		return err

@@ -39,7 +39,7 @@ func archiveOfDeletions(t *testing.T, dir, key string, spans ...[2]kv.Revision) 
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := &Archive{Series: Series{Target: place, Cluster: "c"}}
+	a := &Archive{Series: Series{Target: place, Cluster: "c"}, fulls: []File{{Time: time.Unix(1, 0)}}}
 	for _, span := range spans {
 		j := File{Cluster: "c", Base: span[0], Revision: span[1], Time: time.Unix(int64(span[1]), 0)}
 		m := manifest.Manifest{Time: j.Time}

@@ -112,7 +112,7 @@ func (o *operator) playRound(ctx context.Context) error {
 		return fmt.Errorf("%s: %w", k, err)
 	}
 	o.tally.injected[k]++
-	o.tally.effective[k]++ // a mistake without an effect returns an error
+	o.tally.effective[k]++ // each mistake has changed the cluster or its target
 	return nil
 }
 

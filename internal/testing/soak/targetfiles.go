@@ -16,13 +16,26 @@ import (
 
 // targetFiles returns the cluster's newest full backup, and its newest files of changes. The present must be saved.
 func (o *operator) targetFiles() (full string, changes []string, err error) {
-	// The patterns are valid.
-	fulls, _ := filepath.Glob(filepath.Join(o.backupTarget(), "sett-"+o.clusterID+"-*"+o.suffix()))
-	changes, _ = filepath.Glob(filepath.Join(o.backupTarget(), "changes", o.clusterID, "*", "*"+o.suffix()))
+	fulls := oldestFirst(filepath.Join(o.backupTarget(), "sett-"+o.clusterID+"-*"+o.suffix()))
+	changes = oldestFirst(filepath.Join(o.backupTarget(), "changes", o.clusterID, "*", "*"+o.suffix()))
 	if len(fulls) == 0 || len(changes) == 0 {
 		return "", nil, fmt.Errorf("the target has %d full backups and %d files of changes", len(fulls), len(changes))
 	}
-	return slices.Max(fulls), changes[max(0, len(changes)-4):], nil
+	return fulls[len(fulls)-1], changes[max(0, len(changes)-4):], nil
+}
+
+// oldestFirst returns the files that match a valid pattern, in the order in which they were written. The times in their
+// names may come from wrong clocks.
+func oldestFirst(pattern string) []string {
+	paths, _ := filepath.Glob(pattern)
+	written := map[string]time.Time{}
+	for _, path := range paths {
+		if info, err := os.Stat(path); err == nil {
+			written[path] = info.ModTime()
+		}
+	}
+	slices.SortStableFunc(paths, func(a, b string) int { return written[a].Compare(written[b]) })
+	return paths
 }
 
 func (o *operator) suffix() string {

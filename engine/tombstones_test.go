@@ -246,10 +246,10 @@ func TestTombstoneRangesAreBounded(t *testing.T) {
 	if cheapest := rs.list[0]; cheapest.entries != 100+maxRanges {
 		t.Errorf("the cheapest has %d entries", cheapest.entries)
 	}
-	long := strings.Repeat("k", MaxKeyBytes-10)
-	for i := range 2 * maxRangeBytes / len(long) {
+	longKey := strings.Repeat("k", MaxKeyBytes-10)
+	for i := range 2 * maxRangeBytes / len(longKey) {
 		from := fmt.Sprintf("z%04d", i)
-		rs.learn(rs.claim([]byte(from), ScanOptions{End: lastKey}), tombstoneRange{lo: from, hi: from + long, entries: 4*maxRanges + i}, 0)
+		rs.learn(rs.claim([]byte(from), ScanOptions{End: lastKey}), tombstoneRange{lo: from, hi: from + longKey, entries: 4*maxRanges + i}, 0)
 	}
 	bytes := 0
 	for _, r := range rs.list {

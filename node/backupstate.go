@@ -23,6 +23,8 @@ const (
 	// A follower looks for the leader's full backup each sharedPoll until it has seen it, and then each sharedEvery.
 	sharedPoll  = 5 * time.Second
 	sharedEvery = 10 * time.Minute
+	// sharedHandover is how long a new leader keeps its finding. By then the followers have looked for its backup.
+	sharedHandover = 30 * time.Second
 	// warnEvery is how often the log repeats a warning about the backups.
 	warnEvery = 10 * time.Minute
 )
@@ -97,7 +99,7 @@ func (m *backupMonitor) settingsWarning(record fsm.BackupRecord) string {
 	case record.Keys != "" && record.Keys != m.store.own.PublicKeys():
 		return "this node's backup-key-file is missing or differs from the cluster's keys; backups are encrypted to " +
 			"those until all members run with the same setting"
-	case unshared != nil && !leads:
+	case unshared != nil:
 		return *unshared
 	case !leads || m.store.Now().Sub(record.Weakened) > weakenedFor:
 		return ""
@@ -122,9 +124,17 @@ func (m *backupMonitor) logWarning() {
 // watchShared finds out whether this node's target is the one at which the leader saves.
 func (m *backupMonitor) watchShared(ctx context.Context) {
 	var full string
-	var next time.Time
+	var next, followed time.Time
 	misses := 0
 	for sleep.For(ctx, sharedPoll) {
+		if _, leads := m.n.consensus.Ready(); leads { // it sees its own files
+			if time.Since(followed) > sharedHandover {
+				misses = 0
+				m.unshared.Store(nil)
+			}
+			continue
+		}
+		followed = time.Now()
 		record, _ := m.n.fsm.BackupRecord()
 		if record.Checked.Full == "" || record.Checked.Full == full && time.Now().Before(next) {
 			continue
@@ -158,7 +168,7 @@ func (m *backupMonitor) lookFor(ctx context.Context, full string) (problem strin
 	if found {
 		return "", false
 	}
-	return fmt.Sprintf("this node's backup target %q lacks the leader's %s, so it is not shared; give all nodes the "+
+	return fmt.Sprintf("this node's backup target %q lacks another node's %s, so it is not shared; give all nodes the "+
 		"same bucket or network directory", m.n.cfg.BackupTarget, full), i < len(names)
 }
 

@@ -115,6 +115,8 @@ func TestUnsharedTargetIsReported(t *testing.T) {
 	c := StartWith(t, 3, seedOf(t), func(n *Node) { n.backUpTo(t.TempDir(), "") })
 	c.giveLeadTo(c.Nodes[0])
 	c.awaitBackup(c.Nodes[1], "not shared")
+	c.giveLeadTo(c.Nodes[1])
+	c.awaitBackup(c.Nodes[1], "not shared")
 }
 
 func TestFullBackupsAloneAreChecked(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 )
 
 // commandWords are subcommands that people try, and that sett snapshot may lack.
-var commandWords = strings.Fields("help status show info check create now delete rm prune")
+var commandWords = strings.Fields("help status show info check create now full delete rm prune")
 
 // fileArgument checks the arguments of a command that writes a FILE. It rejects a FILE that reads as a subcommand,
 // unless the file exists: a job may have written it. count checks the number of arguments.
@@ -26,14 +26,16 @@ func fileArgument(count cobra.PositionalArgs) cobra.PositionalArgs {
 			return count(cmd, args)
 		}
 		word := strings.ToLower(args[0])
-		advice := "see " + cmd.CommandPath() + " --help"
+		advice := ""
 		meant, rest, err := cmd.Root().Find([]string{"snapshot", word})
 		if err == nil && len(rest) == 0 {
-			advice = "there is " + meant.CommandPath()
+			advice = "; there is " + meant.CommandPath()
 		} else if !slices.Contains(commandWords, word) {
 			return count(cmd, args)
+		} else if (word == "now" || word == "full") && cmd.Flags().Lookup("now") != nil {
+			advice = "; --now saves a full backup at the backup-target"
 		}
-		return usagef("%s writes a FILE, and has no command %s; %s. For a file of that name, write ./%[2]s",
+		return usagef("%s writes a FILE, and has no command %s%s. For a file of that name, write ./%[2]s",
 			cmd.CommandPath(), args[0], advice)
 	}
 }

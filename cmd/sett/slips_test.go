@@ -62,6 +62,7 @@ func TestSubcommandIsNotTakenForAFile(t *testing.T) {
 	for line, want := range map[string]string{
 		"backup ls": "snapshot list", "backup verify": "snapshot verify", "backup restore x": "snapshot restore",
 		"backup Inspect": "snapshot inspect", "backup help": "backup --help", "export help": "export --help",
+		"backup now": "^[^-]*--now saves", "backup full": "--now saves",
 	} {
 		o.run(line, exitUsage, want)
 	}

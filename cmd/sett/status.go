@@ -47,18 +47,20 @@ On a terminal the table has the columns that fit into 100 characters. In a pipe,
 		if err := conn.printTable(nodes, survey.Table(nodes, conn.width())); err != nil || !reasons {
 			return err
 		}
-		defer conn.printRestorable(backups)
+		defer conn.printRestorable(backups, nodes)
 		defer conn.printReach(nodes)
 		return conn.printReasons(nodes)
 	})
 }
 
 // printRestorable says on standard error how far the backup target reaches, if there is one.
-func (c *connection) printRestorable(b kv.BackupState) {
+func (c *connection) printRestorable(b kv.BackupState, nodes []survey.Node) {
 	switch {
 	case b.RestorableRevision != 0:
 		fmt.Fprintf(c.app.err, "sett: restorable up to %s (revision %d)\n",
 			b.RestorableTime.Local().Format(archive.TimeFormat), b.RestorableRevision)
+	case b.Scheduled && slices.ContainsFunc(nodes, survey.Node.LeadsWithoutChecks):
+		fmt.Fprintln(c.app.err, "sett: until all nodes are upgraded, sett snapshot list TARGET says what is restorable")
 	case b.Scheduled:
 		fmt.Fprintln(c.app.err, "sett: nothing is known to be restorable from the backup target")
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"strings"
@@ -101,6 +102,9 @@ func (c *connection) undo(q kv.Undo, shown uint64, preview *kv.UndoResult) (res 
 		return err
 	})
 	_ = bar.Finish()
+	if errors.Is(err, kv.ErrPreconditionFailed) { // of --strict; it is not about the revision of one key
+		return res, &codedError{exitPrecondition, errors.New(kv.AsError(err).Msg)}
+	}
 	if err := cmp.Or(err, unprinted); err != nil {
 		return res, err
 	}

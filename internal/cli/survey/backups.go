@@ -38,3 +38,9 @@ func Backups(nodes []Node, h *kv.ClusterHealth) (state kv.BackupState, warnings 
 }
 
 func (n Node) leads() bool { return n.ID != "" && n.Leader == n.ID }
+
+// LeadsWithoutChecks reports whether n leads during an upgrade, and says nothing about the backup target.
+func (n Node) LeadsWithoutChecks() bool {
+	const checksLevel = 4
+	return n.leads() && n.FeatureLevel < checksLevel && !n.Backup.Scheduled
+}

@@ -23,6 +23,7 @@ type sourceFlags struct {
 	at, cluster string
 	revision    string
 	into        *client.Client // of the cluster that is restored; may be nil
+	rescue      bool           // as in backups.Moment
 }
 
 func (a *app) addSourceFlags(cmd *cobra.Command) *sourceFlags {
@@ -35,7 +36,7 @@ func (a *app) addSourceFlags(cmd *cobra.Command) *sourceFlags {
 
 // moment parses the flags. A duration counts back from this machine's clock, because the cluster may be lost.
 func (s *sourceFlags) moment() (m backups.Moment, err error) {
-	m = backups.Moment{Cluster: s.cluster, Into: s.into}
+	m = backups.Moment{Cluster: s.cluster, Into: s.into, Rescue: s.rescue}
 	switch {
 	case s.at != "" && s.revision != "":
 		return m, usagef("--at can't be combined with --revision")

@@ -70,6 +70,7 @@ would be added, changed and deleted. For a TARGET, or with --list, it names them
 		if err := setup.check(partial); err != nil {
 			return err
 		}
+		source.rescue = setup.with
 		chain, err := source.chainFor(conn, args)
 		if err != nil {
 			return err

@@ -69,3 +69,22 @@ func TestEmptyPolicyIsConfirmedOnATerminal(t *testing.T) {
 	o.run("policy get p", exitDone, "shop/")
 	o.onTerminal("policy put p", "y", exitDone, "allows nothing")
 }
+
+func TestWrongRestoreOnATerminalCanBeUndone(t *testing.T) {
+	t.Parallel()
+	staging := newSavingOperator(t, t.TempDir()).closed()
+	staging.do("settings set undo-window 0", "settings set max-value-bytes 1KiB", "quota set shop/ --keys 1",
+		"policy put dev --allow =read", "token create dev --policy dev", "put k staging")
+	dir := staging.copyOfTarget(2)
+
+	o := newOperator(t, dir).closed()
+	o.do("put shop/1 x", "put shop/2 x")
+	o.onTerminal("restore DIR", "y", exitDone, `because it has data.*restored keys: admin\s`)
+	o.run("undo --yes "+o.run("changes", exitDone, `\d{10,}`)[0], exitDone, "2 keys returned")
+	o.run("restore DIR --with-setup", exitDone, "(?s)not shortened.*hinder.*max-value-bytes, shop/")
+	o.run("settings get undo-window", exitDone, "24h")
+
+	open := newOperator(t, dir)
+	open.do("put heartbeat 1")
+	open.onTerminal("restore DIR", "y", exitDone, "not shortened.*SETT_TOKEN=.*restored the settings")
+}

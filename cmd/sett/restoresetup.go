@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -17,10 +16,11 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-const setupHelp = `To replace a lost cluster, start empty nodes and restore its TARGET. With --with-setup, the
-default on a terminal, its newest tokens, users, policies, quotas and settings come back
-before any key can be read. The backup's own cluster keeps what it has, and so does one
-that has revoked a token. With --keys-only, the default in a script, only keys change.`
+const setupHelp = `To replace a lost cluster, start empty nodes and restore its TARGET. With --with-setup its
+newest tokens, users, policies, quotas and settings come back before any key can be read.
+That fails in a cluster that has revoked a token. It is the default on a terminal if the
+cluster has never had a key, or if closed data would be open. With --keys-only, the default
+otherwise, only keys change.`
 
 // maxLateChanges bounds the changes of tokens and policies for which an upload pauses. A node ends one that stalls.
 const maxLateChanges = 200
@@ -56,6 +56,7 @@ type setupRestore struct {
 
 	cluster kv.ClusterInfo
 	open    bool        // the cluster needs no token
+	used    bool        // the cluster has keys, or has had some
 	plan    *setup.Plan // nil if only keys are restored
 }
 
@@ -84,73 +85,20 @@ func (r *setupRestore) prepare(chain *backups.Chain, partial bool) (remove func(
 				return err
 			}
 		}
-		if r.plan == nil && (partial || r.attended) { // a restore of some keys may fail halfway
+		if err := r.checkEncryption(ctx, cl); err != nil {
+			return err
+		}
+		if r.plan != nil {
+			r.announce()
+		} else if partial || r.attended { // a restore of some keys may fail halfway
 			r.warnIfOpen(ctx, cl, "will be")
 		}
 		return nil
 	})
 }
 
-// decide makes the plan, unless the cluster must keep its own setup.
-func (r *setupRestore) decide(ctx context.Context, cl *client.Client) (err error) {
-	origin, s := r.chain.Origin()
-	if s == nil && r.with {
-		return errNoSetup
-	} else if s == nil {
-		return nil
-	}
-	if r.cluster, err = cl.Cluster(ctx); err != nil {
-		return err
-	}
-	has, err := cl.AccessState(ctx)
-	if errors.Is(err, kv.ErrForbidden) && !r.with {
-		return r.keepOwn("your token lacks the permission auth")
-	} else if err != nil {
-		return fmt.Errorf("the setup can't be restored (--keys-only leaves it out): %w", err)
-	}
-	r.open = !has.Enabled
-	source := setup.Changes(s, time.Now())
-	if has.Enabled { // it knows the caller's token already, perhaps under another name
-		source = slices.DeleteFunc(source, func(c kv.AccessChange) bool {
-			return c.SetToken != nil && c.SetToken.Hash == kv.HashToken(r.conn.token)
-		})
-	}
-	plan := setup.NewPlan(setup.Destination{Access: has, Level: r.cluster.FeatureLevel, Keep: has.Enabled}, source)
-	switch {
-	case origin == r.cluster.ID:
-		return r.keepOwn("it has made this backup")
-	case len(has.Tokens) > 0 && !has.NeverRevoked:
-		r.conn.app.warnAbout("these tokens of the backup don't come back", missingTokens(s, has))
-		return r.keepOwn("it is not new, and may have revoked tokens of the backup")
-	case has.Enabled && len(plan.Others) > 1 && !r.with: // a deployment creates the first administrator
-		return r.keepOwn("it has other tokens; --with-setup adds those of the backup")
-	}
-	r.plan = plan
-	r.announce(s)
-	return nil
-}
-
-// keepOwn says why the setup is not restored. It fails if that would open closed data.
-func (r *setupRestore) keepOwn(why string) error {
-	text := "the cluster keeps its tokens, policies, quotas and settings, because " + why
-	if _, s := r.chain.Origin(); r.open && s.Closed {
-		return errors.New(text + ". It needs no token, so the backup's closed data would be open: " +
-			"run sett auth enable first, or give --keys-only")
-	}
-	fmt.Fprintln(r.conn.app.err, "sett: "+text)
-	return nil
-}
-
-func missingTokens(s *manifest.Setup, has kv.AccessState) (names []string) {
-	for _, t := range s.Tokens {
-		if !slices.ContainsFunc(has.Tokens, func(own kv.Token) bool { return own.Name == t.Name }) {
-			names = append(names, t.Name)
-		}
-	}
-	return names
-}
-
-func (r *setupRestore) announce(s *manifest.Setup) {
+func (r *setupRestore) announce() {
+	_, s := r.chain.Origin()
 	a := r.conn.app
 	fmt.Fprintf(a.err, "sett: the restore also brings back %s; sett undo takes back only keys\n", describeSetup(s))
 	if s.Closed && r.open {
@@ -162,10 +110,30 @@ func (r *setupRestore) announce(s *manifest.Setup) {
 	if r.open || len(r.plan.Others) > 1 {
 		a.warnAbout("these tokens of the cluster stay, and also hold for the restored keys", r.plan.Others)
 	}
+	if next := r.chain.Successor; next != "" && next != r.cluster.ID {
+		a.warnOf("the later cluster " + backups.Printable(next) + " may have revoked tokens of this backup; " +
+			"for its setup, restore it first, and then this backup with --keys-only")
+	}
+	if r.used {
+		if r.limits().Settings != s.Settings {
+			fmt.Fprintln(a.err, "sett: the cluster has data, so undo-window and history-retention are not shortened")
+		}
+		a.warnAbout("these limits and quotas of the backup can hinder sett undo; raise them before an undo",
+			setup.Obstacles(s, r.cluster.Settings))
+	}
 	a.warnOfLostTokens(s)
 	if slices.ContainsFunc(s.Tokens, func(t kv.Token) bool { return t.User }) {
 		a.warnOfOldLogins(r.cluster.FeatureLevel)
 	}
+}
+
+// limits returns the settings and quotas that the cluster gets.
+func (r *setupRestore) limits() *manifest.Setup {
+	_, s := r.chain.Origin()
+	if r.used {
+		return setup.KeepHistory(*s, r.cluster.Settings)
+	}
+	return s
 }
 
 // run calls restore, which restores the keys, and restores the setup with them.
@@ -181,13 +149,10 @@ func (r *setupRestore) run(ctx context.Context, cl *client.Client, restore func(
 	// The restore has a token of its own, so that it can go on once it has closed the cluster. The revocation of that
 	// token also marks the cluster as no longer new.
 	own, secret := newAdministrator("restore")
-	handOver := false
+	// After a wrong backup, the person has no token for sett undo.
+	handOver := r.open && r.attended && s.Closed && r.used
 	if r.open {
-		keys, _, err := cl.Count(ctx, kv.Range{}, kv.ReadOptions{})
-		if err != nil {
-			return err
-		}
-		handOver = r.attended && s.Closed && keys > 0 // after a wrong backup, the person has no token for sett undo
+		var err error
 		admin := *r.conn
 		admin.token = secret
 		if cl, err = admin.dial(); err != nil {
@@ -216,8 +181,7 @@ func (r *setupRestore) run(ctx context.Context, cl *client.Client, restore func(
 // apply changes the tokens when all keys are loaded, and none can be read yet. A restore that fails or is interrupted
 // earlier leaves them as they are, and can be repeated with the same credentials.
 func (r *setupRestore) apply(ctx context.Context, cl *client.Client, restore func(*client.Client) error) error {
-	_, s := r.chain.Origin()
-	if err := setup.Limits(ctx, cl, s); err != nil {
+	if err := setup.Limits(ctx, cl, r.limits()); err != nil {
 		return fmt.Errorf("%w; no key was restored", err)
 	}
 	if len(r.plan.Changes) > maxLateChanges {
@@ -254,8 +218,12 @@ func (r *setupRestore) warnIfOpen(ctx context.Context, cl *client.Client, verb s
 		return
 	}
 	if s != nil {
+		flags := "--with-setup"
+		if r.chain.Plan != nil {
+			flags += " --from-cluster " + backups.Printable(origin)
+		}
 		r.conn.app.warnOf("the backup's cluster required tokens and this one does not, so its closed data " + verb +
-			" open to everybody; restore all keys with --with-setup, or run sett auth enable")
+			" open to everybody; restore all keys with " + flags + ", or run sett auth enable")
 	} else if info, _ := cl.Cluster(ctx); info.ID != origin {
 		r.conn.app.warnOf("the backup brings no tokens and this cluster requires none, so its data " + verb +
 			" open to everybody; if it was closed, run sett auth enable")

@@ -58,8 +58,10 @@ func TestRestoreWithSetup(t *testing.T) {
 	s.expect("quota list"+lostAdmin, true, "/registry/pods/shop/")
 	s.expect("settings get history-retention"+lostAdmin, true, "3h")
 
+	s.expect(restoreOfLost+" --with-setup"+lostAdmin, true, "nothing to do")
+
 	s.expect("token revoke till"+lostAdmin, true, "")
-	s.expect(restoreOfLost+" --with-setup"+lostAdmin, true, "don't come back: till")
+	s.expect(restoreOfLost+" --with-setup"+lostAdmin, false, "don't come back: till")
 	list := s.expect("token list"+lostAdmin, true, "")
 	if strings.Contains(list, "till") || strings.Contains(list, "restore") {
 		t.Errorf("a revoked token is listed:\n%s", list)
@@ -74,6 +76,7 @@ func TestRestoreIntoAClusterThatItsDeploymentHasClosed(t *testing.T) {
 	job := " --token " + s.expect("token create job --policy job -o raw"+admin, true, "")
 	s.expect(restoreOfLost+" --with-setup"+job, false, "permission auth")
 	s.expect(restoreOfLost+" --with-setup"+admin, true, "same name: admin")
+	s.expect(restoreOfLost+" --with-setup"+admin, true, "nothing to do")
 	s.expect("token list"+admin, true, "till")
 	s.expect("get k"+lostAdmin, false, "token")
 	s.expect("get k", false, "token")

@@ -151,6 +151,9 @@ func TestRestoreChoosesAClusterOnlyIfThatIsPlain(t *testing.T) {
 		o.do("incr stray")
 	}
 	o.await("snapshot list DIR", "to 8")
+	o.do("backup --now")
+	o.run("restore DIR --at now", exitOther, "choose one")
+	o.run("restore DIR --with-setup --dry-run", exitDone, "would add 2, change 0 and delete 1")
 	o.run("restore DIR", exitOther, `choose one.*\(saved from [^)]* 2 keys\)`)
 	o.run("restore DIR", exitOther, `\(the running cluster, [^)]* 1 keys\)`)
 
@@ -158,5 +161,9 @@ func TestRestoreChoosesAClusterOnlyIfThatIsPlain(t *testing.T) {
 	o.run("restore DIR --from-cluster "+id, exitDone, "restored 2 keys")
 	o.do("put later 1")
 	o.await("restore DIR --dry-run", "would add 0, change 0 and delete 0")
-	o.run("snapshot verify DIR", exitOther, "choose one")
+	o.run("restore DIR --with-setup", exitOther, "restored already.*--from-cluster "+id)
+	o.run("restore DIR --revision 8", exitOther, "choose one")
+	o.run("snapshot verify DIR", exitDone, `up to revision \d{10}`)
+	o.do("changes DIR")
+	newOperator(t, o.dir).run("restore DIR --with-setup", exitDone, "restored 3 keys")
 }

@@ -39,6 +39,8 @@ type Chain struct {
 
 	// Warning is empty unless a restore of the chain is likely to lack changes that the user expects.
 	Warning string
+	// Successor is the id of a later, restored cluster at the target. It is empty if the user named the cluster.
+	Successor string
 	// Header is that of the last backup that was read.
 	Header kv.BackupHeader
 	// BeforeSwitch, if not nil, is called by Restore when all files are verified and sent. The cluster switches to the

@@ -24,7 +24,7 @@ func OpenHistory(ctx context.Context, address, cluster string, secret *backup.Se
 		return h, cmp.Or(err, fmt.Errorf("%s is no directory or bucket with scheduled backups", Printable(address)))
 	}
 	c := chooser{Moment: Moment{Cluster: cluster}, target: s.Target, secret: secret}
-	h.Archive, err = c.choose(ctx, clustersOf(fulls))
+	h.Archive, _, err = c.choose(ctx, clustersOf(fulls))
 	return h, err
 }
 

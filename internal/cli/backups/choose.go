@@ -2,6 +2,7 @@ package backups
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,9 +18,14 @@ import (
 const (
 	// emptyRevision is the revision of a cluster that has never had a key.
 	emptyRevision kv.Revision = 1
+	// restoredRevision is below the revisions of a cluster that has restored another's backup: the clock gives them.
+	restoredRevision kv.Revision = 1_000_000_000
 	// countTimeout bounds the reading of a cluster's changes, which only serves to show its number of keys.
 	countTimeout = 10 * time.Second
 )
+
+var errOnlyOwn = errors.New("nothing was restored: --with-setup replaces a lost cluster, but the target has only the " +
+	"running cluster's own backups; check its address, and that it is mounted. To restore those, give --keys-only")
 
 // chooser selects one of the clusters that have used a target.
 type chooser struct {
@@ -37,33 +43,67 @@ type candidate struct {
 }
 
 // choose returns the archive of the only cluster that the user can mean. Otherwise its error describes all.
-func (c chooser) choose(ctx context.Context, ids []string) (*archive.Archive, error) {
+// successor is as in Chain.
+func (c chooser) choose(ctx context.Context, ids []string) (a *archive.Archive, successor string, err error) {
 	named := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return !strings.HasPrefix(id, c.Cluster) })
 	if len(named) == 1 {
-		return c.open(ctx, named[0])
+		if c.Rescue && c.Cluster == "" && named[0] == c.into.id {
+			return nil, "", errOnlyOwn
+		}
+		a, err = c.open(ctx, named[0])
+		return a, "", err
 	}
 	var all []candidate
 	for _, id := range ids {
 		a, err := c.open(ctx, id)
 		if err != nil {
-			return nil, err
+			return nil, "", err
 		}
 		newest, err := a.Plan(ctx, time.Time{})
 		all = append(all, candidate{a, newest, err})
 	}
 	if len(named) == 0 {
-		return nil, fmt.Errorf("no cluster's id begins with %q; the target has:%s", c.Cluster, c.describe(ctx, all))
+		return nil, "", fmt.Errorf("no cluster's id begins with %q; the target has:%s", c.Cluster, c.describe(ctx, all))
 	}
-	own := slices.IndexFunc(all, func(o candidate) bool { return o.Cluster == c.into.id })
-	if c.Cluster == "" && own >= 0 && c.meansOwn(ctx, all[own], all) {
-		return all[own].Archive, nil
+	meant := c.meant(ctx, all)
+	if c.Cluster != "" || len(meant) != 1 {
+		return nil, "", fmt.Errorf("choose one of the target's clusters with --from-cluster:%s", c.describe(ctx, all))
 	}
-	used := slices.DeleteFunc(slices.Clone(all), c.isEmpty)
-	if c.Cluster == "" && len(used) == 1 {
-		return used[0].Archive, nil
-	}
-	return nil, fmt.Errorf("choose one of the target's clusters with --from-cluster:%s", c.describe(ctx, all))
+	return meant[0].Archive, c.successorOf(meant[0], all), nil
 }
+
+// meant returns the clusters that the user may mean.
+//
+// Clients may write to the empty replacement of a lost cluster. A restore of those few keys would pass for the rescue.
+// So the running cluster counts only if it continues the older ones.
+func (c chooser) meant(ctx context.Context, all []candidate) []candidate {
+	if c.Rescue {
+		all = slices.DeleteFunc(slices.Clone(all), c.isRunning)
+	}
+	if len(all) > 1 {
+		all = slices.DeleteFunc(slices.Clone(all), c.isEmpty)
+	}
+	if len(all) <= 1 {
+		return all
+	}
+	own := slices.IndexFunc(all, c.isRunning)
+	if own >= 0 && c.continues(ctx, all[own], all) {
+		return all[own : own+1]
+	}
+	meant := slices.DeleteFunc(slices.Clone(all), func(o candidate) bool {
+		if c.Revision == 0 {
+			return !o.followsAll(all) || !c.continues(ctx, o, all)
+		}
+		_, err := c.plan(ctx, o.Archive)
+		return err != nil && o.err == nil // an unreadable cluster may have the revision
+	})
+	if slices.ContainsFunc(meant, c.isRunning) {
+		return all
+	}
+	return meant
+}
+
+func (c chooser) isRunning(o candidate) bool { return o.Cluster == c.into.id }
 
 func (c chooser) open(ctx context.Context, id string) (*archive.Archive, error) {
 	a, err := archive.Open(ctx, archive.Series{Target: c.target, Cluster: id}, c.secret)
@@ -81,25 +121,56 @@ func (c chooser) isEmpty(o candidate) bool {
 	return o.err == nil && o.newest.End.Revision <= emptyRevision
 }
 
-// meansOwn reports whether the user plainly means the running cluster's own backups.
-//
-// Clients may write to the empty replacement of a lost cluster. A restore of those few keys would pass for the rescue.
-// So without a time, the full backup must continue the revisions of all older clusters, as it does after their restore.
-func (c chooser) meansOwn(ctx context.Context, own candidate, all []candidate) bool {
-	p, err := c.plan(ctx, own.Archive)
+// continues reports whether next has the moment, and had taken the place of all older clusters by then: it had restored
+// a backup, and it is closed if one of them was.
+func (c chooser) continues(ctx context.Context, next candidate, all []candidate) bool {
+	p, err := c.plan(ctx, next.Archive)
 	if err != nil || p.End.Revision <= emptyRevision {
 		return false
 	}
-	if !c.At.IsZero() {
-		return true
-	}
-	full, err := readHeader(ctx, c.target, p.Full.Name(), c.secret)
-	began, _ := own.Extent()
-	return err == nil && !slices.ContainsFunc(all, func(o candidate) bool {
-		first, _ := o.Extent()
-		older := o.Cluster != own.Cluster && !o.TimeOfDay(first).After(own.TimeOfDay(began))
-		return older && (o.err != nil || o.newest.End.Revision > full.Revision)
+	return !slices.ContainsFunc(all, func(o candidate) bool {
+		older := o.Cluster != next.Cluster && !o.began().After(next.began())
+		return older && (!o.precedes(p.End.Revision) || o.closed(ctx) && !next.closed(ctx))
 	})
+}
+
+// successorOf returns the id of a cluster that was restored after o, or "". It prefers the running one.
+func (c chooser) successorOf(o candidate, all []candidate) (id string) {
+	for _, next := range all {
+		switch {
+		case next.Cluster == o.Cluster:
+		case c.isRunning(next) && o.precedes(c.into.revision):
+			return next.Cluster
+		case next.err == nil && o.precedes(next.newest.End.Revision):
+			id = next.Cluster
+		}
+	}
+	return id
+}
+
+// precedes reports whether rev is of a cluster that was restored to a revision beyond those of o.
+func (o candidate) precedes(rev kv.Revision) bool {
+	return o.err == nil && rev > max(o.newest.End.Revision, restoredRevision)
+}
+
+// followsAll reports whether the other clusters had ended when o began. A clone does not follow its living original.
+func (o candidate) followsAll(all []candidate) bool {
+	began := o.began().Add(time.Second) // the name of a full backup has whole seconds
+	return !slices.ContainsFunc(all, func(other candidate) bool {
+		_, last := other.Extent()
+		return other.Cluster != o.Cluster && (other.began().After(o.began()) || other.TimeOfDay(last).After(began))
+	})
+}
+
+func (o candidate) began() time.Time {
+	first, _ := o.Extent()
+	return o.TimeOfDay(first)
+}
+
+// closed reports whether a cluster required tokens at its end, or may have.
+func (o candidate) closed(ctx context.Context) bool {
+	s, err := o.Setup(ctx)
+	return err != nil || s != nil && s.Closed
 }
 
 // describe lists the clusters with their times and their numbers of keys.

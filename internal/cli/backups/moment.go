@@ -28,6 +28,8 @@ type Moment struct {
 	Cluster string
 	// Into is a client of the cluster that the state is for. It may be nil.
 	Into *client.Client
+	// Rescue means that Into replaces a lost cluster. Only Cluster can then select its own backups.
+	Rescue bool
 }
 
 // FindMoment returns the chain that restores a moment from the target at address. It returns nil if address is a file, or has no
@@ -46,7 +48,8 @@ func FindMoment(ctx context.Context, address string, m Moment, secret *backup.Se
 		return nil, err
 	}
 	c := &Chain{secret: secret}
-	c.archive, err = chooser{Moment: m, target: t, secret: secret, into: into}.choose(ctx, clustersOf(fulls))
+	clusters := chooser{Moment: m, target: t, secret: secret, into: into}
+	c.archive, c.Successor, err = clusters.choose(ctx, clustersOf(fulls))
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,63 @@
+package main
+
+import (
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"filippo.io/age"
+
+	"github.com/settkv/sett/internal/testing/check"
+)
+
+// closed enables authentication, and returns the administrator.
+func (o operator) closed() operator {
+	token := o.run("auth enable -o raw", exitDone, `sett_\S+`)[0]
+	o.env = append(slices.Clone(o.env), "SETT_TOKEN="+token)
+	return o
+}
+
+func TestRescueNeverTakesTheReplacement(t *testing.T) {
+	t.Parallel()
+	lost := newSavingOperator(t, t.TempDir()).closed()
+	lost.do("put pw secret")
+	lost.run("restore DIR --with-setup", exitOther, "only the running cluster's own")
+	o := newSavingOperator(t, lost.copyOfTarget(2))
+	o.run("restore DIR", exitDone, `is now open.*--with-setup --from-cluster \w{8}`)
+	o.await("snapshot list DIR", `to \d{10}`)
+	o.run("restore DIR", exitOther, "choose one")
+	o.run("snapshot verify DIR --revision 2", exitDone, "up to revision 2,")
+	o.run("restore DIR --with-setup", exitDone, "restored the settings, 1 tokens")
+}
+
+func TestSecondSetupIsRejected(t *testing.T) {
+	t.Parallel()
+	right := newSavingOperator(t, t.TempDir()).closed()
+	right.do("put pw secret")
+	o := newOperator(t, right.copyOfTarget(2))
+	o.do(restoreOfLost + " --with-setup")
+	o.run("restore DIR --with-setup"+lostAdmin, exitOther, "nothing was restored.*empty data directories")
+	o.run("get k"+lostAdmin, exitDone, "second")
+}
+
+func TestEncryptedTargetIsNotRescuedIntoPlainBackups(t *testing.T) {
+	t.Parallel()
+	key, err := age.GenerateX25519Identity()
+	check.Must(t, err)
+	keys, dir := t.TempDir(), t.TempDir()
+	writeBackupFile(t, keys, "public", []byte(key.Recipient().String()))
+	writeBackupFile(t, keys, "private", []byte(key.String()))
+	lost := newOperator(t, dir, "--backup-target", dir, "--backup-key-file", filepath.Join(keys, "public"))
+	source := dir + " --key-file " + filepath.Join(keys, "private")
+	lost.await("snapshot verify "+source, "complete")
+	o := newSavingOperator(t, t.TempDir())
+	o.run("restore --with-setup "+source, exitOther, "nothing was restored.*plain text")
+	o.run("restore "+source, exitDone, "warning: .*plain text")
+}
+
+func TestStrictUndoNamesNoRevisionOfAKey(t *testing.T) {
+	t.Parallel()
+	o := newOperator(t, "")
+	o.do("put k 1", "put k 2")
+	o.run("undo 2 --strict --yes", exitPrecondition, "of its keys\n")
+}

@@ -249,7 +249,8 @@ func TestTombstoneRangesAreBounded(t *testing.T) {
 	longKey := strings.Repeat("k", MaxKeyBytes-10)
 	for i := range 2 * maxRangeBytes / len(longKey) {
 		from := fmt.Sprintf("z%04d", i)
-		rs.learn(rs.claim([]byte(from), ScanOptions{End: lastKey}), tombstoneRange{lo: from, hi: from + longKey, entries: 4*maxRanges + i}, 0)
+		rs.learn(rs.claim([]byte(from), ScanOptions{End: lastKey}),
+			tombstoneRange{lo: from, hi: from + longKey, entries: 4*maxRanges + i}, 0)
 	}
 	bytes := 0
 	for _, r := range rs.list {

@@ -96,7 +96,8 @@ func (t *timeline) filter(q *kv.Selection, visible func(key string) bool) (f mvc
 	return f, err
 }
 
-// RevisionAt returns the newest revision that was made by the time of day at. It returns compacted if the history begins later.
+// RevisionAt returns the newest revision that was made by the time of day at. It returns compacted if the history
+// begins later.
 func (f *FSM) RevisionAt(at time.Time) (kv.Revision, error) {
 	return readOne(f, func(im *mvcc.Image) (kv.Revision, error) {
 		t := f.timelineOf(im)

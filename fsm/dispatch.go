@@ -75,7 +75,8 @@ func (b *batch) applyCommand(cmd []byte, wanted bool) (Result, error) {
 		return Result{}, err
 	}
 	if c.Permitted {
-		if e := (Access{b.f.metadata.access}).CheckPermit(Permit(c.Permit), b.f.metadata.tokenTime(b.f.state.Clock)); e != nil {
+		now := b.f.metadata.tokenTime(b.f.state.Clock)
+		if e := (Access{b.f.metadata.access}).CheckPermit(Permit(c.Permit), now); e != nil {
 			return Result{Err: e}, nil //nolint:nilerr // a rejection is a result
 		}
 	}

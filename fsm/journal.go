@@ -98,7 +98,9 @@ func (f *FSM) Journal(since kv.Revision, node string) (b manifest.Backup, more b
 	}
 	j.walk = mvcc.NewWalk(since, im.Rev, f.reopen)
 	created := b.Manifest.Corrections.TimeOfDay(b.Manifest.Time)
-	j.header = kv.BackupHeader{ClusterID: f.Info().ClusterID, Node: node, CreatedAt: created, Base: since, Revision: im.Rev}
+	j.header = kv.BackupHeader{
+		ClusterID: f.Info().ClusterID, Node: node, CreatedAt: created, Base: since, Revision: im.Rev,
+	}
 	b.Backup, b.Manifest.Ticks = daytime.ShiftExpiry(j, b.Manifest.Corrections.Skew()), ticks
 	return b, !im.Newest(), nil
 }

@@ -110,7 +110,8 @@ func (t *trimmer) step() (more bool, err error) {
 	return true, t.commit(append(g.Keys, g.Blocks...), g.Bytes, g.Trimmed)
 }
 
-// removeUnused removes some keys of the data sets that are no longer kept, or whose restore has ended without an effect.
+// removeUnused removes some keys of the data sets that are no longer kept, or whose restore has ended without an
+// effect.
 func (t *trimmer) removeUnused(im *mvcc.Image) (more bool, err error) {
 	sets, err := dataSetsOf(im)
 	if err != nil {

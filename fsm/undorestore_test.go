@@ -73,7 +73,8 @@ func TestUndoOfARestoreKeepsEarlierAndLaterWrites(t *testing.T) {
 	for _, compacted := range []bool{false, true} {
 		m := newRestorable(t)
 		m.mustTxn(put("changed", "mine"), put("deleted", "mine"), put("rewritten", "mine"), put("same", "mine"))
-		rev := m.restore(1, itemOf("added", "x"), itemOf("changed", "x"), itemOf("rewritten", "x"), itemOf("same", "mine")).Revision
+		rev := m.restore(1, itemOf("added", "x"), itemOf("changed", "x"), itemOf("rewritten", "x"),
+			itemOf("same", "mine")).Revision
 		last := m.mustTxn(put("new", "later"), put("rewritten", "later")).Revision
 		if compacted {
 			m.apply(EncodeCompact(last))

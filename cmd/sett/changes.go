@@ -134,7 +134,8 @@ func historyReach(oldest kv.Revision, at time.Time) string {
 		return fmt.Sprintf("the history has the changes after revision %d", oldest)
 	}
 	ago := kv.FormatDuration(max(0, time.Since(at).Round(time.Second)))
-	return fmt.Sprintf("the history has the changes after revision %d of %s, %s ago", oldest, input.FormatTime(at.Local()), ago)
+	return fmt.Sprintf("the history has the changes after revision %d of %s, %s ago", oldest,
+		input.FormatTime(at.Local()), ago)
 }
 
 // printSummaries prints a page of changes, with a header if it has the first ones.

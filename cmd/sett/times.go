@@ -34,7 +34,8 @@ func localTime(text string, now time.Time) (time.Time, error) {
 	return p.First, err
 }
 
-// localPeriod parses a time in this machine's zone. Go takes a zone that it doesn't know for UTC, so a time that depends on it is an error.
+// localPeriod parses a time in this machine's zone. Go takes a zone that it doesn't know for UTC, so a time that
+// depends on it is an error.
 func localPeriod(text string, now time.Time) (input.Period, error) {
 	t, err := input.TimePeriod(text, now.Local())
 	elsewhere, _ := input.Time(text, now.In(time.FixedZone("", 1)))

@@ -86,8 +86,8 @@ func resume(clocks []time.Time, last time.Time, offset time.Duration) (cluster, 
 	return cluster, median
 }
 
-// medianOf sorts clocks. It returns their median and the largest difference between two of them. Of an even number of clocks, the
-// median is the lower of the two in the middle.
+// medianOf sorts clocks. It returns their median and the largest difference between two of them. Of an even number
+// of clocks, the median is the lower of the two in the middle.
 func medianOf(clocks []time.Time) (median time.Time, spread time.Duration) {
 	if len(clocks) == 0 {
 		return median, 0

@@ -45,7 +45,8 @@ func (f File) Name() string {
 	t := f.Time.UTC()
 	name := "sett-" + f.Cluster + "-" + f.stamp(fullTime)
 	if f.Base != 0 {
-		name = fmt.Sprintf("%s%s/%s-%d-%d", journalsOf(f.Cluster), t.Format(hourTime), f.stamp(journalTime), f.Base, f.Revision)
+		name = fmt.Sprintf("%s%s/%s-%d-%d", journalsOf(f.Cluster), t.Format(hourTime), f.stamp(journalTime), f.Base,
+			f.Revision)
 	}
 	if f.Setup {
 		name += "-setup"

@@ -113,6 +113,23 @@ func TestUndoOfARestoreKeepsLaterWritesOfTheRestoredContent(t *testing.T) {
 	}
 }
 
+func TestUndoOfARestoreShrinksValuesFirst(t *testing.T) {
+	t.Parallel()
+	m := newRestorable(t)
+	m.mustTxn(put("a", "long"), put("z", ""))
+	rev := m.restore(1, itemOf("a", ""), itemOf("z", "long")).Revision
+	plan, err := m.PlanUndo(onlyRevision(rev), PermitAlways, anyKey)
+	check.Must(t, err)
+	order := ""
+	check.Must(t, plan.Each(t.Context(), func(s *undo.Step) error {
+		order += s.Key
+		return nil
+	}))
+	if order != "za" {
+		t.Errorf("the keys have the order %q", order)
+	}
+}
+
 func TestUndoReachesEveryMomentBeforeRestores(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(long.Seed(t), 1))

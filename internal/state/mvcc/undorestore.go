@@ -14,10 +14,11 @@ import (
 // open returns three versions: the one before From, the one at To, and the newest one. If To is compacted, the second
 // is the oldest version after it.
 func (p *UndoPlanner) Compare(ctx context.Context, open func() (Versions, error), visit func(*undo.Step) error) error {
-	// Removals come first, so that a quota which both states satisfy does not stop the undo halfway.
-	for _, removals := range []bool{true, false} {
+	// Keys that go or shrink come first, so that a quota which both states satisfy does not stop the undo halfway.
+	for _, first := range []bool{true, false} {
 		err := EachKey(ctx, open, func(v Versions, key string, recs []*Record) error {
-			if (recs[0] == nil) != removals || !p.Key(key) {
+			shrinks := recs[0] == nil || recs[1] != nil && recs[0].Size < recs[1].Size
+			if shrinks != first || !p.Key(key) {
 				return nil
 			}
 			step, err := p.compare(v, key, recs)

@@ -87,4 +87,6 @@ func TestWrongRestoreOnATerminalCanBeUndone(t *testing.T) {
 	open := newOperator(t, dir)
 	open.do("put heartbeat 1")
 	open.onTerminal("restore DIR", "y", exitDone, "not shortened.*SETT_TOKEN=.*restored the settings")
+	open.env = append(open.env, staging.env[len(staging.env)-1]) // the administrator's token
+	open.run(restoreOfLost+" --with-setup", exitOther, "has taken a setup already")
 }

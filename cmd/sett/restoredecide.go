@@ -4,14 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
+	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/settkv/sett/backup/diff"
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/cli/backups"
 	"github.com/settkv/sett/internal/state/setup"
+	"github.com/settkv/sett/internal/storage/manifest"
 	"github.com/settkv/sett/kv"
 )
 
@@ -38,13 +42,20 @@ func (r *setupRestore) decide(ctx context.Context, cl *client.Client) error {
 	plan := setup.NewPlan(setup.Destination{Access: has, Level: r.cluster.FeatureLevel, Keep: has.Enabled}, source)
 	closes := r.open && s.Closed
 	switch {
+	case r.rescuesNothing():
+		return errors.New("nothing was restored: the backup is of a cluster without keys and tokens; check the " +
+			"target's address, and that it is mounted. To restore it anyway, give --from-cluster " +
+			backups.Printable(origin))
 	case origin == r.cluster.ID:
 		return r.keepOwn("it has made this backup", kv.AccessState{})
 	case len(has.Tokens) > 0 && !has.NeverRevoked:
 		return r.keepRevocations(ctx, cl, source, has)
+	case hasOtherSetup(has, origin):
+		return r.keepRevocations(ctx, cl, source, has)
 	case r.with && r.chain.Successor == r.cluster.ID && !r.changesNoKey(ctx, cl):
-		return errors.New("nothing was restored: this cluster was restored already, and its keys differ from the " +
-			"backup's; to replace them, add --from-cluster " + backups.Printable(origin))
+		return errors.New("nothing was restored: this cluster was restored already, and its keys differ from those " +
+			"of the cluster that it has replaced; --keys-only restores its own backups. To go back to the replaced " +
+			"cluster's keys, add --from-cluster " + backups.Printable(origin))
 	case r.with:
 	case r.used && !closes: // no undo takes back the setup of a wrong backup
 		return r.keepOwn("it has data; --with-setup adds those of the backup", has)
@@ -52,7 +63,42 @@ func (r *setupRestore) decide(ctx context.Context, cl *client.Client) error {
 		return r.keepOwn("it has other tokens; --with-setup adds those of the backup", has)
 	}
 	r.plan = plan
-	return nil
+	return r.warnOfOwnQuotas(ctx, cl)
+}
+
+// rescuesNothing reports whether a rescue has found only a cluster that was never used, as at an unmounted target.
+func (r *setupRestore) rescuesNothing() bool {
+	_, s := r.chain.Origin()
+	unused := r.chain.Plan != nil && r.chain.Plan.End.Revision <= 1 && len(s.Tokens) == 0
+	return unused && (r.with || !r.used) && !r.conn.cmd.Flags().Changed("from-cluster")
+}
+
+// restoreTokenPrefix returns the beginning of the name of the token with which a cluster's setup is restored.
+func restoreTokenPrefix(origin string) string {
+	return fmt.Sprintf("restore-%08x", crc32.ChecksumIEEE([]byte(origin)))
+}
+
+var restoreTokenName = regexp.MustCompile(`^restore-[0-9a-f]{8}-\w{8}$`)
+
+// hasOtherSetup reports whether the restore of another cluster than origin has left its token.
+func hasOtherSetup(has kv.AccessState, origin string) bool {
+	return slices.ContainsFunc(has.Tokens, func(t kv.Token) bool {
+		return restoreTokenName.MatchString(t.Name) && !strings.HasPrefix(t.Name, restoreTokenPrefix(origin))
+	})
+}
+
+// warnOfOwnQuotas names the quotas that the backup lacks. An interrupted restore of another one may have set them.
+func (r *setupRestore) warnOfOwnQuotas(ctx context.Context, cl *client.Client) error {
+	_, s := r.chain.Origin()
+	quotas, err := cl.Quotas(ctx)
+	var names []string
+	for _, own := range quotas {
+		if !slices.ContainsFunc(s.Quotas, func(q manifest.Quota) bool { return string(q.Directory) == own.Directory }) {
+			names = append(names, own.Directory)
+		}
+	}
+	r.conn.app.warnAbout("the cluster's quotas of these directories stay, although the backup lacks them", names)
+	return err
 }
 
 // readCluster sets the fields that describe the running cluster, and returns its tokens and policies.

@@ -40,6 +40,14 @@ func TestSecondSetupIsRejected(t *testing.T) {
 	o.run("get k"+lostAdmin, exitDone, "second")
 }
 
+func TestRescueRejectsAnUnusedClusterAndNamesLeftQuotas(t *testing.T) {
+	t.Parallel()
+	o := newOperator(t, newSavingOperator(t, t.TempDir()).dir)
+	flag := o.run("restore DIR --with-setup", exitOther, `without keys and tokens.*(--from-cluster \S+)`)[1]
+	o.do("quota set left/ --keys 1")
+	o.run("restore DIR --with-setup "+flag, exitDone, "backup lacks them: left/")
+}
+
 func TestEncryptedTargetIsNotRescuedIntoPlainBackups(t *testing.T) {
 	t.Parallel()
 	key, err := age.GenerateX25519Identity()
@@ -49,7 +57,8 @@ func TestEncryptedTargetIsNotRescuedIntoPlainBackups(t *testing.T) {
 	writeBackupFile(t, keys, "private", []byte(key.String()))
 	lost := newOperator(t, dir, "--backup-target", dir, "--backup-key-file", filepath.Join(keys, "public"))
 	source := dir + " --key-file " + filepath.Join(keys, "private")
-	lost.await("snapshot verify "+source, "complete")
+	lost.do("put k v")
+	lost.await("snapshot verify "+source, "up to revision 2,")
 	o := newSavingOperator(t, t.TempDir())
 	o.run("restore --with-setup "+source, exitOther, "nothing was restored.*plain text")
 	o.run("restore "+source, exitDone, "warning: .*plain text")

@@ -145,10 +145,10 @@ func (r *setupRestore) run(ctx context.Context, cl *client.Client, restore func(
 		}
 		return err
 	}
-	_, s := r.chain.Origin()
+	origin, s := r.chain.Origin()
 	// The restore has a token of its own, so that it can go on once it has closed the cluster. The revocation of that
 	// token also marks the cluster as no longer new.
-	own, secret := newAdministrator("restore")
+	own, secret := newAdministrator(restoreTokenPrefix(origin))
 	// After a wrong backup, the person has no token for sett undo.
 	handOver := r.open && r.attended && s.Closed && r.used
 	if r.open {

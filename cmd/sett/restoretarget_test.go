@@ -163,7 +163,8 @@ func TestRestoreChoosesAClusterOnlyIfThatIsPlain(t *testing.T) {
 	o.await("restore DIR --dry-run", "would add 0, change 0 and delete 0")
 	o.run("restore DIR --with-setup", exitOther, "restored already.*--from-cluster "+id)
 	o.run("restore DIR --revision 8", exitOther, "choose one")
-	o.run("snapshot verify DIR", exitDone, `up to revision \d{10}`)
+	o.run("snapshot verify DIR", exitOther, "choose one")
+	o.run("restore DIR --with-setup --at now", exitOther, "has replaced.*--keys-only")
 	o.do("changes DIR")
-	newOperator(t, o.dir).run("restore DIR --with-setup", exitDone, "restored 3 keys")
+	newOperator(t, o.dir).run("restore DIR --with-setup", exitOther, "choose one")
 }

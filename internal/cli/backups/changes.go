@@ -23,7 +23,7 @@ func OpenHistory(ctx context.Context, address, cluster string, secret *backup.Se
 	if len(fulls) == 0 {
 		return h, cmp.Or(err, fmt.Errorf("%s is no directory or bucket with scheduled backups", Printable(address)))
 	}
-	c := chooser{Moment: Moment{Cluster: cluster}, target: s.Target, secret: secret}
+	c := chooser{Moment: Moment{Cluster: cluster}, target: s.Target, secret: secret, listing: true}
 	h.Archive, _, err = c.choose(ctx, clustersOf(fulls))
 	return h, err
 }

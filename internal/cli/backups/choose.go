@@ -33,6 +33,8 @@ type chooser struct {
 	target target.Target
 	secret *backup.Secret
 	into   destination
+	// listing allows the newest cluster as a guess. A restore must not guess: that cluster may be a failed rescue.
+	listing bool
 }
 
 // candidate is a cluster at a target, with the plan of its newest state or else the error of that plan.
@@ -92,7 +94,7 @@ func (c chooser) meant(ctx context.Context, all []candidate) []candidate {
 	}
 	meant := slices.DeleteFunc(slices.Clone(all), func(o candidate) bool {
 		if c.Revision == 0 {
-			return !o.followsAll(all) || !c.continues(ctx, o, all)
+			return !c.listing || !o.followsAll(all) || !c.continues(ctx, o, all)
 		}
 		_, err := c.plan(ctx, o.Archive)
 		return err != nil && o.err == nil // an unreadable cluster may have the revision

@@ -60,6 +60,10 @@ func FindMoment(ctx context.Context, address string, m Moment, secret *backup.Se
 		return nil, inArchive(err)
 	}
 	c.Warning, err = c.checkReach(ctx, m, into)
+	if err != nil && m.Rescue && c.Successor == into.id {
+		return nil, errors.New("nothing was restored: --with-setup takes the backups of the cluster that this one " +
+			"has replaced, and they end before that time; to restore this cluster's own, give --keys-only")
+	}
 	if err != nil {
 		return nil, err
 	}

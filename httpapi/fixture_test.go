@@ -35,14 +35,15 @@ const (
 	eventStream = "text/event-stream"
 )
 
-// epoch is the cluster time at which each node starts.
+// epoch is the time of day at which each node starts.
 var epoch = time.Date(2030, 1, 2, 3, 4, 5, 678e6, time.UTC)
 
 // testSettings gives a node small limits, and a clock that starts at epoch.
 func testSettings(c *config.Config, o *node.Options) {
 	c.HistoryRetention, c.HistoryRetentionBytes = time.Hour, 0
 	c.MaxKeyBytes, c.MaxValueBytes, c.MaxRequestBytes = 64, 1<<20, 2<<20
-	o.WallClock = func() time.Time { return epoch }
+	began := time.Now()
+	o.WallClock = func() time.Time { return epoch.Add(time.Since(began)) }
 }
 
 // shared is the node of sharedFixture. It starts at its first use.

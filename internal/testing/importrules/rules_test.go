@@ -275,7 +275,7 @@ var doors = map[string]map[string]reach{
 	"golang.org/x/sync/semaphore":               {"consensus": anywhere, "replica": anywhere},
 	"golang.org/x/sys":                          {"peer": oneFile, "internal/cli/supervise": oneFile, "cmd/sett": inTests, "internal/storage/dbdir": anywhere, "internal/storage/lthash": oneFile, "internal/testing/faulttest": oneFile, "internal/testing/faultdisk": oneFile, "internal/testing/soak": anywhere, "internal/base/files": oneFile},
 	"github.com/klauspost/compress":             {"backup": anywhere, "internal/storage/table": oneFile},
-	"filippo.io/age":                            {"backup": oneFile, "internal/testing/compat": inTests, "internal/testing/faulttest": inTests, "internal/testing/soak": oneFile},
+	"filippo.io/age":                            {"backup": oneFile, "cmd/sett": inTests, "internal/testing/compat": inTests, "internal/testing/faulttest": inTests, "internal/testing/soak": oneFile},
 	"golang.org/x/time/rate":                    {"internal/cli/backups": anywhere, "internal/front/gate": oneFile},
 	"golang.org/x/term":                         {"cmd/sett": oneFile},
 	"github.com/schollz/progressbar":            {"cmd/sett": oneFile},

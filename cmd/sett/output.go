@@ -211,6 +211,7 @@ func (a *app) progressBar(what string, size int64, unit progressbar.Option) *pro
 		progressbar.OptionShowTotalBytes(size >= 0),
 		progressbar.OptionSetDescription(what),
 		progressbar.OptionThrottle(100*time.Millisecond),
+		progressbar.OptionSetSpinnerChangeInterval(0), // the library's timer reads the bar without its lock
 		progressbar.OptionClearOnFinish(),
 	)
 }

@@ -211,10 +211,10 @@ type write struct {
 }
 
 // holdWrite proposes cmd and blocks the leader's append at a step. By then the first reached followers have the
-// entry.
+// entry. A leader sends early only once, and only if it can. So holdWrite may finish a write and propose cmd again.
 func (dc *diskCluster) holdWrite(cmd string, at step, reached int) write {
 	dc.t.Helper()
-	for {
+	for misses := 0; ; {
 		w := write{l: dc.leader(), err: make(chan error, 1)}
 		w.followers = dc.followers(w.l)
 		responded := func(index uint64) func() bool {
@@ -236,8 +236,18 @@ func (dc *diskCluster) holdWrite(cmd string, at step, reached int) write {
 		}()
 		select {
 		case w.index = <-w.hold.reached:
-			dc.until("the followers have the entry", responded(w.index))
-			return w
+			arrived, began := responded(w.index), time.Now()
+			dc.until("the followers have the entry", func() bool {
+				return arrived() || misses < 2 && time.Since(began) > testPatience/2
+			})
+			if arrived() {
+				return w
+			}
+			misses++
+			dc.t.Logf("entry %d did not arrive early", w.index)
+			close(w.hold.release)
+			dc.net.Heal()
+			<-w.err
 		case <-w.err: // the leader was deposed before the append
 			close(w.hold.release) // so that the hold blocks no later append
 			dc.net.Heal()

@@ -94,8 +94,8 @@ test: ## the quick tests of every package, as a newcomer runs them
 
 # Many tests wait more than they work, so three packages run at a time. Those of real processes need the machine to themselves.
 test-long: ## all tests at their full size; some need root
-	TEST_LONG=1 $(GO) test -p 3 -timeout 20m $$($(GO) list ./... | grep -v /faulttest); others=$$?; \
-	TEST_LONG=1 $(GO) test -timeout 20m ./internal/testing/faulttest && exit $$others
+	TEST_LONG=1 $(GO) test -count=1 -p 3 -timeout 20m $$($(GO) list ./... | grep -v /faulttest); others=$$?; \
+	TEST_LONG=1 $(GO) test -count=1 -timeout 20m ./internal/testing/faulttest && exit $$others
 
 seeds: ## every seeded test with 100 seeds, a slow one with ten; SEEDS=N changes the number
 	TMPDIR="$(CHECK_TMPDIR)" bash scripts/seeds.sh

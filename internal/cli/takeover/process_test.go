@@ -199,7 +199,9 @@ func TestWaitsAndRefusesWhileWritesMayBeMissing(t *testing.T) {
 	s.start(0, 1)
 	s.expectRefusal(0, "members a2 may have acknowledged")
 	s.start(2)
-	s.expectRefusal(0, "run etcd on them again")
+	for i := range s.running { // a process that has just started has no handler for the signal to stop
+		s.expectRefusal(i, "run etcd on them again")
+	}
 	for i, p := range s.running {
 		check.Must(t, p.Stop())
 		s.write(i, member{applied: 12})

@@ -55,21 +55,8 @@ func (a *Archive) Changes(ctx context.Context, q kv.ChangesQuery, visit func([]k
 	q.Since, q.Until = span.First, span.Last
 	l := lister{a: a, q: q, matches: q.Matcher(), left: cmp.Or(q.Limit, math.MaxInt), visit: visit}
 	files := a.selectJournals(&q.Selection)
-	ctx, cancel := context.WithCancel(ctx)
-	var ahead []<-chan download
-	defer func() {
-		cancel()
-		for _, next := range ahead {
-			(<-next).close()
-		}
-	}()
-	for ; len(files) > 0 && l.left > 0; files = files[1:] {
-		for len(ahead) < min(readAhead, len(files)) {
-			ahead = append(ahead, a.fetch(ctx, files[len(ahead)]))
-		}
-		d := <-ahead[0]
-		ahead = ahead[1:]
-		if err := l.list(ctx, files[0], d); err != nil {
+	for i, d := range a.downloads(ctx, files) {
+		if err := l.list(ctx, files[i], d); err != nil || l.left == 0 {
 			return err
 		}
 	}

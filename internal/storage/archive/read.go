@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/internal/storage/manifest"
@@ -66,20 +67,12 @@ func (p *Plan) Journals() int { return len(p.parts) }
 // WriteChanges writes the plain incremental backups that continue the plan's full backup. It verifies each journal to its end.
 // After an error, the output is an incomplete chain that may look complete.
 func (p *Plan) WriteChanges(ctx context.Context, w io.Writer) error {
-	ctx, cancel := context.WithCancel(ctx)
-	var ahead []<-chan download
-	defer func() {
-		cancel()
-		for _, next := range ahead {
-			(<-next).close()
-		}
-	}()
+	files := make([]File, len(p.parts))
 	for i, part := range p.parts {
-		for _, later := range p.parts[i+len(ahead) : min(i+readAhead, len(p.parts))] {
-			ahead = append(ahead, p.a.fetch(ctx, later.File))
-		}
-		d := <-ahead[0]
-		ahead = ahead[1:]
+		files[i] = part.File
+	}
+	for i, d := range p.a.downloads(ctx, files) {
+		part := p.parts[i]
 		if d.err == nil {
 			d.err = part.copy(w, d.buffered, p.a)
 		}
@@ -100,6 +93,31 @@ type download struct {
 func (d download) close() {
 	if d.buffered != nil {
 		_ = d.file.Close() // it was only read
+	}
+}
+
+// downloads yields the index and the download of each file in order, while it opens the next ones. The caller closes
+// each download that it gets.
+func (a *Archive) downloads(ctx context.Context, files []File) iter.Seq2[int, download] {
+	return func(yield func(int, download) bool) {
+		ctx, cancel := context.WithCancel(ctx)
+		var ahead []<-chan download
+		defer func() {
+			cancel()
+			for _, next := range ahead {
+				(<-next).close()
+			}
+		}()
+		for i := range files {
+			for _, later := range files[i+len(ahead) : min(i+readAhead, len(files))] {
+				ahead = append(ahead, a.fetch(ctx, later))
+			}
+			d := <-ahead[0]
+			ahead = ahead[1:]
+			if !yield(i, d) {
+				return
+			}
+		}
 	}
 }
 

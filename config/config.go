@@ -19,8 +19,9 @@ const (
 	AuditHash  = "hash"
 )
 
-// Config holds all settings of one node, validated and with defaults filled in. Sizes are in
-// bytes. Copies share the slices, so the slices must not be modified.
+// Config holds all settings of one node. Load returns them validated and with defaults filled in,
+// and Complete does the same for a Config that a program writes itself. Sizes are in bytes. Copies
+// share the slices, so the slices must not be modified.
 type Config struct {
 	// ID is the name of the node for people and for the API.
 	ID string
@@ -145,6 +146,11 @@ type Config struct {
 	LogLevel slog.Level
 	// LogFormat is LogAuto, LogText or LogJSON.
 	LogFormat string
+
+	// fromLoad is true once the defaults are filled in, so that a zero field means zero.
+	fromLoad bool
+	// derived has the advertised addresses that no source has set, for HTTP, Raft, gossip and etcd.
+	derived [4]derivedAddr
 }
 
 // TLS has the paths of the files with this node's certificate and key, and with the authorities whose certificates clients

@@ -10,7 +10,7 @@
 // Load checks overridden values too: an unknown name or an invalid value anywhere is an error
 // that names the setting and its source.
 //
-// The package validates a configuration, but it opens no socket and no database. A Config
-// does not change after Load. Package node translates it into the configurations of the other
-// packages. No other package imports YAML, or flags for settings.
+// The package validates a configuration, but it opens no socket and no database. Package
+// node translates a Config into the configurations of the other packages.
+// No other package imports YAML, or flags for settings.
 package config

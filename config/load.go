@@ -62,15 +62,22 @@ func Load(src Sources) (*Loaded, error) {
 	if err != nil {
 		return nil, err
 	}
-	l.Config.IDIsDefault = l.Config.ID == ""
-	if c := &l.Config; c.HistoryRetention < time.Hour && l.sources["undo-window"] == defaultSource { // as in kv.SettingsChange.Apply
-		c.UndoWindow, l.sources["undo-window"] = c.HistoryRetention, "default, from history-retention"
-	}
-	if err := l.derive(machineAddrs); err != nil {
+	if err := l.deriveDefaults(); err != nil {
 		return nil, err
 	}
 	stranded := l.checkStranded(environment(src.Environ).get(defaultPrefix + "DATA_DIR"))
 	return l, cmp.Or(l.check(), l.checkTLS(), l.checkStdin(), stranded)
+}
+
+// deriveDefaults sets the defaults that depend on other settings or on the machine.
+func (l *Loaded) deriveDefaults() error {
+	c := &l.Config
+	c.fromLoad = true
+	c.IDIsDefault = c.ID == ""
+	if c.HistoryRetention < time.Hour && l.sources["undo-window"] == defaultSource { // as in kv.SettingsChange.Apply
+		c.UndoWindow, l.sources["undo-window"] = c.HistoryRetention, "default, from history-retention"
+	}
+	return l.derive(machineAddrs)
 }
 
 // DataDirAndKeyFile returns the data directory and the file of its encryption keys, as Load would. It does not check whether a
@@ -187,12 +194,8 @@ func (l *Loaded) check() error {
 		l.warn("gossip-key", "is deprecated: it serves as the cluster secret; use cluster-secret or cluster-secret-file")
 		c.ClusterSecrets, l.sources["cluster-secret"] = c.gossipSecrets, "from gossip-key"
 	}
-	for _, a := range []struct{ name, addr string }{{"raft-addr", c.RaftAddr}, {"gossip-addr", c.GossipAddr}} {
-		if !IsLoopback(a.addr) && len(c.ClusterSecrets) == 0 && c.ClusterSecretFile == "" && !c.Insecure {
-			return l.conflict(a.name, "is open to other machines, and without a cluster secret they could read and change all data: "+
-				"make a secret with `sett secret new --file cluster.secret`, copy the file to all nodes, and set cluster-secret-file to its path; "+
-				"or set insecure to true if you trust everybody in this network")
-		}
+	if err := l.checkOpenPorts(); err != nil {
+		return err
 	}
 	_, dataInStore := files.Within(c.Badger.Path, c.DataDir)
 	switch {
@@ -233,6 +236,19 @@ func (l *Loaded) check() error {
 		l.warn("badger.value_threshold", "%d is raised to %d: values stay inside the LSM tree, where they are safe", asked, MinValueThreshold)
 		l.sources["badger.value_threshold"] += fmt.Sprintf(", raised from %d", asked)
 		c.Badger.ValueThreshold = MinValueThreshold
+	}
+	return nil
+}
+
+// checkOpenPorts rejects ports between nodes that other machines could use without a secret.
+func (l *Loaded) checkOpenPorts() error {
+	c := &l.Config
+	for _, a := range []struct{ name, addr string }{{"raft-addr", c.RaftAddr}, {"gossip-addr", c.GossipAddr}} {
+		if !IsLoopback(a.addr) && len(c.ClusterSecrets) == 0 && c.ClusterSecretFile == "" && !c.Insecure {
+			return l.conflict(a.name, "is open to other machines, and without a cluster secret they could read and change all data: "+
+				"make a secret with `sett secret new --file cluster.secret`, copy the file to all nodes, and set cluster-secret-file to its path; "+
+				"or set insecure to true if you trust everybody in this network")
+		}
 	}
 	return nil
 }

@@ -34,6 +34,9 @@ func (l *Loaded) KeepID(stored string) {
 	}
 }
 
+// derivedAddr is an advertised address, with the address to listen on from which it was derived.
+type derivedAddr struct{ bind, advertise string }
+
 // derive sets the defaults that depend on the machine: the node's name and its advertised
 // addresses. interfaces returns the machine's own addresses.
 func (l *Loaded) derive(interfaces func() ([]netip.Addr, error)) error {
@@ -48,7 +51,7 @@ func (l *Loaded) derive(interfaces func() ([]netip.Addr, error)) error {
 		}
 		c.ID, l.sources["id"] = id, "default, the host name"
 	}
-	for _, a := range []struct {
+	for i, a := range []struct {
 		bind      string
 		advertise *string
 		name      string
@@ -58,12 +61,15 @@ func (l *Loaded) derive(interfaces func() ([]netip.Addr, error)) error {
 		{c.GossipAddr, &c.GossipAdvertise, "gossip"},
 		{c.EtcdAddr, &c.EtcdAdvertise, "etcd"},
 	} {
+		if old := c.derived[i]; *a.advertise == old.advertise && a.bind != old.bind {
+			*a.advertise = ""
+		}
 		if *a.advertise != "" || a.bind == "" {
 			continue
 		}
 		host, port, err := net.SplitHostPort(a.bind)
 		if err != nil {
-			return err
+			return l.conflict(a.name+"-addr", "must be host:port: %v", err)
 		}
 		from := "default, from " + a.name + "-addr"
 		if isWildcard(host) {
@@ -73,6 +79,7 @@ func (l *Loaded) derive(interfaces func() ([]netip.Addr, error)) error {
 			from += ", a wildcard"
 		}
 		*a.advertise = net.JoinHostPort(host, port)
+		c.derived[i] = derivedAddr{bind: a.bind, advertise: *a.advertise}
 		l.sources[a.name+"-advertise"] = from
 	}
 	return nil

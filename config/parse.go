@@ -35,12 +35,13 @@ type binding struct {
 	list bool
 	// set parses texts into the field. A list accepts any number of texts, any other setting
 	// exactly one.
-	set   func(*Config, []string) error
-	clear func(*Config)
-	show  func(*Config) string
+	set    func(*Config, []string) error
+	isZero func(*Config) bool
+	clear  func(*Config)
+	show   func(*Config) string
 }
 
-func bind[T any](t valueType[T], field func(*Config) *T) binding {
+func bind[T comparable](t valueType[T], field func(*Config) *T) binding {
 	return binding{
 		kind: t.kind,
 		set: func(c *Config, raw []string) (err error) {
@@ -50,8 +51,9 @@ func bind[T any](t valueType[T], field func(*Config) *T) binding {
 			*field(c), err = t.parse(raw[0])
 			return err
 		},
-		clear: func(c *Config) { *field(c) = *new(T) },
-		show:  func(c *Config) string { return t.format(*field(c)) },
+		isZero: func(c *Config) bool { return *field(c) == *new(T) },
+		clear:  func(c *Config) { *field(c) = *new(T) },
+		show:   func(c *Config) string { return t.format(*field(c)) },
 	}
 }
 
@@ -63,7 +65,8 @@ func bindList[T any](t valueType[T], field func(*Config) *[]T) binding {
 			*field(c), err = parseList(t, strings.Join(raw, ","))
 			return err
 		},
-		clear: func(c *Config) { *field(c) = nil },
+		isZero: func(c *Config) bool { return len(*field(c)) == 0 },
+		clear:  func(c *Config) { *field(c) = nil },
 		show: func(c *Config) string {
 			items := make([]string, 0, len(*field(c)))
 			for _, v := range *field(c) {

@@ -1,5 +1,6 @@
-// Package node assembles one Sett process from a configuration. Only this package decides the order in which the parts
-// start and stop.
+// Package node runs a node of Sett in this process. Open starts it, also with zero values, and package client uses it.
+//
+// Only this package decides the order in which the parts of a node start and stop.
 //
 // Start: check the format of the data directory without writing to it, lock it, listen, open the log store, the data store and
 // the state machine, and check that they fit each other (a node whose log lost entries never votes again under its old

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/tls"
@@ -8,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,6 +22,7 @@ import (
 	"github.com/settkv/sett/httpapi"
 	"github.com/settkv/sett/internal/base/files"
 	"github.com/settkv/sett/internal/base/login"
+	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/front/etcdapi"
 	"github.com/settkv/sett/internal/front/tracing"
 	"github.com/settkv/sett/kv"
@@ -29,8 +32,9 @@ import (
 	"github.com/settkv/sett/snapshot"
 )
 
-// Options configure a node in addition to its config.Config. Only Logger is required.
+// Options configure a node in addition to its config.Config. The zero value is valid.
 type Options struct {
+	// Logger defaults to slog.Default().
 	Logger  *slog.Logger
 	Version string
 	// Exit, if not nil, is called when the node has failed, before the process can do anything else. It should end the
@@ -138,8 +142,12 @@ type Node struct {
 }
 
 // Open starts a node and returns once it listens. The node may not be ready yet. ctx bounds only the start. If Open
-// fails, it stops all parts again.
+// fails, it stops all parts again. Zero fields of cfg get their defaults; see config.Complete.
 func Open(ctx context.Context, cfg config.Config, opts Options) (*Node, error) {
+	cfg, opts, err := complete(cfg, opts)
+	if err != nil {
+		return nil, err
+	}
 	n := &Node{cfg: cfg, opts: opts, log: opts.Logger.With("id", cfg.ID), network: opts.Network, metrics: newMetrics()}
 	n.done, n.restart = make(chan struct{}), make(chan struct{})
 	if n.network == nil {
@@ -150,6 +158,21 @@ func Open(ctx context.Context, cfg config.Config, opts Options) (*Node, error) {
 		return nil, adviseOwner(err, cfg.DataDir)
 	}
 	return n, nil
+}
+
+// WaitReady blocks until the node serves reads and writes, as /readyz reports it. If ctx ends or the node stops first,
+// the error says why the node is not ready.
+func (n *Node) WaitReady(ctx context.Context) error {
+	for {
+		checks := n.Replica().Ready()
+		i := slices.IndexFunc(checks, func(c kv.Check) bool { return !c.OK })
+		if i < 0 {
+			return nil
+		}
+		if checks[i].Name == "running" || !sleep.For(ctx, 20*time.Millisecond) {
+			return &kv.Error{Code: kv.CodeNotReady, Msg: checks[i].Detail, Err: cmp.Or(n.Err(), ctx.Err())}
+		}
+	}
 }
 
 // RecoveryToken returns the token that may do everything in a cluster with this secret.

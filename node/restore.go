@@ -20,6 +20,10 @@ const restoreName = "restoring"
 // If its settings name more members, it serves once a majority of them has joined it.
 // If RestoreOffline fails, the directory and badger.path stay empty.
 func RestoreOffline(ctx context.Context, cfg config.Config, opts Options, b kv.BackupFiles) (res kv.Restored, err error) {
+	cfg, opts, err = complete(cfg, opts)
+	if err != nil {
+		return res, err
+	}
 	dir := cfg.DataDir
 	if err := checkFormat(dir); err != nil {
 		return res, err

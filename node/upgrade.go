@@ -55,6 +55,10 @@ type Upgraded struct {
 // The old data stays usable until the new data is complete, and is never deleted. After a crash, Upgrade can be run again.
 // It changes nothing in a directory that has the current format.
 func Upgrade(ctx context.Context, cfg config.Config, opts UpgradeOptions) (res Upgraded, err error) {
+	cfg, opts.Options, err = complete(cfg, opts.Options)
+	if err != nil {
+		return res, err
+	}
 	lock := lockExisting
 	if (&dataDir{root: cfg.DataDir}).has(identityName) {
 		lock = openDataDir // a copy, and the old data of an earlier upgrade, may lack the lock file

@@ -213,6 +213,7 @@ var oursInTests = map[string][]string{
 	"internal/storage/table":       {"internal/testing/badgertest"},
 	"internal/storage/supervisor":  {"internal/testing/badgertest"},
 	"internal/storage/dbdir":       {"internal/testing/badgertest"},
+	"node":                         {"client"},
 	"engine":                       {"internal/testing/crash"},
 	"raftstore":                    {"internal/testing/crash"},
 	"snapshot":                     {"internal/testing/crash"},

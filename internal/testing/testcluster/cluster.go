@@ -108,6 +108,7 @@ func launch(t testing.TB, n int, seed uint64, setUp func(*Node)) *Cluster {
 		cfg.HTTPAddr, cfg.HTTPAdvertise = id+":80", id+":80"
 		cfg.RaftAddr, cfg.RaftAdvertise = id+":70", id+":70"
 		cfg.GossipAddr, cfg.GossipAdvertise = gossip[i], gossip[i]
+		cfg.Insecure = true // the network is simulated
 		cfg.BootstrapExpect, cfg.Join = n, gossip
 		cfg.ReplaceAfter = 500 * time.Millisecond
 		cfg.SnapshotThreshold, cfg.TrailingLogs, cfg.SnapshotInterval = 200, 100, time.Second

@@ -41,8 +41,7 @@ func Open(dir string, change ...func(*config.Config, *node.Options)) (*node.Node
 	const anyPort, soon = "127.0.0.1:0", 2 * time.Millisecond
 	cfg := loaded.Config
 	cfg.ID, cfg.DataDir, cfg.BootstrapExpect = "n1", dir, 1
-	cfg.HTTPAddr, cfg.HTTPAdvertise, cfg.RaftAddr, cfg.RaftAdvertise = anyPort, anyPort, anyPort, anyPort
-	cfg.GossipAddr, cfg.GossipAdvertise = anyPort, anyPort
+	cfg.HTTPAddr, cfg.RaftAddr, cfg.GossipAddr = anyPort, anyPort, anyPort
 	cfg.Badger.MemTableBytes = 8 << 20
 	opts := node.Options{
 		Logger: slog.New(slog.DiscardHandler), Version: "test", HeartbeatTimeout: 20 * time.Millisecond,

@@ -1,0 +1,25 @@
+package node
+
+import (
+	"cmp"
+	"log/slog"
+
+	"github.com/settkv/sett/config"
+)
+
+// complete gives the zero values of a program's settings their defaults, and logs the warnings about the others.
+func complete(cfg config.Config, opts Options) (config.Config, Options, error) {
+	opts.Logger = cmp.Or(opts.Logger, slog.Default())
+	loaded, err := config.Complete(cfg)
+	if err != nil {
+		return cfg, opts, err
+	}
+	if cfg.ID == "" {
+		loaded.KeepID(StoredID(loaded.Config.DataDir))
+	}
+	FitDefaults(loaded)
+	for _, w := range loaded.Warnings {
+		opts.Logger.Warn("setting", "warning", w)
+	}
+	return loaded.Config, opts, nil
+}

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -154,11 +155,8 @@ func TestConnectionAfterRejection(t *testing.T) {
 		simulate(t, f.store.node, func(t *testing.T, s *simulation) {
 			s.store.onTxn = f.store.onTxn
 			s.start(t)
-			tr, dials := s.http2(), 0
-			tr.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
-				dials++
-				return s.client.DialContext(ctx, network, addr)
-			}
+			tr := s.http2()
+			dials := countDials(tr, s.client.DialContext)
 			defer tr.CloseIdleConnections()
 			do := func(how, target string, headers []string, body io.Reader) (int, string) {
 				method, path, _ := strings.Cut(target, " ")
@@ -198,11 +196,23 @@ func TestConnectionAfterRejection(t *testing.T) {
 					t.Fatalf("%s: the next request on the connection: %d %s", how, status, b)
 				}
 			}
-			if dials != 1 {
-				t.Errorf("%d connections were needed", dials)
+			if dials.Load() != 1 {
+				t.Errorf("%d connections were needed", dials.Load())
 			}
 		})
 	})
+}
+
+// countDials makes tr connect with dial, and only if it has no usable connection. Go's transport hands a new connection
+// of HTTP/2 to the first request before it pools it. Without a limit, the second request can miss it and dial again.
+func countDials(tr *http.Transport, dial func(context.Context, string, string) (net.Conn, error)) *atomic.Int64 {
+	dials := new(atomic.Int64)
+	tr.MaxConnsPerHost = 1
+	tr.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		dials.Add(1)
+		return dial(ctx, network, addr)
+	}
+	return dials
 }
 
 // sendRejected sends c over HTTP/1.1, in a random one of the ways in which clients send a body, and returns the response. It

@@ -1,12 +1,10 @@
 package httpapi_test
 
 import (
-	"context"
 	"net"
 	"net/http"
 	"os"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"github.com/settkv/sett/kv"
@@ -71,11 +69,7 @@ func TestConsoleLoadsOnOneHTTP2Connection(t *testing.T) {
 		t.Fatal(err)
 	}
 	addr, c := sharedFixture(t, withConsole, locked).listen(t), http2Client(t)
-	var dials atomic.Int64
-	c.Transport.(*http.Transport).DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
-		dials.Add(1)
-		return new(net.Dialer).DialContext(ctx, network, addr)
-	}
+	dials := countDials(c.Transport.(*http.Transport), new(net.Dialer).DialContext)
 	for i, file := range files {
 		if got := fetch(t, c, "GET http://"+addr+"/console/"+file.Name(), "", browserAccept); got != http.StatusOK || dials.Load() != 1 {
 			t.Fatalf("file %d of %d, %s: status %d on connection %d", i+1, len(files), file.Name(), got, dials.Load())

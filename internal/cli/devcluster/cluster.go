@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -48,6 +49,12 @@ type cluster struct {
 	signals <-chan os.Signal // the first stops the nodes, the second kills them
 	procs   []*process       // those that have not been received from exits
 	exits   chan *process    // receives each process once, after it has ended
+
+	options  Options
+	dir      string
+	plan     clusterPlan
+	listener net.Listener  // may be nil
+	requests chan net.Conn // nil until the cluster has an id
 }
 
 type process struct {
@@ -96,9 +103,11 @@ func Run(ctx context.Context, o Options) (err error) {
 	fmt.Fprintf(o.Out, "Starting a cluster of %s in %s (%s)\n", countNodes(len(plan.Nodes)), dir, kept)
 
 	c := &cluster{out: o.Out, signals: signals, exits: make(chan *process, len(plan.Nodes))}
+	c.options, c.dir, c.plan = o, dir, plan
 	defer func() { err = cmp.Or(err, c.stop()) }()
+	defer c.stopListening()
 	for _, n := range plan.Nodes {
-		if err := c.start(n, plan, dir, o); err != nil {
+		if err := c.start(n); err != nil {
 			return err
 		}
 	}
@@ -116,7 +125,8 @@ func countNodes(n int) string {
 	return strconv.Itoa(n) + " nodes"
 }
 
-func (c *cluster) start(n node, plan clusterPlan, dir string, o Options) error {
+func (c *cluster) start(n node) error {
+	o, dir, plan := c.options, c.dir, c.plan
 	p := &process{node: n, log: filepath.Join(dir, n.ID+".log")}
 	var err error
 	if p.client, err = client.New(client.Config{Endpoints: []string{n.url()}, Timeout: time.Second}); err != nil {
@@ -169,9 +179,12 @@ func (c *cluster) form(ctx context.Context) (bool, error) {
 		case p := <-c.exits:
 			c.ended(p)
 			return false, fmt.Errorf("%s stopped while starting (%s)", p.ID, p.end())
+		case conn := <-c.requests: // a node that an interrupted rolling restore has removed is never ready
+			c.serve(conn)
 		case <-tick:
 		}
 		progress, all := c.poll(ctx)
+		c.listen()
 		if all {
 			return true, nil
 		}
@@ -266,6 +279,8 @@ func (c *cluster) watch(ctx context.Context) error {
 			if len(c.procs) == 0 {
 				return errors.New("no node is left; see their logs")
 			}
+		case conn := <-c.requests:
+			c.serve(conn)
 		case <-tick:
 			if now := c.leader(ctx); now != "" && now != leader {
 				leader = now

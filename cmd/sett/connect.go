@@ -36,6 +36,8 @@ type connection struct {
 
 	// limit is the value of --timeout. dial sets it.
 	limit time.Duration
+	// beforeSwitch, if not nil, is called before a restore replaces all data.
+	beforeSwitch func(context.Context) error
 }
 
 // connectionFlags adds the flags of a client command to cmd. Their defaults come from the

@@ -21,7 +21,9 @@ import (
 
 func (a *app) snapshotCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "snapshot", Short: "Back up and restore the data of a running cluster"}
-	cmd.AddCommand(a.snapshotSaveCommand(), a.snapshotListCommand(), a.snapshotInspectCommand(), a.snapshotVerifyCommand(), a.snapshotRestoreCommand(), a.snapshotRollingCommand())
+	cmd.AddCommand(a.snapshotSaveCommand(), a.snapshotListCommand(), a.snapshotInspectCommand(), a.snapshotVerifyCommand(),
+		notRolling(a.snapshotRestoreCommand(), "rolling"), notRolling(a.snapshotRollingCommand(), "restore"),
+		a.snapshotRollingRestoreCommand())
 	return cmd
 }
 
@@ -34,7 +36,7 @@ func (a *app) backupCommand() *cobra.Command {
 
 // restoreCommand is sett restore, a shorter name of sett snapshot restore.
 func (a *app) restoreCommand() *cobra.Command {
-	cmd := a.snapshotRestoreCommand()
+	cmd := notRolling(a.snapshotRestoreCommand(), "rolling")
 	cmd.Short += " (same as snapshot restore)"
 	return cmd
 }

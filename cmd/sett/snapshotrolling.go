@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/backups"
+	"github.com/settkv/sett/internal/cli/rolling"
 )
 
 func (a *app) snapshotRollingCommand() *cobra.Command {
@@ -23,17 +25,18 @@ followers first, the leader last. All are of the same revision. Each is verified
 command fails if the content of two nodes differs.
 
 The files are called NODE-REVISION.backup. With --keep the oldest ones beyond N for each
-node are deleted.
+node are deleted. sett snapshot rolling-restore DIR restores the newest.
 
 This command connects to every node. If it can't reach their advertised addresses, as on the
-host of containers, name all nodes in --endpoints. The token needs the permission snapshots.
-With the permission members too, the command pins the revision; otherwise it must finish
-within the history's retention.`,
+host of containers, give --compose or name all nodes in --endpoints. The token needs the
+permission snapshots. With the permission members too, the command pins the revision;
+otherwise it must finish within the history's retention.`,
 		Args: cobra.ExactArgs(1),
 	}
 	conn := a.connectionFlags(cmd)
 	cmd.Flags().IntVar(&keep, "keep", 0, "keep only the newest N backups of each node (default all)")
 	config.DeclareDefault(cmd.Flags(), "keep", "all", "unlimited") // --keep none does not mean all
+	compose := cmd.Flags().Bool("compose", false, composeUsage)
 	secrets := addSecretFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		secret, err := secrets.secret()
@@ -49,6 +52,11 @@ within the history's retention.`,
 		dir, err := input.Path(args[0])
 		if err != nil {
 			return err
+		}
+		if *compose {
+			if _, err := conn.openCompose(); err != nil {
+				return err
+			}
 		}
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return err
@@ -67,6 +75,37 @@ within the history's retention.`,
 			}
 			return conn.printTable(done, table)
 		})
+	}
+	return cmd
+}
+
+const composeUsage = "the nodes are the services of the Docker Compose project in this directory"
+
+// openCompose finds the nodes of a Compose project. Their published ports replace the default endpoint.
+func (c *connection) openCompose() (*rolling.Compose, error) {
+	project, err := rolling.OpenCompose(c.cmd.Context(), c.app.getenv("COMPOSE"), c.app.environ)
+	if err != nil {
+		return nil, fmt.Errorf("--compose: %w", err)
+	}
+	published := project.Endpoints()
+	named := c.context != "" || len(c.flags.Endpoints)+len(c.app.environProfile().Endpoints) > 0
+	switch {
+	case !named && len(published) == 0:
+		return nil, usagef("--compose: no node of the project publishes port 8080; give --endpoints")
+	case !named, len(c.endpoints) == 1 && slices.Contains(published, c.endpoints[0]):
+		c.endpoints = published
+	}
+	return project, nil
+}
+
+// notRolling rejects sett restore rolling and sett snapshot rolling restore, unless a file has the name of that word.
+func notRolling(cmd *cobra.Command, word string) *cobra.Command {
+	count := cmd.Args
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if len(args) > 0 && args[0] == word && backups.Stat(word) == nil {
+			return usagef("a rolling restore is sett snapshot rolling-restore; for a path, write ./%s", word)
+		}
+		return count(cmd, args)
 	}
 	return cmd
 }

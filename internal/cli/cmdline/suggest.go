@@ -14,6 +14,8 @@ import (
 	"github.com/settkv/sett/internal/cli/advice"
 )
 
+const rollingRestore = "snapshot rolling-restore"
+
 // ForeignCommands maps the commands of etcdctl, consul, vault and redis-cli to those of Sett that do the same.
 var ForeignCommands = map[string]string{
 	"member": "members", "member add": "join", "member remove": "remove", "member promote": "promote", "nodes": "members",
@@ -28,6 +30,8 @@ var ForeignCommands = map[string]string{
 	"login": "context set", "config": "context", "keygen": "secret new", "tls": "cert", "kv": "get",
 	"read": "get", "cat": "get", "write": "put", "keys": "ls", "scan": "ls", "range": "ls", "decr": "incr", "versions": "history",
 	"revert": "undo", "rollback": "undo", "undelete": "undo",
+	"rolling restore": rollingRestore, "restore-rolling": rollingRestore, "snapshot restore-rolling": rollingRestore,
+	"rolling-snapshot": "snapshot rolling", "rolling-backup": "snapshot rolling",
 }
 
 // foreignFlags maps the flags of those tools to the flags of Sett that may do the same, the best first.
@@ -153,8 +157,13 @@ func withFlagAdvice(cmd *cobra.Command, err error) error {
 func suggestFlag(cmd *cobra.Command, e *pflag.NotExistError) string {
 	// Consul's flags have one dash, as in -recurse and -token=T.
 	typed, _, _ := strings.Cut(cmp.Or(e.GetSpecifiedShortnames(), e.GetSpecifiedName()), "=")
-	if cmd.Name() == "get" && (typed == "keys-only" || typed == "keys") {
+	switch cmd.Name() + " --" + typed {
+	case "get --keys-only", "get --keys":
 		return "sett ls"
+	case "restore --rolling", "rolling --restore":
+		return "sett " + rollingRestore
+	case "backup --rolling", "save --rolling":
+		return "sett snapshot rolling"
 	}
 	for _, name := range append([]string{typed}, foreignFlags[typed]...) {
 		if cmd.Flags().Lookup(name) != nil {

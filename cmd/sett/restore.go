@@ -122,6 +122,7 @@ func (c *connection) restoreAll(
 ) error {
 	bar, done := c.app.progress("restore", -1)
 	defer done()
+	chain.BeforeSwitch = c.withBeforeSwitch(chain.BeforeSwitch)
 	res, err := chain.Restore(ctx, cl, o, bar)
 	if err != nil {
 		return err

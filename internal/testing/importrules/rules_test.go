@@ -14,7 +14,7 @@ var ours = map[string][]string{
 	"internal/base/daytime": {"kv"},
 
 	// The command line. It needs kv for the codes that determine exit codes.
-	"cmd/sett": {"internal/state/setup", "internal/cli/backups", "internal/cli/contexts", "internal/cli/supervise", "internal/cli/bench", "internal/cli/kubebench", "internal/cli/etcdimport", "backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/base/files", "internal/base/sleep", "internal/cli/devcluster", "internal/cli/etcdflags", "internal/front/dump", "internal/cli/advice", "internal/cli/survey", "internal/cli/daemon", "internal/cli/cmdline", "internal/cli/manpage", "internal/cli/certs", "internal/front/etcdauth", "internal/state/accessedit", "internal/storage/archive", "internal/storage/manifest"},
+	"cmd/sett": {"internal/cli/rolling", "internal/state/setup", "internal/cli/backups", "internal/cli/contexts", "internal/cli/supervise", "internal/cli/bench", "internal/cli/kubebench", "internal/cli/etcdimport", "backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/base/files", "internal/base/sleep", "internal/cli/devcluster", "internal/cli/etcdflags", "internal/front/dump", "internal/cli/advice", "internal/cli/survey", "internal/cli/daemon", "internal/cli/cmdline", "internal/cli/manpage", "internal/cli/certs", "internal/front/etcdauth", "internal/state/accessedit", "internal/storage/archive", "internal/storage/manifest"},
 	// Lists, verifies and restores chains of backup files.
 	"internal/cli/backups": {"backup", "backup/diff", "backup/target", "client", "kv", "internal/base/files", "internal/cli/advice", "internal/cli/survey", "internal/storage/archive", "internal/storage/manifest"},
 	// Keeps the named contexts, and chooses that of a command.
@@ -28,7 +28,12 @@ var ours = map[string][]string{
 	// Translates the flags of etcd.
 	"internal/cli/etcdflags": {"kv", "peer", "internal/base/login", "internal/base/yamlfile"},
 	// Runs the processes of sett dev.
-	"internal/cli/devcluster": {"client", "kv", "internal/base/files"},
+	"internal/cli/devcluster": {"client", "cluster", "kv", "internal/base/files"},
+	// The rolling restore.
+	"internal/cli/rolling": {
+		"backup", "client", "kv", "internal/base/files", "internal/base/sleep",
+		"internal/cli/advice", "internal/cli/backups", "internal/cli/devcluster", "internal/cli/survey",
+	},
 	// Words errors and suggestions for the command line.
 	"internal/cli/advice": {"kv", "wire"},
 	// Combines the views of all nodes, and scales a cluster.
@@ -266,7 +271,7 @@ var doors = map[string]map[string]reach{
 	"github.com/hashicorp/go-hclog":             {"consensus": anywhere, "raftstore": inTests},
 	"github.com/cenkalti/backoff":               {"backup/target": anywhere, "client": anywhere},
 	"github.com/google/uuid":                    {"cluster": anywhere, "node": anywhere},
-	"github.com/gofrs/flock":                    {"node": anywhere, "internal/cli/devcluster": oneFile, "internal/cli/contexts": oneFile},
+	"github.com/gofrs/flock":                    {"node": anywhere, "internal/cli/devcluster": oneFile, "internal/cli/contexts": oneFile, "internal/cli/rolling": oneFile},
 	"github.com/hashicorp/go-msgpack/codec":     {"raftstore": oneFile},
 	"github.com/hashicorp/go-msgpack/v2":        {"consensus": oneFile},
 	"github.com/grpc-ecosystem/grpc-gateway/v2": {"internal/front/etcdapi": oneFile},

@@ -19,6 +19,7 @@ FROM scratch AS base
 COPY --from=empty --chown=65532:65532 /empty /data
 COPY --from=empty --chown=65532:65532 /empty /tmp
 COPY --from=empty --chown=65532:65532 /empty /secret
+COPY --from=empty --chown=65532:65532 /empty /backups
 # /usr/local/bin/etcd is a link to /sett, so a manifest for etcd can name this image.
 COPY deploy/image/ /
 # The program is /sett. The other directories are for images that build on this one.

@@ -1,12 +1,15 @@
 # Three nodes of one cluster; `docker-compose` 1.29 and `docker compose` both take it.
 #
 #   docker compose up -d --build        then http://127.0.0.1:8080, :8081 and :8082
-#   docker compose up -d node4          a fourth node, on :8083
-#   docker compose --profile more up -d        five nodes, which survive the loss of two
-#   docker compose --profile observe up -d     with a dashboard, on http://127.0.0.1:3000
-#   docker compose down --volumes       the end of it, data included
+#   echo COMPOSE_PROFILES=more >>.env   five nodes from the next `up` on; `four` gives four, and
+#                                       `observe` a dashboard on http://127.0.0.1:3000
+#   docker compose --profile all down --volumes     the end of it, data included
+#
+# With the profile in .env, a plain `down` and `up` cover all nodes. `up -d node4` and `--profile more`
+# work too, but Compose does not remember them. docs/compose.md has the rest.
 #
 # With COMPOSE_FILE=docker-compose.yml:deploy/tls.yml in the environment, clients use TLS.
+# With deploy/backup.yml in that list, the cluster saves every change to a volume.
 # With deploy/etcd.yml in that list, the nodes serve etcd's API too, on :2379 and up.
 #
 # The ports are published on loopback only; PUBLISH_ON=0.0.0.0 opens them to the
@@ -86,7 +89,7 @@ services:
 
   node4:
     <<: *node
-    profiles: ["more"]
+    profiles: ["four", "more", "all"]
     hostname: node4
     environment:
       <<: *environment
@@ -98,7 +101,7 @@ services:
 
   node5:
     <<: *node
-    profiles: ["more"]
+    profiles: ["more", "all"]
     hostname: node5
     environment:
       <<: *environment
@@ -111,14 +114,14 @@ services:
   # These two keep their data only as long as their containers, because docker-compose 1.29
   # would create named volumes without the profile as well.
   prometheus:
-    profiles: ["observe"]
+    profiles: ["observe", "all"]
     image: ${PROMETHEUS_IMAGE:-prom/prometheus:v3.15.0}
     restart: unless-stopped
     ports: ["${PUBLISH_ON:-127.0.0.1}:${PROMETHEUS_PORT:-9090}:9090"]
     volumes: ["./deploy/observe:/etc/prometheus:ro"]
 
   grafana:
-    profiles: ["observe"]
+    profiles: ["observe", "all"]
     image: ${GRAFANA_IMAGE:-grafana/grafana:13.1.0}
     restart: unless-stopped
     environment:

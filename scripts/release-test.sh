@@ -37,9 +37,11 @@ own_image() {
   docker load --quiet --input "$DIST/sett-$VERSION-linux-amd64.oci.tar"
   docker build --quiet --target prebuilt --tag "$name" . >/dev/null
   is "the defaults of the Dockerfile" "$(docker image inspect -f "$defaults" "sett:$VERSION")" "$(docker image inspect -f "$defaults" "$name")"
-  docker run -d --name "$name" --network "$name" --read-only "sett:$VERSION" serve --bootstrap-expect 1 --insecure >/dev/null
+  docker run -d --name "$name" --network "$name" --read-only --volume /backups "sett:$VERSION" \
+    serve --bootstrap-expect 1 --insecure >/dev/null
   docker exec "$name" sett put --timeout 1m k v >/dev/null
   is "the image" "$(docker exec "$name" sett get k)" v
+  docker exec "$name" sett backup /backups/all.backup >/dev/null
   docker rm -fv "$name" >/dev/null
 }
 

@@ -52,7 +52,7 @@ image() (
   cp "$3/third-party/"* "$doc"
   ln -s /sett "$files/usr/local/bin/etcd"
   if [ "$1" = sett ]; then
-    mkdir "$files/"{data,secret}
+    mkdir "$files/"{data,secret,backups}
   else
     cd scripts/conformance # it has the versions of etcd's tools that the tests run
     for tool in etcdctl etcdutl; do

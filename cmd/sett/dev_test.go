@@ -49,7 +49,7 @@ func program(t *testing.T, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// devRun is a running `sett dev`.
+// devRun is a running `sett dev`, or another command that takes a while.
 type devRun struct {
 	t     *testing.T
 	cmd   *exec.Cmd
@@ -59,8 +59,15 @@ type devRun struct {
 
 func startDev(t *testing.T, tmp string, args ...string) *devRun {
 	t.Helper()
-	d := &devRun{t: t, cmd: program(t, append([]string{"dev"}, args...)...), lines: make(chan string, 1000)}
-	d.cmd.Env = append(d.cmd.Env, "TMPDIR="+tmp, "SETT_NO_SUCH_SETTING=not for the nodes")
+	cmd := program(t, append([]string{"dev"}, args...)...)
+	cmd.Env = append(cmd.Env, "TMPDIR="+tmp, "SETT_NO_SUCH_SETTING=not for the nodes")
+	return follow(t, cmd)
+}
+
+// follow starts a command and collects its output.
+func follow(t *testing.T, cmd *exec.Cmd) *devRun {
+	t.Helper()
+	d := &devRun{t: t, cmd: cmd, lines: make(chan string, 1000)}
 	pipe, err := d.cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"sync"
 
@@ -33,7 +34,10 @@ func (r *Restore) RestoreOnce(ctx context.Context, restore func(beforeSwitch fun
 		return err
 	}
 	r.journal.Restored = true
-	return r.recordBase(ctx)
+	if err := r.recordBase(ctx); err != nil {
+		return fmt.Errorf("%w. The data is restored; run the command again to replace the disks", err)
+	}
+	return nil
 }
 
 // recordBase writes the journal with the revision of the cluster's last restore.

@@ -1,0 +1,53 @@
+package rolling
+
+import (
+	"testing"
+
+	"github.com/settkv/sett/internal/cli/survey"
+	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/kv"
+)
+
+func healthyView() (v view) {
+	for _, id := range []string{"a", "b", "c"} {
+		v.Members = append(v.Members, kv.Member{ID: id, ServerID: id, Voter: true, State: kv.StateAlive})
+		v.nodes = append(v.nodes, survey.Node{Health: survey.Ready, Status: kv.Status{ID: id, ServerID: id}})
+	}
+	return v
+}
+
+func TestNoServerLeavesWhileTheQuorumMayNeedIt(t *testing.T) {
+	g := newRig(t)
+	check.Must(t, healthyView().canSpare("a"))
+	for want, spoil := range map[string]func(*view){
+		"b is gone":             func(v *view) { v.Members[1].State = kv.StateGone },
+		"b is not ready":        func(v *view) { v.nodes[1].Health = survey.NotReady },
+		"b is nearly full":      func(v *view) { v.nodes[1].Disk.Full = true },
+		"b receives a snapshot": func(v *view) { v.Members[1].Install = &kv.Install{} },
+		"the cluster has 2":     func(v *view) { v.Members[1].Voter = false },
+		"two clusters":          func(v *view) { v.conflicts = []string{"two clusters"} },
+	} {
+		r, err := g.open("backup")
+		check.Must(t, err)
+		r.journal.Left = []Server{{ID: "a", ServerID: "a"}}
+		v := healthyView()
+		v.at = g.cl
+		spoil(&v)
+		_, err = r.remove(t.Context(), v)
+		wantError(t, err, want)
+	}
+}
+
+func TestNodeThatWasRenewedOrRemovedMeanwhileKeepsItsDisk(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		id   string
+		step step
+		want fate
+	}{{"a", untouched, renewed}, {"a", removing, renewed}, {"d", replaced, renewed}, {"d", untouched, dropped}} {
+		r := Restore{journal: journal{Left: []Server{{ID: c.id, ServerID: "old"}}, Step: c.step}}
+		if got, err := r.remove(t.Context(), healthyView()); err != nil || got != c.want {
+			t.Errorf("%+v: got %v, %v", c, got, err)
+		}
+	}
+}

@@ -1,0 +1,52 @@
+package rolling
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/settkv/sett/backup"
+	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/kv"
+)
+
+type withHeader struct {
+	noKeys
+	header kv.BackupHeader
+}
+
+func (b withHeader) Header() kv.BackupHeader { return b.header }
+
+func save(t *testing.T, path, cluster string, rev kv.Revision) {
+	var file bytes.Buffer
+	_, err := backup.Write(&file, withHeader{header: kv.BackupHeader{ClusterID: cluster, Revision: rev}})
+	check.Must(t, err, os.WriteFile(path, file.Bytes(), 0o600))
+}
+
+func TestDirectoryStandsForTheNewestBackupOfItsOnlyCluster(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	want := filepath.Join(dir, "n1-10.backup")
+	save(t, want, "lost", 10)
+	save(t, filepath.Join(dir, "n1-9.backup"), "lost", 9)
+	if got, err := Newest(t.Context(), dir); got != want {
+		t.Errorf("got %q, %v", got, err)
+	}
+	save(t, filepath.Join(dir, "n1-1.backup"), "new", 1)
+	_, err := Newest(t.Context(), dir)
+	wantError(t, err, "several clusters")
+}
+
+func TestRewrittenFileAndPipeAreOtherSources(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "all.backup")
+	for _, address := range []string{path, "-"} {
+		save(t, path, "one", 1)
+		before := NewSource([]string{address}, nil)
+		save(t, path, "another", 1)
+		if NewSource([]string{address}, nil) == before {
+			t.Errorf("%s passes for the same backup", address)
+		}
+	}
+}

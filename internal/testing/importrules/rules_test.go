@@ -209,6 +209,7 @@ var oursInTests = map[string][]string{
 	"peer":                         {"internal/testing/faultnet"},
 	"internal/cli/takeover":        {"internal/front/etcdfile", "internal/testing/blackbox", "internal/testing/faultdisk"},
 	"internal/cli/daemon":          {"internal/testing/testnode"},
+	"internal/cli/rolling":         {"internal/testing/testnode"},
 	"internal/cli/kubebench":       {"config", "node", "internal/testing/testnode"},
 	"cluster":                      {"internal/testing/faultnet"},
 	"consensus":                    {"internal/testing/faultnet"},

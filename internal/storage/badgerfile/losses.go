@@ -1,0 +1,59 @@
+package badgerfile
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/settkv/sett/kv"
+)
+
+// isReserved reports whether Badger keeps a key for itself. DB.Load doesn't check that, and such a key can replace the
+// position from which Badger replays its log.
+func isReserved(key string) bool { return strings.HasPrefix(key, "!badger!") }
+
+// losses counts the keys that Badger can't hold as they are. No key of Sett is too long for Badger.
+type losses struct{ reserved, leased, typed loss }
+
+type loss struct {
+	keys  uint64
+	first string
+}
+
+func (l *losses) count(item *kv.Item) {
+	if isReserved(item.Key) {
+		l.reserved.add(item.Key)
+		return
+	}
+	if item.Lease != 0 {
+		l.leased.add(item.Key)
+	}
+	if !keepsType(item.ContentType) {
+		l.typed.add(item.Key)
+	}
+}
+
+// keepsType reports whether a content type says no more than the byte of user metadata.
+func keepsType(contentType string) bool {
+	return contentType == "application/octet-stream" || contentType == ContentType(UserMeta(contentType))
+}
+
+func (l *losses) notes() []string {
+	notes := l.reserved.appendNote(nil, "keys that begin with !badger! are left out, because Badger reserves them")
+	notes = l.leased.appendNote(notes, "keys with a lease never expire in Badger, which has no leases")
+	return l.typed.appendNote(notes, "keys lose their content type, of which Badger keeps only "+userMetaParameter)
+}
+
+func (l *loss) add(key string) {
+	if l.keys == 0 {
+		l.first = key
+	}
+	l.keys++
+}
+
+// appendNote shortens and quotes the key, because a note may become a header of HTTP.
+func (l *loss) appendNote(notes []string, text string) []string {
+	if l.keys == 0 {
+		return notes
+	}
+	return append(notes, fmt.Sprintf("%s: %d, such as %+.64q", text, l.keys, l.first))
+}

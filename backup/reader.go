@@ -8,6 +8,7 @@ import (
 	"hash"
 	"io"
 
+	"github.com/settkv/sett/internal/storage/badgerfile"
 	"github.com/settkv/sett/internal/storage/framing"
 	"github.com/settkv/sett/kv"
 )
@@ -128,7 +129,12 @@ func (b *Reader) open() error {
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 		return fmt.Errorf("read backup: %w", err)
 	}
-	if what := mistakenForBackups[string(head)]; what != "" {
+	what := mistakenForBackups[string(head)]
+	if badgerfile.Begins(b.r) {
+		what = "in Badger's format; sett import FILE and sett restore FILE load that into a running cluster, " +
+			"and sett restore --dry-run FILE checks it, if it is neither encrypted nor mixed with backups of Sett"
+	}
+	if what != "" {
 		return kv.Errorf(kv.CodeInvalidArgument, "backup expected, but the data is %s", what)
 	}
 	file, raw, err := framing.NewReader(b.r, &format)

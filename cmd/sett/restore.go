@@ -46,6 +46,8 @@ cluster. Use it only for a backup that was saved after the last write.
 With --dry-run nothing changes. The command reads the live data and prints how many keys
 would be added, changed and deleted. For a TARGET, or with --list, it names them too.
 
+` + badgerRestoreHelp + `
+
 ` + setupHelp,
 		Args: cobra.MinimumNArgs(1),
 	}
@@ -59,6 +61,7 @@ would be added, changed and deleted. For a TARGET, or with --list, it names them
 	source := a.addSourceFlags(cmd)
 	setup := &setupRestore{conn: conn}
 	setup.add(cmd)
+	badger := addBadgerFlags(cmd, conn)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		partial := part.prefix != "" || part.missingOnly
 		if part.list && !part.dryRun {
@@ -72,6 +75,11 @@ would be added, changed and deleted. For a TARGET, or with --list, it names them
 		}
 		source.rescue = setup.with
 		chain, err := source.chainFor(conn, args)
+		if err != nil {
+			return err
+		}
+		release, err := badger.convert(chain, part.prefix, options)
+		defer release()
 		if err != nil {
 			return err
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/internal/cli/backups"
+	"github.com/settkv/sett/internal/cli/badgerimport"
 	"github.com/settkv/sett/kv"
 )
 
@@ -59,6 +60,9 @@ func (c *connection) confirmRestore(chain *backups.Chain, part partialRestore) e
 // describeOrigin names the cluster and the time of a chain that was read.
 func describeOrigin(chain *backups.Chain, running string) string {
 	h := chain.Header
+	if h.ClusterID == badgerimport.Origin {
+		return "The backup is in Badger's format, which tells neither its origin and time, nor whether it is a full one."
+	}
 	if chain.Plan != nil {
 		h.Revision, h.CreatedAt = chain.Plan.End.Revision, chain.Plan.ShownEnd().Time
 	}

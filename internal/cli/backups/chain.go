@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -106,6 +107,9 @@ func findBackup(ctx context.Context, address string, buckets map[string]target.T
 	info, err := os.Stat(expanded)
 	if err != nil {
 		return f, err
+	}
+	if info.IsDir() && exists(filepath.Join(expanded, "MANIFEST")) {
+		return f, fmt.Errorf("%s is a directory, not a backup; sett import %[1]s loads a database of Badger", f.name)
 	}
 	if info.IsDir() {
 		return f, fmt.Errorf("%s is a directory; name the backup files, which sett snapshot list %[1]s shows", f.name)

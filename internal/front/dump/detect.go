@@ -28,6 +28,8 @@ const (
 	Consul Format = "consul"
 	// Etcd has base64 in "key" and "value".
 	Etcd Format = "etcd"
+	// Badger is a backup of Badger. It is not JSON, and Open does not read it.
+	Badger Format = "badger"
 )
 
 // ParseFormat parses the name of a format.
@@ -35,10 +37,10 @@ func ParseFormat(s string) (Format, error) {
 	switch f := Format(input.Word(s)); f {
 	case "auto":
 		return Auto, nil
-	case Sett, Consul, Etcd:
+	case Sett, Consul, Etcd, Badger:
 		return f, nil
 	}
-	return Auto, errors.New("want auto, sett, consul or etcd")
+	return Auto, errors.New("want auto, sett, consul, etcd or badger")
 }
 
 // The detection reads at most this many entries, and no further entry after this many bytes.
@@ -181,7 +183,9 @@ func checkStart(r *bufio.Reader) error {
 	}
 	if slices.ContainsFunc(head, func(b byte) bool { return b < '\t' }) { // text has no such bytes in any code page
 		return errors.New("the input is binary, not JSON: decompress a compressed file first, and use sett snapshot restore for a backup of Sett. " +
-			"For a snapshot of etcd, use --from-etcd-snapshot FILE. Snapshots of Consul can't be read; use consul kv export")
+			"For a snapshot of etcd, use --from-etcd-snapshot FILE. " +
+			"Snapshots of Consul can't be read; use consul kv export. " +
+			"If it should be a backup of Badger, --format badger says what is wrong with it")
 	}
 	line, _, _ := bytes.Cut(head, []byte{'\n'})
 	return fmt.Errorf("the input begins with %s; want JSON that begins with { or [, not CSV, YAML, a comment or other text (etcdctl needs -w json)",

@@ -1,0 +1,11 @@
+// Package badgerimport turns backups and directories of Badger into the changes of sett import, or into a backup for
+// sett restore.
+//
+// Invariants:
+//
+//   - The whole input is read and checked before the cluster changes. Input that can be read only once is copied to a
+//     temporary file for that.
+//   - Only the newest version of a key reaches the cluster.
+//   - A key that the cluster can't hold is reported, and ends the import unless the caller has asked to skip it.
+//   - Memory grows with the largest value that is kept, but not with frames or with the number of keys.
+package badgerimport

@@ -1,0 +1,101 @@
+package badgerimport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/storage/badgerfile"
+	"github.com/settkv/sett/kv"
+)
+
+// Result counts the keys of an import.
+type Result struct {
+	// Applied is the number of keys that were put.
+	Applied uint64 `json:"applied"`
+	// Deleted is the number of keys that the cluster had, and that are deleted or expired in Badger.
+	Deleted uint64 `json:"deleted"`
+	// Skipped is the number of keys that can't be kept.
+	Skipped  uint64      `json:"skipped"`
+	Revision kv.Revision `json:"revision"`
+}
+
+// errStopped ends a walk whose consumer wants no more keys.
+var errStopped = errors.New("stopped")
+
+// Load puts the live keys, and then deletes those that are deleted or expired. It is not atomic.
+func (s *Source) Load(ctx context.Context, cl *client.Client) (Result, error) {
+	var res Result
+	loaded, err := cl.LoadChanges(ctx, s.puts(ctx, cl, "import", &res.Skipped))
+	res.Applied, res.Revision = loaded.Applied, loaded.Revision
+	if err != nil {
+		return res, err
+	}
+	// A node ignores a key that has expired during the load, so its older value must be deleted too.
+	if now := s.now(); s.hasKeys && s.firstGone <= now {
+		err = s.deleteGone(ctx, cl, now, &res)
+	}
+	return res, err
+}
+
+// puts yields the keys that are kept, in order, and counts the skipped ones.
+func (s *Source) puts(
+	ctx context.Context, cl *client.Client, step string, skipped *uint64,
+) iter.Seq2[client.Change, error] {
+	return func(yield func(client.Change, error) bool) {
+		err := s.walk(ctx, step, func(m *badgerfile.Merge) error {
+			if m.Newest.Gone(s.checkedAt) {
+				return nil
+			}
+			item, cause, err := s.item(ctx, cl, m)
+			switch {
+			case err != nil:
+				return err
+			case cause != "" && !s.o.SkipUnfit: // the file or the cluster has changed since the check
+				return fmt.Errorf("the key %.200q can't be kept: %s", m.Newest.Key, cause)
+			case cause != "":
+				*skipped++
+			case !yield(client.Change{Item: item}, nil):
+				return errStopped
+			}
+			return nil
+		})
+		if err != nil && !errors.Is(err, errStopped) {
+			yield(client.Change{}, err)
+		}
+	}
+}
+
+// deleteGone uses transactions, because a bulk load does not tell how many keys existed.
+func (s *Source) deleteGone(ctx context.Context, cl *client.Client, now uint64, res *Result) error {
+	const batchBytes, opBytes = 128 << 10, 16 // escaped, a batch still fits the lowest max-request-bytes
+	var ops []kv.Op
+	size := 0
+	flush := func() error {
+		txn, err := cl.Txn(ctx, kv.Txn{Then: ops})
+		for _, op := range txn.Ops {
+			res.Deleted += op.Deleted
+		}
+		res.Revision = max(res.Revision, txn.Revision)
+		ops, size = nil, 0
+		return err
+	}
+	err := s.walk(ctx, "delete", func(m *badgerfile.Merge) error {
+		key := m.Newest.Key
+		if !m.Newest.Gone(now) || uint64(len(key)) > s.limits.MaxKeyBytes {
+			return nil
+		}
+		ops = append(ops, kv.Op{Kind: kv.OpDelete, Key: string(key)})
+		size += len(key) + opBytes
+		if size < batchBytes {
+			return nil
+		}
+		return flush()
+	})
+	if err != nil || len(ops) == 0 {
+		return err
+	}
+	return flush()
+}

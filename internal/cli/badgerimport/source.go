@@ -1,0 +1,177 @@
+package badgerimport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"time"
+
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/storage/badgerdir"
+	"github.com/settkv/sett/internal/storage/badgerfile"
+	"github.com/settkv/sett/kv"
+)
+
+// Options are the options of Open.
+type Options struct {
+	// Keys selects the keys. The zero value selects all.
+	Keys kv.Range
+	// Replace means that the keys will replace the cluster's, as in a restore.
+	Replace bool
+	// Partial accepts the whole records of a truncated backup.
+	Partial bool
+	// SkipUnfit leaves out the keys that can't be kept. KeepEmpty takes values that look lost for empty ones.
+	SkipUnfit, KeepEmpty bool
+	// Warn and Progress must not be nil. Progress begins a step that has total bytes, or -1 if that is unknown.
+	Warn     func(string)
+	Progress func(step string, total int64) (advance func(bytes int64), done func())
+}
+
+// Source is the data of Badger for one cluster. Add the inputs, call Check, and then Load or WriteBackup.
+type Source struct {
+	o      Options
+	limits kv.ClusterSettings
+	skew   time.Duration // of the cluster's clock against this machine's
+
+	index  badgerfile.Index
+	spools []*spool
+	// doubtful is true if any version of a key has something to report.
+	doubtful bool
+	// firstGone is the earliest time, in seconds, at which any record is deleted or expired.
+	firstGone uint64
+	bytes     int64 // of the keys and values of all records
+
+	// hasKeys is true if the cluster may have keys that the data changes. Check sets it.
+	hasKeys bool
+	// checkedAt is the time of Check in seconds. It decides which keys have expired.
+	checkedAt uint64
+}
+
+// Open reads the limits and the clock of a cluster. The caller must close the Source.
+func Open(ctx context.Context, cl *client.Client, o Options) (*Source, error) {
+	info, err := cl.Cluster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s := &Source{o: o, limits: info.Settings, firstGone: math.MaxUint64}
+	now, err := cl.Now(ctx)
+	if err == nil { // an older node does not tell its time
+		s.skew = time.Until(now)
+	}
+	return s, nil
+}
+
+// now returns the cluster's time in seconds since 1970.
+func (s *Source) now() uint64 { return uint64(time.Now().Add(s.skew).Unix()) }
+
+// Close removes the temporary files.
+func (s *Source) Close() {
+	for _, temp := range s.spools {
+		_ = temp.file.Close() // nobody reads it again
+	}
+}
+
+// Add reads backups that follow each other in r, and may be compressed. If r is a regular file, it must stay open.
+func (s *Source) Add(r io.Reader) error {
+	file, size := regularFile(r), int64(-1)
+	if file != nil {
+		r, size = file, file.Size()
+	}
+	advance, done := s.o.Progress("check", size)
+	defer done()
+	plain, compressed, err := decompress(io.TeeReader(r, counter(advance)))
+	switch {
+	case err != nil:
+		return fmt.Errorf("decompress the backup: %w", err)
+	case file == nil || compressed:
+		err = s.addCopy(plain)
+	case s.o.Partial:
+		err = s.scan(plain, -1, file)
+	default:
+		err = s.scan(plain, size, file)
+	}
+	if s.o.Partial && errors.Is(err, badgerfile.ErrTruncated) {
+		done()
+		s.o.Warn(err.Error() + "; keys may be missing or outdated")
+		return nil
+	}
+	return err
+}
+
+// AddDatabase reads a closed database.
+func (s *Source) AddDatabase(db badgerdir.Database) error {
+	advance, done := s.o.Progress("check", -1)
+	defer done()
+	r, w := io.Pipe()
+	ended := make(chan error, 1)
+	go func() {
+		ended <- db.Backup(w, advance)
+		_ = w.Close() // it never fails
+	}()
+	err := s.addCopy(io.TeeReader(r, counter(advance)))
+	_ = r.CloseWithError(err) // Backup then returns err
+	failed := <-ended
+	if failed != nil {
+		return failed
+	}
+	return err
+}
+
+func (s *Source) addCopy(r io.Reader) error {
+	temp, err := openSpool()
+	if err != nil {
+		return err
+	}
+	s.spools = append(s.spools, temp)
+	return s.scan(io.TeeReader(r, temp), -1, temp)
+}
+
+func (s *Source) scan(r io.Reader, size int64, file io.ReaderAt) error {
+	now := s.now()
+	return s.index.Add(r, size, file, func(r *badgerfile.Record) {
+		s.bytes += r.Bytes()
+		if r.Gone(now) {
+			s.firstGone = 0
+			return
+		}
+		if r.ExpiresAt != 0 {
+			s.firstGone = min(s.firstGone, r.ExpiresAt)
+		}
+		s.doubtful = s.doubtful || r.Operand() || s.mayExceedLine(r) || s.unfitRecord(r, now) != ""
+	})
+}
+
+// walk calls visit for each selected key, in order. Unless step is "", it shows its progress.
+func (s *Source) walk(ctx context.Context, step string, visit func(*badgerfile.Merge) error) error {
+	const stepBytes = 256 << 10
+	advance, done := func(int64) {}, func() {}
+	if step != "" && s.bytes > 0 {
+		advance, done = s.o.Progress(step, s.bytes)
+	}
+	defer done()
+	var shown int64
+	m := s.index.Merge()
+	for ctx.Err() == nil && m.Next() {
+		if m.Bytes-shown >= stepBytes {
+			advance(m.Bytes - shown)
+			shown = m.Bytes
+		}
+		if m.Newest.Internal() || !s.o.Keys.Contains(string(m.Newest.Key)) {
+			continue
+		}
+		if err := visit(m); err != nil {
+			return err
+		}
+	}
+	return errors.Join(m.Err(), ctx.Err())
+}
+
+// counter is a writer that reports the number of bytes.
+type counter func(int64)
+
+func (c counter) Write(p []byte) (int, error) {
+	c(int64(len(p)))
+	return len(p), nil
+}

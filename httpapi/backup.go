@@ -22,7 +22,19 @@ const (
 	maxNotes = 12
 )
 
-// getBackup serves GET /v1/snapshot: a backup file. The request's timeout bounds only the start. After the start, the
+// getSnapshot serves GET /v1/snapshot.
+func (s *Server) getSnapshot(ctx context.Context, x *exchange) error {
+	format, given := x.params.lookup("format")
+	switch {
+	case !given || format == "sett":
+		return s.getBackup(ctx, x)
+	case format == "badger":
+		return s.getBadgerSnapshot(ctx, x)
+	}
+	return badParam("format", "%s is neither sett nor badger; /v1/snapshot/etcd has etcd's format", quote(format))
+}
+
+// getBackup responds with a backup file. The request's timeout bounds only the start. After the start, the
 // client must receive the file at the minimum rate.
 func (s *Server) getBackup(ctx context.Context, x *exchange) error {
 	opts, err := x.readOptions(ctx)

@@ -149,7 +149,7 @@ func (s *Server) routeTable() []route {
 		{name: "backup", path: "/v1/backup", methods: onLeader(http.MethodPost, s.postBackup)},
 		{name: "etcd_snapshot", path: "/v1/snapshot/etcd", audited: true, methods: only(http.MethodGet, s.getEtcdSnapshot)},
 		{name: "snapshot", path: "/v1/snapshot", audited: true, methods: map[string]endpoint{
-			http.MethodGet:  {handle: s.getBackup, params: append(read, "since")},
+			http.MethodGet:  {handle: s.getSnapshot, params: append(read, "since", "format")},
 			http.MethodPost: {handle: s.postSnapshot},
 			http.MethodPut:  {handle: s.putBackup, leader: true, params: []string{"keep_revisions"}},
 		}},

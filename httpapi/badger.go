@@ -1,0 +1,49 @@
+package httpapi
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"strconv"
+)
+
+// getBadgerSnapshot serves GET /v1/snapshot?format=badger. Badger's format has no end, and a proxy that speaks HTTP/1.0
+// hides an aborted response. So the response has a Content-Length, and begins once the node has read all data.
+func (s *Server) getBadgerSnapshot(ctx context.Context, x *exchange) error {
+	opts, err := x.readOptions(ctx)
+	err = cmp.Or(err, x.params.reject("a file for Badger has all keys of one revision; leave it out", "since"))
+	if err != nil {
+		return err
+	}
+	snap, err := x.session.BadgerSnapshot(ctx, opts)
+	if err != nil {
+		return err
+	}
+	h := x.Header()
+	h.Set("Content-Type", backupType)
+	h.Set("Content-Length", strconv.FormatInt(snap.Bytes, 10))
+	for _, note := range snap.Notes {
+		h.Add("Sett-Note", note)
+	}
+	x.WriteHeader(http.StatusOK)
+	if x.r.Method == http.MethodHead {
+		return nil
+	}
+	err = snap.Write(unbuffered{x})
+	if err != nil {
+		s.log.Warn("snapshot for Badger ended early", "request_id", x.call.ID, "error", err)
+		panic(http.ErrAbortHandler)
+	}
+	return nil
+}
+
+// unbuffered sends each write at once, so that an aborted response ends where a write has ended.
+type unbuffered struct{ x *exchange }
+
+func (w unbuffered) Write(p []byte) (int, error) {
+	n, err := w.x.Write(p)
+	if err != nil {
+		return n, err
+	}
+	return n, w.x.flush()
+}

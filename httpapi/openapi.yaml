@@ -1782,6 +1782,12 @@ paths:
         docs/backup.md describes the file. A truncated file lacks its end record, and a restore rejects it.
         A client that accepts zstd gets the file compressed.
       parameters:
+        - name: format
+          in: query
+          description: >-
+            badger gives a file for Badger's DB.Load; see docs/badger.md. It takes no since and is not compressed.
+            The response begins once the node has read all data, and is complete if it has Content-Length bytes.
+          schema: {type: string, enum: [sett, badger], default: sett}
         - {name: since, in: query, description: only what changed after this revision, schema: {type: integer, minimum: 1}}
         - {$ref: "#/components/parameters/consistency"}
         - {$ref: "#/components/parameters/max_staleness"}
@@ -1792,6 +1798,8 @@ paths:
       responses:
         "200":
           description: The file
+          headers:
+            Sett-Note: {description: what Badger can't hold, schema: {type: string}}
           content: {application/octet-stream: {schema: {}}}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}

@@ -257,6 +257,7 @@ func (d *description) seeSuccess(t *testing.T) {
 		{req: "GET /v1/pins?consistency=stale&max_staleness=5s&min_revision=1", status: 200}, {req: "DELETE /v1/pins/{pin}", status: 204}, {req: "GET /v1/pins", status: 200},
 		{req: "GET /v1/cluster", status: 200}, {req: "GET /v1/status", status: 200}, {req: "POST /v1/snapshot", status: 200},
 		{req: "GET /v1/snapshot?since=3&revision=4&consistency=stale", status: 200}, {req: "GET /v1/snapshot/etcd", status: 200},
+		{req: "GET /v1/snapshot?format=badger", status: 200}, {req: "GET /v1/snapshot?format=sett", status: 200},
 		{req: "POST /v1/backup", status: 200},
 		{req: "POST /v1/cluster/members", headers: []string{"Content-Type: application/json"}, body: `{"id":"n4","raft_addr":"h:1","http_addr":"h:2","voter":false}`, status: 201},
 		{req: "POST /v1/cluster/members", headers: []string{"Content-Type: application/json"}, body: `{"id":"n4","raft_addr":"h:1","http_addr":"h:2"}`, status: 200},

@@ -23,7 +23,7 @@ func (a *app) exportCommand() *cobra.Command {
 	var prefix, format string
 	cmd := &cobra.Command{
 		Use:   "export [--prefix P] [FILE]",
-		Short: "Export keys and values as JSON lines, or all data as a snapshot for etcd",
+		Short: "Export keys and values as JSON lines, for Badger or for etcd",
 		Long: `Write all keys, or those that begin with a prefix, as lines of JSON: {"begin":true,…},
 the JSON form of each key, {"end":true,"count":N,"revision":R}. All come from one
 revision, even while writes continue.
@@ -31,6 +31,9 @@ revision, even while writes continue.
 FILE appears once it is complete and on disk. Standard output is complete if the exit
 code is 0. The last line marks a complete export, and sett import checks it. FILE replaces
 an earlier export of the same format, and any other file only with --force.
+
+--format badger writes a file for badger restore and DB.Load of Badger v2, v3 and v4, with
+keys, values, expiry and user metadata. Warnings name what Badger can't hold.
 
 --format etcd writes the file of etcdctl snapshot save, with all keys, leases, users and
 roles. etcdutl snapshot restore makes a cluster of etcd from it. Warnings name what etcd
@@ -40,36 +43,39 @@ can't hold.`,
 	var reading kv.ReadOptions
 	a.readFlags(cmd, &reading)
 	cmd.Flags().Var((*nonEmpty)(&prefix), "prefix", "only keys with this prefix")
-	cmd.Flags().StringVar(&format, "format", "sett", "sett (lines of JSON) or etcd (a snapshot of all data)")
+	cmd.Flags().StringVar(&format, "format", "sett",
+		"sett (lines of JSON), badger (a file for badger restore) or etcd (a snapshot of all data)")
 	force := cmd.Flags().Bool("force", false, "replace FILE even if it is no earlier export")
 	prepare(cmd, func(args []string) error {
 		switch {
-		case format != "sett" && format != "etcd":
-			return usagef("bad value %q for --format: want sett or etcd", format)
+		case format != "sett" && format != "badger" && format != "etcd":
+			return usagef("bad value %q for --format: want sett, badger or etcd", format)
 		case format == "etcd" && (prefix != "" || reading != kv.ReadOptions{}):
 			return usagef("--format etcd exports all keys of the newest revision; leave out --prefix and the flags that choose a revision or a consistency")
 		case format == "etcd" && len(args) == 0:
 			return usagef("--format etcd writes a binary file; name a FILE, or - for standard output")
+		case format == "badger" && (len(args) == 0 || isOutput(args[0])) && isTerminal(a.out):
+			return usagef("--format badger writes a binary file, which a terminal would corrupt; name a FILE or " +
+				"redirect the output, and run docker, kubectl or ssh without -t")
 		}
 		return nil
 	})
 	return a.streamCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
 		var res client.ExportResult
 		export := func(w io.Writer) (err error) {
-			if format == "etcd" {
+			switch format {
+			case "etcd":
 				res.Revision, err = a.exportForEtcd(ctx, cl, w)
 				return err
+			case "badger":
+				res, err = a.exportForBadger(ctx, cl, w, prefix, reading)
+			default:
+				res, err = a.exportLines(ctx, cl, w, prefix, reading)
 			}
-			bar, done := a.progress("export", -1)
-			defer done()
-			buf := bufio.NewWriterSize(io.MultiWriter(w, bar), 256<<10)
-			if res, err = cl.Export(ctx, buf, prefix, reading); err != nil {
-				return err
-			}
-			if res.Count == 0 {
+			if err == nil && res.Count == 0 {
 				a.warnPrefix(prefix)
 			}
-			return buf.Flush()
+			return err
 		}
 		if len(args) == 0 || isOutput(args[0]) {
 			return export(a.out)
@@ -93,6 +99,31 @@ can't hold.`,
 		}
 		return conn.printResult(countOutput{res.Count, uint64(res.Revision)}, res.Count, fmt.Sprintf("exported %d keys of revision %d", res.Count, res.Revision))
 	})
+}
+
+// exportLines writes lines of JSON.
+func (a *app) exportLines(
+	ctx context.Context, cl *client.Client, w io.Writer, prefix string, o kv.ReadOptions,
+) (client.ExportResult, error) {
+	bar, done := a.progress("export", -1)
+	defer done()
+	buf := bufio.NewWriterSize(io.MultiWriter(w, bar), 256<<10)
+	res, err := cl.Export(ctx, buf, prefix, o)
+	if err != nil {
+		return res, err
+	}
+	return res, buf.Flush()
+}
+
+// exportForBadger writes a file in Badger's format.
+func (a *app) exportForBadger(
+	ctx context.Context, cl *client.Client, w io.Writer, prefix string, o kv.ReadOptions,
+) (client.ExportResult, error) {
+	bar, done := a.progress("export", -1)
+	res, err := cl.ExportBadger(ctx, io.MultiWriter(w, bar), prefix, o)
+	done()
+	a.warnOf(res.Notes...)
+	return res.ExportResult, err
 }
 
 // exportForEtcd writes a snapshot in etcd's format.

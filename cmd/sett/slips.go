@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/internal/cli/backups"
+	"github.com/settkv/sett/internal/storage/badgerfile"
 )
 
 // commandWords are subcommands that people try, and that sett snapshot may lack.
@@ -81,6 +82,8 @@ func exportFormatOf(path string) (string, error) {
 		return "sett", nil
 	case magic == "\xed\xda\x0c\xed" && transaction == [8]byte{}:
 		return "etcd", nil
+	case badgerfile.IsExport(f):
+		return "badger", nil
 	}
 	return "", nil
 }

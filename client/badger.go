@@ -1,0 +1,45 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/settkv/sett/internal/storage/badgerfile"
+	"github.com/settkv/sett/kv"
+)
+
+// BadgerExport is the result of ExportBadger.
+type BadgerExport struct {
+	ExportResult
+	// Notes say what Badger can't hold and what became of it, in a sentence each.
+	Notes []string
+}
+
+// ExportBadger is like Export, but writes a file for DB.Load of Badger v2, v3 and v4. The file has the keys in
+// ascending order, with their values, their expiry rounded up to a second, and the parameter badger-meta of their
+// content type as user metadata. It works with nodes of every version, and w needs no buffer.
+//
+// If the scan fails after its first key, the output ends inside a frame, so that DB.Load fails too.
+func (c *Client) ExportBadger(ctx context.Context, w io.Writer, prefix string, o kv.ReadOptions) (BadgerExport, error) {
+	s, err := c.Scan(ctx, kv.PrefixRange(prefix), ScanOptions{ReadOptions: o})
+	if err != nil {
+		return BadgerExport{}, err
+	}
+	defer s.Close()
+	file := badgerfile.NewWriter(w)
+	for s.Next(ctx) {
+		err := file.Add(&s.item)
+		if err != nil {
+			return BadgerExport{}, fmt.Errorf("write the export: %w", err)
+		}
+	}
+	if s.Err() != nil {
+		return BadgerExport{}, s.Err()
+	}
+	summary, err := file.Finish()
+	if err != nil {
+		return BadgerExport{}, fmt.Errorf("write the export: %w", err)
+	}
+	return BadgerExport{ExportResult{Count: summary.Keys, Revision: s.Revision()}, summary.Notes}, nil
+}

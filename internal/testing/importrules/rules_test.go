@@ -8,10 +8,11 @@ const (
 // ours lists which packages of Sett each package may import. Packages are named by their directory. All other imports of
 // this module are forbidden.
 var ours = map[string][]string{
-	// The parsers for the values and files that people give, and the time of day.
-	everywhere:              {"internal/base/input", "internal/base/daytime"},
-	"internal/base/input":   {},
-	"internal/base/daytime": {"kv"},
+	// The parsers for the values and files that people give, the time of day, and the sign on each port of a node.
+	everywhere:               {"internal/base/input", "internal/base/daytime", "internal/base/signpost"},
+	"internal/base/signpost": {},
+	"internal/base/input":    {},
+	"internal/base/daytime":  {"kv"},
 
 	// The command line. It needs kv for the codes that determine exit codes.
 	"cmd/sett": {"internal/cli/rolling", "internal/state/setup", "internal/cli/backups", "internal/cli/contexts", "internal/cli/supervise", "internal/cli/bench", "internal/cli/kubebench", "internal/cli/etcdimport", "backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/base/files", "internal/base/sleep", "internal/cli/devcluster", "internal/cli/etcdflags", "internal/front/dump", "internal/cli/advice", "internal/cli/survey", "internal/cli/daemon", "internal/cli/cmdline", "internal/cli/manpage", "internal/cli/certs", "internal/front/etcdauth", "internal/state/accessedit", "internal/storage/archive", "internal/storage/manifest"},

@@ -266,7 +266,7 @@ func (f *bootstrapper) detail() string {
 	for i, x := range cand {
 		names[i] = x.Name
 	}
-	s := fmt.Sprintf("waiting to form a cluster: %d of %d servers see each other (%s); check join, cluster-name, cluster-secret and bootstrap-expect of the others",
+	s := fmt.Sprintf("waiting to form a cluster: %d of %d servers see each other (%s)",
 		len(cand), m.expect, strings.Join(names, ", "))
 	if len(m.listed) > 0 {
 		s += fmt.Sprintf("; %d of the listed members suffice, if they advertise their listed addresses", quorum(m.expect))
@@ -282,6 +282,13 @@ func (f *bootstrapper) detail() string {
 			s += fmt.Sprintf("; %s has no data of etcd: replace its empty member/ by etcd's; %s", p.Name, IfMajorityIsLost)
 		case p.Promised:
 			s += fmt.Sprintf("; %s holds a promise to a proposer", p.Name)
+		case p.Nonvoter:
+			s += fmt.Sprintf("; %s is a nonvoter, and does not count", p.Name)
+		case p.Expect != m.expect && len(m.listed) == 0:
+			s += fmt.Sprintf("; %s has bootstrap-expect %d, and this node has %d: give all the same",
+				p.Name, p.Expect, m.expect)
+		case p.RaftAddr == m.self.RaftAddr:
+			s += fmt.Sprintf("; %s advertises the raft address %s too: give each its own", p.Name, p.RaftAddr)
 		}
 	}
 	return s

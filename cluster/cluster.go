@@ -139,7 +139,7 @@ type Config struct {
 	// GossipKeys encrypt gossip; each has 16, 24 or 32 bytes. The first key encrypts, and
 	// every key decrypts. Without keys gossip is plain text.
 	GossipKeys [][]byte
-	// Join lists gossip addresses of other nodes. The node tries them until it reaches them.
+	// Join lists other nodes by host, URL, or HOST:PORT of any port. The node tries them until it reaches them.
 	Join []string
 	// BootstrapExpect is the number of servers that form a new cluster. With 0 this node
 	// takes no part in a formation.
@@ -210,7 +210,7 @@ type Cluster struct {
 	report    atomic.Pointer[func() Report]          // see ReportWith
 	top       atomic.Pointer[func(depth int) kv.Top] // see TopWith
 	diagnosis atomic.Pointer[diagnosis]              // nil while a leader is known
-	joins     sync.Map                               // by gossip address: why the last attempt to reach it failed
+	joins     joinResults
 }
 
 type rejection struct {

@@ -43,7 +43,7 @@ const (
 	lastResort     = "Only if they are lost for good, see sett node recover --help"
 )
 
-// examine asks the node at the address of s who it is. The question names no cluster, so nodes of other clusters respond too.
+// examine asks the node at the address of s who it is.
 func (c *Cluster) examine(ctx context.Context, s kv.Server) finding {
 	f := finding{name: c.nameOf(s.ID), voter: s.Voter, up: s.ID == c.cfg.ServerID}
 	if f.up {
@@ -52,10 +52,7 @@ func (c *Cluster) examine(ctx context.Context, s kv.Server) finding {
 		}
 		return f
 	}
-	port := c.cfg.Port.Anonymous()
-	defer port.Close()
-	var id identity
-	err := c.call(ctx, peer.Target{Addr: c.Target(s.ID).Addr}, request{path: pathIdentity, port: port}, &id)
+	id, err := c.identify(ctx, c.Target(s.ID).Addr)
 	say := func(remedy, format string, args ...any) finding {
 		f.cause, f.remedy = f.name+" "+fmt.Sprintf(format, args...), remedy
 		return f
@@ -203,36 +200,33 @@ func (c *Cluster) WhyNoLeader() (reason string, replaced bool) {
 	return "no leader is known or reachable; an election takes a few seconds, and needs a majority of the voters", false
 }
 
-// noteJoin records the result of an attempt to reach the gossip address addr, for the readiness check.
-func (c *Cluster) noteJoin(addr string, err error) {
-	if err == nil {
-		c.joins.Delete(addr)
-		return
+// joinFailures returns a sentence about the addresses that led to no other node, or "" if there are none.
+func (c *Cluster) joinFailures() string {
+	missing := c.gossip.missing()
+	failures := c.joins.failures(missing)
+	pending := slices.ContainsFunc(missing, func(addr string) bool { return !c.joins.reached(addr) })
+	if failures == "" && !pending && len(c.gossip.alive()) == 0 && c.cfg.BootstrapExpect != 1 {
+		return ". The setting join names no other node"
 	}
-	cause := rootCause(err)
-	if closedAtOnce(err) { // gossip closes the connection of a node with another label
-		cause = "it closes the connection, as a node with another cluster-name does"
-	}
-	for text := range secretErrors {
-		if strings.Contains(err.Error(), text) {
-			cause = "it does not have the same cluster-secret as this node"
-		}
-	}
-	c.joins.Store(addr, cause)
+	return failures
 }
 
-// joinFailures returns a sentence about the addresses in Config.Join that could not be reached, or "" if there are none.
-func (c *Cluster) joinFailures() string {
-	var list []string
-	for _, addr := range c.gossip.missing() {
-		if cause, ok := c.joins.Load(addr); ok {
-			list = append(list, fmt.Sprintf("%s (%s)", addr, cause))
-		}
+// whyNoCluster returns why a node that only joins has found no cluster.
+func (c *Cluster) whyNoCluster() string {
+	text := "no member of a cluster responds at " + strings.Join(c.cfg.Join, ", ") + " yet; retrying"
+	for _, p := range c.gossip.alive() {
+		text += fmt.Sprintf("; %s has no cluster either, and has bootstrap-expect %d", p.Name, p.Expect)
 	}
-	if list == nil {
-		return ""
+	return text + c.joinFailures()
+}
+
+// whyNotAdded returns why this node is no member of the cluster of p yet.
+func (c *Cluster) whyNotAdded(p sighting) string {
+	text := "this node sees cluster " + p.ClusterID + " (" + p.Name + ") and waits for its leader to add it"
+	if own, found := find([]string{c.cfg.RaftAddr, c.GossipAddr()}, isLoopback); found && !onThisMachine(p.GossipAddr) {
+		return text + ", but this node " + onlyLocal(own)
 	}
-	return ". No gossip with " + strings.Join(list, ", ")
+	return text + ifLeaderless
 }
 
 // rejectionShownFor is how long the readiness check shows a leader's rejection after its last arrival.
@@ -263,13 +257,13 @@ func (c *Cluster) readiness() (ok bool, detail string) {
 		return false, "this node belongs to cluster " + d.ClusterID + " and waits for its leader" + ifLeaderless
 	}
 	if p, formed := c.form.view().formed(); formed && d.Promise == nil {
-		return false, "this node sees cluster " + p.ClusterID + " (" + p.Name + ") and waits for its leader to add it" + ifLeaderless
+		return false, c.whyNotAdded(p)
 	}
 	if s := c.form.detail(); s != "" {
 		return false, s + c.joinFailures()
 	}
 	if len(c.cfg.Join) > 0 {
-		return false, "no member of a cluster responds at " + strings.Join(c.cfg.Join, ", ") + " yet; retrying: check join, cluster-name and cluster-secret" + c.joinFailures()
+		return false, c.whyNoCluster()
 	}
 	return false, "this node belongs to no cluster: start it with bootstrap-expect or join, or send to a member of a running cluster: " + c.joinCommand() +
 		". If this node had data before, its volume is missing: mount it, because bootstrap-expect would form a new, empty cluster"

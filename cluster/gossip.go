@@ -81,7 +81,7 @@ func (g *gossip) start() error {
 	conf, ev := *g.conf, &events{gossip: g}
 	conf.Events, conf.Conflict = ev, ev
 	if g.tunnel == nil {
-		if _, err := listenGossip(&conf); err != nil {
+		if _, err := listenGossip(&conf, g.c.cfg.Port.Sign); err != nil {
 			return fmt.Errorf("listen on gossip-addr %s: %w: free the port, or choose another gossip-addr", g.c.cfg.GossipAddr, err)
 		}
 	}
@@ -285,23 +285,31 @@ var secretErrors = map[string]error{
 	"no installed keys could decrypt the message":                peer.ErrOtherSecret,
 }
 
-// warnOfSecret reports whether a message of memberlist about the node at addr means that its secret is another one, and
-// logs that once an hour for each host.
-func (g *gossip) warnOfSecret(msg, addr string) bool {
+// secretError returns the value of secretErrors that a message means, or nil.
+func secretError(msg string) error {
 	for text, why := range secretErrors {
-		if !strings.Contains(msg, text) {
-			continue
+		if strings.Contains(msg, text) || strings.Contains(msg, why.Error()) {
+			return why
 		}
-		host, _, err := net.SplitHostPort(addr)
-		if err != nil {
-			host = addr
-		}
-		if g.secrets.Allow(host + text) {
-			g.c.log.Warn("no gossip with a node: "+why.Error(), "addr", addr)
-		}
-		return true
 	}
-	return false
+	return nil
+}
+
+// warnOfSecret reports whether a message about the node at addr means that its secret is another one, and logs that
+// once an hour for each host.
+func (g *gossip) warnOfSecret(msg, addr string) bool {
+	why := secretError(msg)
+	if why == nil {
+		return false
+	}
+	host, _, err := net.SplitHostPort(addr)
+	if err != nil {
+		host = addr
+	}
+	if g.secrets.Allow(host + why.Error()) {
+		g.c.log.Warn("no gossip with a node: "+why.Error(), "addr", addr)
+	}
+	return true
 }
 
 // vet decodes a node's metadata. It returns the reason to refuse the node, or "" if

@@ -2,10 +2,10 @@ package cluster
 
 import (
 	"context"
-	"net/netip"
 	"slices"
 	"time"
 
+	"github.com/settkv/sett/internal/base/signpost"
 	"github.com/settkv/sett/kv"
 )
 
@@ -21,7 +21,7 @@ func (g *gossip) addSeeds(addrs []string) {
 	signal(g.lost)
 }
 
-// missing returns the known gossip addresses at which gossip sees no node. It includes all that have a host name.
+// missing returns the known addresses at which gossip sees no node. It includes all names, URLs and other ports.
 func (g *gossip) missing() []string {
 	all := slices.Concat(g.c.cfg.Join, g.c.state.load().Seeds)
 	if g.c.ClusterID() != "" {
@@ -71,6 +71,7 @@ func (g *gossip) runJoin(ctx context.Context) {
 		for _, addr := range g.missing() {
 			j.start("resolve "+addr, func() { j.reach(ctx, addr) })
 		}
+		j.logWait()
 		pause = min(pause, t.JoinMax)
 		if !g.complete() {
 			pause = min(pause, 4*t.JoinMin)
@@ -96,48 +97,68 @@ type joiner struct {
 // reach resolves addr, and joins the nodes at those of its addresses at which gossip sees none.
 func (j *joiner) reach(ctx context.Context, addr string) {
 	g := j.g
-	targets, err := g.resolve(ctx, addr)
+	hosts, err := g.resolve(ctx, addr)
 	if ctx.Err() != nil {
 		return
 	}
 	if err != nil && g.c.warn.Allow("resolve "+addr) {
 		g.c.log.Warn("waiting for a name in join to resolve", "addr", addr, "error", err)
 	}
-	if err != nil || slices.ContainsFunc(targets, g.seesAt) {
-		g.c.noteJoin(addr, err)
-	}
-	for _, to := range targets {
-		if g.seesAt(to) {
+	g.c.joins.resolved(addr, hosts, err)
+	for _, host := range hosts {
+		// An address may lead to another node each time, as that of a load balancer does.
+		if last := g.c.joins.last(addr, host.Host); g.seesAt(last.gossipAddr) && g.complete() {
 			continue
 		}
-		j.start(to, func() {
-			_, err := g.list().Join([]string{to})
-			g.c.noteJoin(addr, err)
-			if err != nil && !g.warnOfSecret(err.Error(), addr) && j.worthWarning(addr, targets) {
-				g.c.log.Warn("can't reach gossip address; retrying", "addr", addr, "tried", to, "error", rootCause(err))
+		j.start(addr+" "+host.Host, func() {
+			result := j.attempt(ctx, addr, host)
+			g.c.joins.note(addr, result)
+			if result.failed() && ctx.Err() == nil {
+				j.warn(addr, result)
 			}
 		})
 	}
 }
 
-// worthWarning reports whether to log a failure at addr, which resolves to targets. A stored address that no server has any
-// more is not worth it.
-func (j *joiner) worthWarning(addr string, targets []string) bool {
+// attempt joins the node at host, which is a result of resolving addr.
+func (j *joiner) attempt(ctx context.Context, addr string, host signpost.Address) joinResult {
 	g := j.g
-	return time.Now().After(j.quietUntil) && !slices.ContainsFunc(targets, g.seesAt) &&
-		(slices.Contains(g.c.cfg.Join, addr) || !g.complete()) && g.c.warn.Allow("join "+addr)
+	result := joinResult{ip: host.Host}
+	if !slices.Contains(g.c.cfg.Join, addr) { // the cluster stores only gossip addresses
+		result.err = host.Try(g.exchange)
+		return result
+	}
+	result.err = host.Try(func(to string) error {
+		gossipAddr, err := g.meet(ctx, to)
+		if err != nil {
+			return err
+		}
+		result.gossipAddr = gossipAddr
+		if gossipAddr == g.address() {
+			return signpost.ErrSelf
+		}
+		return nil
+	})
+	return result
 }
 
-// resolve returns addr with each IP address of its host. It leaves an address without a port to memberlist.
-func (g *gossip) resolve(ctx context.Context, addr string) ([]string, error) {
-	host, port, err := splitAddr(addr)
-	if err != nil {
-		return []string{addr}, nil //nolint:nilerr // memberlist adds its own port, or reports the error
+// warn logs a failure at addr. It leaves out a stored address that no server has any more, and a name that also leads
+// to a node.
+func (j *joiner) warn(addr string, r joinResult) {
+	g := j.g
+	if g.warnOfSecret(r.err.Error(), r.ip) || time.Now().Before(j.quietUntil) || g.c.joins.reached(addr) {
+		return
 	}
-	ips, err := g.lookup(ctx, host)
-	targets := make([]string, len(ips))
-	for i, ip := range ips {
-		targets[i] = netip.AddrPortFrom(ip, port).String()
+	if (slices.Contains(g.c.cfg.Join, addr) || !g.complete()) && g.c.warn.Allow("join "+addr) {
+		g.c.log.Warn("can't reach a node; retrying", "addr", addr, "tried", r.ip, "error", joinCause(r.err))
 	}
-	return targets, err
+}
+
+// logWait logs why this node has no cluster yet.
+func (j *joiner) logWait() {
+	c := j.g.c
+	if c.ClusterID() == "" && time.Now().After(j.quietUntil) && c.warn.Allow("no cluster") {
+		_, why := c.readiness()
+		c.log.Info("this node has no cluster yet", "why", why)
+	}
 }

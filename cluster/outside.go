@@ -21,7 +21,7 @@ import (
 // add it again. So does a member that has another name than cfg.Name, because a new server would not replace it.
 //
 // cfg is as for Open; ServerID is the id of the calling server. State, Consensus and Directory are not used. Join must list
-// the gossip addresses of other nodes, and Port must be for clusterID.
+// addresses of other nodes, and Port must be for clusterID.
 func ConfirmQuorum(ctx context.Context, cfg Config, clusterID string) error {
 	_, err := askLeader(ctx, cfg, clusterID)
 	return err
@@ -47,7 +47,7 @@ func SeenClusters(ctx context.Context, cfg Config) ([]string, error) {
 		if err != nil {
 			return nil, fmt.Errorf("ask the cluster: %w", err)
 		}
-		_, _ = g.ml.Join([]string{addr}) // if the join fails, g.alive is empty
+		g.observe(ctx, addr)
 		for _, p := range g.alive() {
 			if p.ClusterID != "" && !slices.Contains(ids, p.ClusterID) {
 				ids = append(ids, p.ClusterID)
@@ -88,8 +88,7 @@ func askLeader(ctx context.Context, cfg Config, clusterID string) (own membershi
 
 	asked, others := map[string]bool{}, otherNodes(cfg)
 	for _, addr := range others {
-		// If the join fails, g.alive lacks the node at addr.
-		_, _ = g.ml.Join([]string{addr})
+		g.observe(ctx, addr)
 		for _, p := range g.alive() {
 			if ctx.Err() != nil {
 				return own, ctx.Err()
@@ -119,6 +118,17 @@ func askLeader(ctx context.Context, cfg Config, clusterID string) (own membershi
 		return own, fmt.Errorf("no node of cluster %s was reached at %s", clusterID, strings.Join(others, ", "))
 	}
 	return own, fmt.Errorf("no leader with a quorum of voters is among the nodes that were reached (%d): start the missing ones", len(asked))
+}
+
+// observe joins the nodes at an address of Config.Join. After a failure, alive lacks them.
+func (g *gossip) observe(ctx context.Context, addr string) {
+	hosts, _ := g.resolve(ctx, addr)
+	for _, host := range hosts {
+		_ = host.Try(func(to string) error {
+			_, err := g.meet(ctx, to)
+			return err
+		})
+	}
 }
 
 // openObserver opens gossip that sees the other nodes and stays invisible to them.

@@ -395,6 +395,11 @@ func (c *Cluster) askIdentity(ctx context.Context, to peer.Target) (identity, er
 	switch _, reported := errors.AsType[*kv.Error](err); {
 	case reported:
 		return id, err
+	case errors.Is(err, peer.ErrOtherSecret):
+		return id, kv.NotApplied(kv.CodeConflict, "the node at %s has another cluster-secret: %s", to.Addr, sameSecret)
+	case err != nil && closedAtOnce(err) && c.differsInTLS(ctx, to.Addr):
+		return id, kv.NotApplied(kv.CodeConflict, "only one of the leader and the node at %s has a cluster-secret: %s",
+			to.Addr, sameSecret)
 	case err != nil:
 		return id, &kv.Error{Code: kv.CodeConflict, Outcome: kv.OutcomeNotApplied, Err: err,
 			Msg: "the node does not respond at raft address " + to.Addr + " (" + rootCause(err) +

@@ -1,8 +1,11 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/settkv/sett/internal/base/sleep"
@@ -45,9 +48,10 @@ func (cfg *Config) expectedMembers() int {
 }
 
 func (cfg *Config) joinsOthers() bool {
-	own := []string{cfg.GossipAddr, cfg.GossipAdvertise}
-	_, found := find(cfg.Join, func(addr string) bool { return !leadsTo(own, addr) })
-	return found
+	own := []string{cfg.GossipAddr, cfg.GossipAdvertise, cfg.RaftAddr, cfg.HTTPAddr, cfg.EtcdURL}
+	return slices.ContainsFunc(cfg.Join, func(addr string) bool {
+		return !leadsTo(own, cmp.Or(addrOf(strings.TrimSuffix(addr, "/")), addr))
+	})
 }
 
 // missingMembers returns how many nodes must still join before a restored node serves.

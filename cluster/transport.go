@@ -2,11 +2,14 @@ package cluster
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"slices"
 	"sync"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/settkv/sett/internal/base/signpost"
 )
 
 const (
@@ -21,6 +24,7 @@ const (
 // up to 20 MiB of each into memory before it checks whether the sender has the secret.
 type transport struct {
 	*memberlist.NetTransport
+	sign     func() signpost.Sign
 	accepted chan net.Conn
 	closing  chan struct{}
 	close    sync.Once
@@ -31,8 +35,8 @@ type transport struct {
 }
 
 // listenGossip opens the ports of conf and makes memberlist use them.
-func listenGossip(conf *memberlist.Config) (*transport, error) {
-	t := &transport{accepted: make(chan net.Conn), closing: make(chan struct{})}
+func listenGossip(conf *memberlist.Config, sign func() signpost.Sign) (*transport, error) {
+	t := &transport{sign: sign, accepted: make(chan net.Conn), closing: make(chan struct{})}
 	var err error
 	for range 10 { // a free port of TCP may be in use for UDP
 		t.NetTransport, err = memberlist.NewNetTransport(&memberlist.NetTransportConfig{
@@ -100,7 +104,10 @@ type stream struct {
 	left int // bytes that may still come
 }
 
-var errLongStream = errors.New("the other side sent more than the state of a cluster")
+var (
+	errLongStream = errors.New("the other side sent more than the state of a cluster")
+	errSignSent   = fmt.Errorf("sent the sign: %w", net.ErrClosed) // logBridge doesn't warn of a closed connection
+)
 
 // Read implements net.Conn.
 func (s *stream) Read(p []byte) (int, error) {
@@ -108,6 +115,13 @@ func (s *stream) Read(p []byte) (int, error) {
 		return 0, errLongStream
 	}
 	n, err := s.Conn.Read(p[:min(len(p), s.left)])
+	if s.left == streamBytes && signpost.Asked(p[:n]) {
+		sign := s.t.sign()
+		sign.Gossip = true
+		sign.Send(s.Conn)
+		_ = s.Close()
+		return 0, errSignSent
+	}
 	s.left -= n
 	return n, err
 }

@@ -50,7 +50,7 @@ type Config struct {
 	// other. With 1 the node forms a cluster alone, with 0 it forms none. A node that holds Raft
 	// state ignores it.
 	BootstrapExpect int
-	// Join lists gossip addresses of other nodes, as host:port. The node retries them until it
+	// Join lists other nodes by URL, host, or host:port of any port. The node retries them until it
 	// reaches them.
 	Join []string
 	// Nonvoter is true if the node stays a read replica.

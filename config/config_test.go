@@ -270,7 +270,7 @@ func TestBadSettingsAreRejected(t *testing.T) {
 		{"two documents", input{yaml: "id: a\n---\nid: b\n"}, `sett.yaml: want one YAML document, found a second one`},
 		{"broken YAML", input{yaml: "id: [a\n"}, `sett.yaml:1: a bracket is not closed`},
 		{"list for a scalar", input{yaml: "id: [a, b]"}, `sett.yaml:1: setting "id" wants name, not a list…`},
-		{"mapping for a list", input{yaml: "join: {a: 1}"}, `sett.yaml:1: setting "join" wants list of host:port, not a mapping…`},
+		{"mapping for a list", input{yaml: "join: {a: 1}"}, `sett.yaml:1: setting "join" wants list of address, not a mapping…`},
 		{"no value", input{yaml: "id: a\nraft-addr:\n"}, `sett.yaml:2: setting "raft-addr" has no value`},
 		{"bad value in YAML", input{yaml: "nonvoter: maybe"}, `bad value "maybe" for nonvoter (yaml sett.yaml:1): want true or false`},
 		{"bad value overridden", input{yaml: "nonvoter: maybe", args: []string{"--nonvoter"}}, `bad value "maybe" for nonvoter (yaml sett.yaml:1): want true or false`},

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/base/signpost"
 	"github.com/settkv/sett/kv"
 )
 
@@ -397,10 +398,21 @@ var loopback = valueType[string]{"host:port", func(s string) (string, error) {
 var peer = valueType[string]{"host:port", func(s string) (string, error) {
 	host, err := addressHost(s, 1)
 	if err == nil && isWildcard(host) {
-		err = errors.New("want an address that others can reach, not a wildcard")
+		err = errWildcard
 	}
 	return s, err
 }, same}
+
+// nodeAddress is the type of any address of another node.
+var nodeAddress = valueType[string]{"address", func(s string) (string, error) {
+	a, err := signpost.Parse(s)
+	if err == nil && isWildcard(a.Host) {
+		err = errWildcard
+	}
+	return s, err
+}, same}
+
+var errWildcard = errors.New("want an address that others can reach, not a wildcard")
 
 // addressHost checks a host:port and returns its host.
 func addressHost(s string, lowPort int) (string, error) {

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"github.com/settkv/sett/internal/base/signpost"
 )
 
 // Every connection begins with a hello of the dialer and a response of the acceptor:
@@ -94,6 +96,9 @@ func (h hello) encode() ([]byte, error) {
 func readPreamble(r io.Reader) (byte, error) {
 	var b [len(magic) + 2]byte
 	n, err := io.ReadFull(r, b[:])
+	if signpost.Asked(b[:n]) || signpost.AskedInsteadOfTLS(err) {
+		return 0, errAsksForSign
+	}
 	if n >= 2 && (b[0] == tlsHandshake || b[0] == tlsAlert) && b[1] == tlsMajor {
 		return 0, ErrEncrypted
 	}

@@ -36,6 +36,8 @@ type Config struct {
 	Listener net.Listener
 	// Addr is the address at which other nodes reach this one.
 	Addr string
+	// Waiting, if not nil, returns the node's name and HTTP address while it is no member, and else empty strings.
+	Waiting func() (name, httpAddr string)
 	// Dial opens a connection to an address.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// TLS encrypts and authenticates all connections (see Trust and Certificates). If it is nil, they are plain text.
@@ -169,6 +171,9 @@ func (p *Port) greet(c *conn) (hello, error) {
 		}
 	}
 	h, err := readHello(c)
+	if errors.Is(err, errAsksForSign) {
+		p.Sign().Send(c.socket) // here maxGreeting still counts the connection
+	}
 	return h, p.tlsError(err)
 }
 
@@ -200,6 +205,8 @@ func (p *Port) welcome(c *conn) {
 func (p *Port) judge(c *conn, h hello, err error) byte {
 	own, lenient := p.cfg.ClusterID(), h.Kind.anyNode()
 	switch {
+	case errors.Is(err, errAsksForSign):
+		return statusSilence
 	case errors.Is(err, errVersion):
 		p.warn("refused a connection of another version of sett; run the same version on all nodes", "remote", c.remote())
 		return statusVersion

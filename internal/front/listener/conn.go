@@ -8,11 +8,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/settkv/sett/internal/base/signpost"
 	"github.com/settkv/sett/kv"
 )
 
 var (
 	errNoMemory  = errors.New("too many clients hold memory with headers and frames")
+	errSignSent  = errors.New("the client has only asked for the node's Raft address")
 	errPlainText = kv.NotApplied(kv.CodeInvalidArgument, "this node uses TLS; begin its address with https://")
 )
 
@@ -69,6 +71,9 @@ func (c *Conn) handshake() error {
 	case err == nil:
 		t.below.read = 0
 		return errors.Join(t.SetWriteDeadline(time.Time{}), t.SetReadDeadline(time.Now().Add(c.l.Pool.cfg.HeaderTimeout)))
+	case signpost.AskedInsteadOfTLS(err) && c.l.Pool.cfg.Sign != nil:
+		c.l.Pool.cfg.Sign().Send(c.socket)
+		return errSignSent
 	case errors.As(err, &plain) && plain.Conn != nil:
 		reject(c.socket, c.l.Reject, errPlainText)
 	default:
@@ -114,6 +119,10 @@ func (c *Conn) count(p []byte) error {
 			c.frames, p = newFrameMeter(), p[n:]
 			c.frames.ledger = newLedger(&c.l.Pool.Ledgers, &c.l.Pool.streams)
 			c.ledger.Store(c.frames.ledger)
+		}
+		if signpost.Asked(c.opening) && c.l.Pool.cfg.Sign != nil {
+			c.l.Pool.cfg.Sign().Send(c.Conn)
+			return errSignSent
 		}
 	}
 	if c.frames != nil {

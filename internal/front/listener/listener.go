@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/base/seldom"
+	"github.com/settkv/sett/internal/base/signpost"
 	"github.com/settkv/sett/kv"
 )
 
@@ -44,6 +45,8 @@ type Config struct {
 	MemoryBytes int64
 	// Connect counts a connection from an address until release is called, or returns why there are too many.
 	Connect func(net.Addr) (release func(), err *kv.Error)
+	// Sign, if not nil, returns the response to a client that asks for the node's Raft address.
+	Sign func() signpost.Sign
 	// HeaderTimeout bounds a TLS handshake and the first headers. ProgressTimeout bounds a write over HTTP/2, and one
 	// that TLS makes by itself.
 	HeaderTimeout, ProgressTimeout time.Duration

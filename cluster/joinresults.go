@@ -1,0 +1,91 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/settkv/sett/internal/base/signpost"
+)
+
+// joinResult is the result of the last attempt to join the node at one IP address.
+type joinResult struct {
+	ip         string // "" if the name did not resolve
+	gossipAddr string // of the node that an address in Config.Join has led to, or ""
+	err        error
+}
+
+func (r joinResult) failed() bool { return r.err != nil && !errors.Is(r.err, signpost.ErrSelf) }
+
+// joinResults holds the results of runJoin. The zero value is ready, and safe for concurrent use.
+type joinResults struct {
+	mu     sync.Mutex
+	byAddr map[string]map[string]joinResult // by the address as it was given, and then by IP address
+}
+
+// resolved records a result of gossip.resolve. It forgets the IP addresses that addr no longer has.
+func (j *joinResults) resolved(addr string, hosts []signpost.Address, err error) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	kept := map[string]joinResult{}
+	for _, h := range hosts {
+		kept[h.Host] = j.byAddr[addr][h.Host]
+	}
+	if err != nil {
+		kept[""] = joinResult{err: err}
+	}
+	if j.byAddr == nil {
+		j.byAddr = map[string]map[string]joinResult{}
+	}
+	j.byAddr[addr] = kept
+}
+
+// note records a result for an address that was passed to resolved.
+func (j *joinResults) note(addr string, r joinResult) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.byAddr[addr][r.ip] = r
+}
+
+func (j *joinResults) last(addr, ip string) joinResult {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.byAddr[addr][ip]
+}
+
+// reached reports whether one of the IP addresses of addr has led to a node.
+func (j *joinResults) reached(addr string) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for _, r := range j.byAddr[addr] {
+		if r.gossipAddr != "" {
+			return true
+		}
+	}
+	return false
+}
+
+// failures returns a sentence about those of addrs at which the last attempt has failed, or "" if there are none.
+func (j *joinResults) failures(addrs []string) string {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	var list []string
+	for _, addr := range addrs {
+		for ip, r := range j.byAddr[addr] {
+			switch {
+			case !r.failed():
+			case len(j.byAddr[addr]) > 1:
+				list = append(list, fmt.Sprintf("%s at %s (%s)", addr, ip, joinCause(r.err)))
+			default:
+				list = append(list, fmt.Sprintf("%s (%s)", addr, joinCause(r.err)))
+			}
+		}
+	}
+	if list == nil {
+		return ""
+	}
+	slices.Sort(list)
+	return ". No gossip with " + strings.Join(list, ", ")
+}

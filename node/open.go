@@ -162,7 +162,7 @@ func (n *Node) listenAndOpenStores(ctx context.Context) (ports listeners, err er
 
 func (n *Node) openConsensus(l net.Listener) (err error) {
 	n.port = peer.Open(peer.Config{
-		ServerID: n.identity.ServerID, ClusterID: n.state.ClusterID, Listener: l, Addr: n.raftAddr,
+		ServerID: n.identity.ServerID, ClusterID: n.state.ClusterID, Listener: l, Addr: n.raftAddr, Waiting: n.waiting,
 		Dial: n.network.DialContext, TLS: n.trust, DialPlain: n.opts.PlainPeers, Logger: n.log.With("component", "peer"),
 	})
 	n.consensus, err = consensus.Open(consensus.Config{
@@ -184,6 +184,14 @@ func (n *Node) openConsensus(l net.Listener) (err error) {
 		OnRoundTrip: n.noteRoundTrip,
 	})
 	return err
+}
+
+// waiting is peer.Config.Waiting.
+func (n *Node) waiting() (name, httpAddr string) {
+	if n.state.Started() && !n.state.Removed() {
+		return "", ""
+	}
+	return n.cfg.ID, n.httpAddr
 }
 
 func (n *Node) openCluster(ctx context.Context) (err error) {
@@ -220,7 +228,8 @@ func (n *Node) serveClients(ports listeners, conns int, memory *budget.Budget) {
 		LoginByName:      func(ctx context.Context, name string) (gate.Backend, error) { return store.SessionOf(ctx, name) },
 		Limits:           gate.Limits{Requests: int64(n.cfg.LimitRequests), Bytes: n.cfg.LimitBytes, Watches: n.cfg.LimitWatches, Connections: n.cfg.LimitConnections},
 		MaxInflightBytes: n.cfg.MaxInflightBytes, Budget: memory, Logger: httpLog, SlowRequest: n.cfg.SlowRequest,
-		Audit: n.auditLog, HashAuditKeys: n.cfg.AuditKeys == config.AuditHash, TrustedProxies: n.cfg.TrustedProxies, Conns: listener.Config{MaxConns: conns},
+		Audit: n.auditLog, HashAuditKeys: n.cfg.AuditKeys == config.AuditHash, TrustedProxies: n.cfg.TrustedProxies,
+		Conns:  listener.Config{MaxConns: conns, Sign: n.port.Sign},
 		Tracer: n.tracer(), MemoryBytes: nodeMemoryBytes(), Scratch: disk{n}.scratch(), Tops: n.cluster.Tops,
 	})
 	n.cluster.TopWith(shared.OwnTop)

@@ -24,6 +24,7 @@ func TestMistypedCommandsAndFlagsGetASuggestion(t *testing.T) {
 		"snapshot svae f --help":   "sett snapshot save",
 		"save f":                   "sett snapshot save",
 		"member list -w table":     "sett members",
+		"cluster join h:1":         "sett join",
 		"member add n4":            "sett join",
 		"endpoint health":          "sett health",
 		"snapshot status f":        "sett snapshot inspect",

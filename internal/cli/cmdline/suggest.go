@@ -29,6 +29,8 @@ var ForeignCommands = map[string]string{
 	"policy create": "policy put", "policy write": "policy put", "policy read": "policy get",
 	"login": "context set", "config": "context", "keygen": "secret new", "tls": "cert", "kv": "get",
 	"read": "get", "cat": "get", "write": "put", "keys": "ls", "scan": "ls", "range": "ls", "decr": "incr", "versions": "history",
+	"cluster join": "join", "cluster add": "join", "node join": "join", "node add": "join", "cluster leave": "leave",
+	"cluster remove": "remove", "cluster members": "members", "cluster health": "health", "operator raft join": "join",
 	"revert": "undo", "rollback": "undo", "undelete": "undo",
 	"rolling restore": rollingRestore, "restore-rolling": rollingRestore, "snapshot restore-rolling": rollingRestore,
 	"rolling-snapshot": "snapshot rolling", "rolling-backup": "snapshot rolling",

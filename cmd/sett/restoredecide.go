@@ -48,9 +48,7 @@ func (r *setupRestore) decide(ctx context.Context, cl *client.Client) error {
 			backups.Printable(origin))
 	case origin == r.cluster.ID:
 		return r.keepOwn("it has made this backup", kv.AccessState{})
-	case len(has.Tokens) > 0 && !has.NeverRevoked:
-		return r.keepRevocations(ctx, cl, source, has)
-	case hasOtherSetup(has, origin):
+	case len(has.Tokens) > 0 && !has.NeverRevoked, hasOtherSetup(has, origin):
 		return r.keepRevocations(ctx, cl, source, has)
 	case r.with && r.chain.Successor == r.cluster.ID && !r.changesNoKey(ctx, cl):
 		return errors.New("nothing was restored: this cluster was restored already, and its keys differ from those " +

@@ -24,23 +24,31 @@ func (c *connection) announceUndo() (undoable bool) {
 		if err != nil {
 			return err
 		}
-		tight := undoSpaceWarning(nodeReports(ctx, cl))
 		const final = "this restore can't be undone, because %s; sett backup FILE saves the present data"
 		switch kept := replacedFor(info.Settings); {
 		case info.FeatureLevel < undoableRestoreLevel:
 			c.app.warnOf(fmt.Sprintf(final, "the cluster is below feature level 4"))
 		case kept == 0:
 			c.app.warnOf(fmt.Sprintf(final, "undo-window and history-retention are 0"))
-		case tight != "":
-			undoable = true
-			c.app.warnOf(tight)
-		case isTerminal(c.app.err): // a job stays silent
-			undoable = true
-			fmt.Fprintf(c.app.err, "sett: the replaced data stays on disk for %s, for sett undo\n", kv.FormatDuration(kept))
+		default:
+			undoable = c.announceKeptData(kept, nodeReports(ctx, cl))
 		}
 		return nil
 	})
 	return undoable
+}
+
+// announceKeptData warns of a small disk, or says how long the replaced data stays. It reports whether it did either.
+func (c *connection) announceKeptData(kept time.Duration, nodes []kv.NodeReport) bool {
+	switch tight := undoSpaceWarning(nodes); {
+	case tight != "":
+		c.app.warnOf(tight)
+	case isTerminal(c.app.err):
+		fmt.Fprintf(c.app.err, "sett: the replaced data stays on disk for %s, for sett undo\n", kv.FormatDuration(kept))
+	default: // a job stays silent
+		return false
+	}
+	return true
 }
 
 // nodeReports returns the reports that the endpoints have collected within a few seconds. A node may occur repeatedly.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
+	"path"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -34,7 +34,7 @@ func examples(t *testing.T, path string) (list []example) {
 	must(t, err)
 	in, more := false, false
 	// The nodes of this package are named n1 to n3, those of sett dev node1 to node3.
-	text := regexp.MustCompile(`\bnode([0-9])\b`).ReplaceAllString(string(b), "n$1")
+	text := regexp.MustCompile(`\bnode([1-3])\b`).ReplaceAllString(string(b), "n$1")
 	for i, line := range strings.Split(text, "\n") {
 		switch {
 		case line == "```console":
@@ -87,21 +87,29 @@ func TestAPIExamples(t *testing.T) {
 // TestTutorial does the same for docs/tutorial.md, on the cluster of sett dev.
 func TestTutorial(t *testing.T) {
 	t.Parallel()
-	c := emptyCluster(t)
-	checkPage(t, "tutorial.md", 15, func() (urls []string) {
-		dev := procs.Spawn(t, procs.Command(mustBinary(t), "dev", "--http-base", "0", "--data-dir", t.TempDir()))
-		t.Cleanup(func() { _ = dev.Stop() }) // it waits for its nodes
-		c.await(time.Minute, "sett dev", func(context.Context) error {
-			if out := dev.Output(); !strings.Contains(out, "Ctrl-C") {
-				return errors.New(out)
-			}
-			return nil
-		})
-		for _, m := range regexp.MustCompile(`node\d  (http://\S+)`).FindAllStringSubmatch(dev.Output(), 3) {
-			urls = append(urls, m[1])
+	checkPage(t, "tutorial.md", 23, func() []string { return startDev(t) })
+}
+
+// TestReadme does the same for README.md. scripts/compose-smoke.sh runs its commands for Docker Compose.
+func TestReadme(t *testing.T) {
+	t.Parallel()
+	checkPage(t, "../README.md", 10, func() []string { return startDev(t) })
+}
+
+// startDev runs sett dev. It returns the URLs of its three nodes, and a free one for a fourth node.
+func startDev(t *testing.T) (urls []string) {
+	dev := procs.Spawn(t, procs.Command(mustBinary(t), "dev", "--http-base", "0", "--data-dir", t.TempDir()))
+	t.Cleanup(func() { _ = dev.Stop() }) // it waits for its nodes
+	emptyCluster(t).await(time.Minute, "sett dev", func(context.Context) error {
+		if out := dev.Output(); !strings.Contains(out, "Ctrl-C") {
+			return errors.New(out)
 		}
-		return urls
+		return nil
 	})
+	for _, m := range regexp.MustCompile(`node\d  (http://\S+)`).FindAllStringSubmatch(dev.Output(), 3) {
+		urls = append(urls, m[1])
+	}
+	return append(urls, "http://"+procs.Addrs(t, 1)[0])
 }
 
 // checkPage runs the examples of a page, which has at least so many. start returns the URLs of a new cluster.
@@ -140,17 +148,21 @@ func runExamples(t *testing.T, list []example, urls []string) (problems []string
 	text := script.String()
 	for i, url := range urls {
 		text = strings.ReplaceAll(text, fmt.Sprintf("http://127.0.0.1:%d", 8080+i), url)
+		text = strings.ReplaceAll(text, fmt.Sprintf(" 127.0.0.1:%d", 8080+i), " "+path.Base(url))
 	}
-	cmd := exec.CommandContext(t.Context(), "bash", "-c", text)
-	cmd.Env = append(procs.Command("sett").Env, "SETT_CACERT="+os.Getenv("SETT_CACERT"), "SETT_ENDPOINTS="+urls[0], "SETT_TIMEOUT=1m",
+	cmd := procs.Command("bash", "-c", text)
+	cmd.Env = append(cmd.Env, "SETT_CACERT="+os.Getenv("SETT_CACERT"), "SETT_ENDPOINTS="+urls[0], "SETT_TIMEOUT=1m",
+		"SETT_DEFAULT_RAFT_ADDR=127.0.0.1:0", "SETT_DEFAULT_GOSSIP_ADDR=127.0.0.1:0",
 		"XDG_CONFIG_HOME="+t.TempDir(), "PATH="+filepath.Dir(mustBinary(t))+":"+os.Getenv("PATH"))
-	cmd.Dir = t.TempDir() // an example writes a file
-	out, err := cmd.CombinedOutput()
-	if err != nil {
+	cmd.Dir = t.TempDir()        // an example writes a file
+	shell := procs.Spawn(t, cmd) // its end also ends the nodes that the examples start
+	defer time.AfterFunc(5*time.Minute, shell.Kill).Stop()
+	if err := shell.Wait(); err != nil {
 		t.Logf("bash: %v", err)
 	}
+	out := shell.Output()
 	end := regexp.MustCompile(mark + ` ([0-9]+)\n`)
-	text = strings.ReplaceAll(string(out), "\r", "")
+	text = strings.ReplaceAll(out, "\r", "")
 	got, ends := end.Split(text, -1), end.FindAllStringSubmatch(text, -1)
 	if len(got) != len(list)+1 {
 		t.Fatalf("%d of %d examples ran:\n%s", len(got)-1, len(list), out)

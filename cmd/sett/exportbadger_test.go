@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"encoding/binary"
+	"os"
 	"path/filepath"
 	"testing"
 
@@ -40,8 +41,10 @@ func TestFailedExportForBadgerLeavesNoWholeFile(t *testing.T) {
 	node.stream = formA + "\n" + formB + "\n" + `{"end":true,"count":3,"revision":9}` + "\n"
 	environ := []string{"SETT_ENDPOINTS=" + node.URL}
 	r := sett(t, "", environ, "export", "--format", "badger", filepath.Join(dir, "out"))
-	if r.code == 0 || len(check.Files(t, dir)) > 0 {
-		t.Errorf("%+v, with the files %v", r, check.Files(t, dir))
+	left, err := os.ReadDir(dir)
+	check.Must(t, err)
+	if r.code == 0 || len(left) > 0 {
+		t.Errorf("%+v, with the files %v", r, left)
 	}
 	r = sett(t, "", environ, "export", "--format", "badger")
 	if r.code == 0 || len(r.out) < 8 || uint64(len(r.out)-8) >= binary.LittleEndian.Uint64([]byte(r.out)) {

@@ -16,13 +16,13 @@ const (
 // IsExport reports whether f begins with a frame of a Writer. It is false for a backup that Badger wrote, and for a
 // file that can't be read.
 func IsExport(f io.ReaderAt) bool {
-	var length [8]byte
+	var length [frameLengthBytes]byte
 	var mark [markBytes]byte
 	_, err := f.ReadAt(length[:], 0)
 	if err != nil {
 		return false
 	}
-	end := int64(len(length)) + int64(binary.LittleEndian.Uint64(length[:]))
+	end := frameLengthBytes + int64(binary.LittleEndian.Uint64(length[:]))
 	n, _ := f.ReadAt(mark[:], end-int64(markBytes)) // a short read matches no mark
 	return string(mark[:n]) == markMore || string(mark[:n]) == markLast
 }

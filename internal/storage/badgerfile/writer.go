@@ -35,7 +35,7 @@ type Writer struct {
 
 // NewWriter returns a Writer. w should have no buffer, which could end at the end of a frame.
 func NewWriter(w io.Writer) *Writer {
-	return &Writer{w: w, buf: make([]byte, 8)}
+	return &Writer{w: w, buf: make([]byte, frameLengthBytes)}
 }
 
 // Add adds a key, whose ModRevision becomes its version. It writes the first key at once, so that an interrupted file
@@ -71,7 +71,7 @@ func (w *Writer) Finish() (Summary, error) {
 
 // writeFrame writes the current frame and the rest of its last record, but not its mark. It begins the next frame.
 func (w *Writer) writeFrame(value, attributes []byte) {
-	length := len(w.buf[w.start+8:]) + len(value) + len(attributes) + markBytes
+	length := len(w.buf[w.start+frameLengthBytes:]) + len(value) + len(attributes) + markBytes
 	binary.LittleEndian.PutUint64(w.buf[w.start:], uint64(length))
 	w.write(w.buf)
 	w.write(value)
@@ -87,15 +87,15 @@ func (w *Writer) write(p []byte) {
 	}
 }
 
-// The field tags of Badger's pb.KVList and pb.KV.
+// A tag has the number of a field, and the type 2 if a length follows.
 const (
-	tagKV        = 1<<3 | 2
-	tagKey       = 1<<3 | 2
-	tagValue     = 2<<3 | 2
-	tagUserMeta  = 3<<3 | 2
-	tagVersion   = 4 << 3
-	tagExpiresAt = 5 << 3
-	tagMeta      = 6<<3 | 2
+	tagKV        = numberRecord<<3 | 2
+	tagKey       = numberKey<<3 | 2
+	tagValue     = numberValue<<3 | 2
+	tagUserMeta  = numberUserMeta<<3 | 2
+	tagVersion   = numberVersion << 3
+	tagExpiresAt = numberExpiresAt << 3
+	tagMeta      = numberMeta<<3 | 2
 )
 
 // appendKey appends the part of a record before the bytes of its value.

@@ -29,7 +29,7 @@ CONFORMANCE        ?= ./...
 CONFORMANCE_SERVER ?= $(CURDIR)/bin/etcd
 
 .DEFAULT_GOAL := help
-.PHONY: help build release release-test publish ci lint-workflows package-test cross run check lint lint-packages test test-long seeds race fault soak conformance mutants smoke chart-test bench bench-etcd image clean
+.PHONY: help build release release-test publish ci lint-workflows package-test cross run check lint lint-packages test test-long seeds race fault soak conformance badger mutants smoke chart-test bench bench-etcd image clean
 
 help: ## list the commands
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -81,6 +81,7 @@ lint-workflows: ## actionlint on the workflows for GitHub
 # The suites are linted with the flags of `make conformance`, so that Kubernetes is compiled only once.
 lint: lint-packages ## golangci-lint, staticcheck included
 	cd scripts/conformance && CGO_ENABLED=0 GOFLAGS="$(GOFLAGS) -trimpath" ../../$(GOLANGCI) run --build-tags e2e ./...
+	cd scripts/badger && CGO_ENABLED=0 GOFLAGS="$(GOFLAGS) -trimpath" ../../$(GOLANGCI) run .
 
 lint-packages: $(GOLANGCI)
 	$(GOLANGCI) run $(PACKAGES)
@@ -125,6 +126,10 @@ conformance: export TEST_LONG ?= 1
 conformance: build ## the etcd API against etcd itself, the tests of etcd and Kubernetes, kube-apiserver, kubeadm and Patroni
 	ln -sf sett bin/etcd
 	CONFORMANCE_SERVER=$(CONFORMANCE_SERVER) CGO_ENABLED=0 GOFLAGS="$(GOFLAGS) -trimpath" $(GO) -C scripts/conformance test -tags e2e -vet=off -ldflags "-s -w" -count=1 -p 2 -parallel 4 -timeout 60m $(CONFORMANCE)
+
+badger: export TEST_LONG ?= 1
+badger: build ## a million keys from Badger's own programs into a cluster, and back
+	CGO_ENABLED=0 GOFLAGS="$(GOFLAGS) -trimpath" $(GO) -C scripts/badger test -count=1 -v -timeout 30m .
 
 mutants: ## break the code on purpose; the tests must notice
 	bash scripts/mutants.sh

@@ -21,7 +21,7 @@ changed=$(sed -n 's/^changed //p' <<<"$selection" | xargs)
 plain=$(awk '$1 == "reached" || /\/faulttest$/ { print $2 }' <<<"$selection" | xargs)
 linted=$(cut -d ' ' -f 2 <<<"$selection" | xargs)
 
-if grep -qE '^(go\.mod$|\.golangci\.yml$|scripts/(tools|conformance)/)' <<<"$files"; then
+if grep -qE '^(go\.mod$|\.golangci\.yml$|scripts/(tools|conformance|badger)/)' <<<"$files"; then
   make lint
 elif [ -n "$linted" ]; then
   make lint-packages PACKAGES="$linted"

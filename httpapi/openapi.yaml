@@ -2713,6 +2713,16 @@ components:
       properties:
         quorum: {type: boolean, description: a majority of the voters has confirmed the leader since the request arrived}
         reason: {type: string, description: "without a quorum: the cause and the remedy"}
+        margin:
+          type: object
+          description: how far the cluster is from the loss of its quorum; only with a quorum
+          required: [voters, ready, may_fail]
+          additionalProperties: false
+          properties:
+            voters: {type: integer}
+            ready: {type: integer, description: the voters that respond and pass their readiness checks}
+            may_fail: {type: integer, description: how many more voters may fail}
+            gone: {type: array, items: {type: string}, description: "the voters that don't respond"}
         nodes:
           type: array
           items:

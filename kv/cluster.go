@@ -282,6 +282,8 @@ type ClusterHealth struct {
 	Quorum bool `json:"quorum"`
 	// Reason gives the cause and the remedy if Quorum is false.
 	Reason string `json:"reason,omitempty"`
+	// Margin is nil without a quorum, and from older versions.
+	Margin *Margin `json:"margin,omitempty"`
 	// Nodes has a report for each member.
 	Nodes []NodeReport `json:"nodes"`
 }

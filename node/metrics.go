@@ -98,6 +98,11 @@ func (n *Node) registerState() {
 		}
 		return 0
 	})
+	gauge("sett_voters", "Voters of the cluster, including those that are down.",
+		func() float64 { return float64(n.cluster.Margin().Voters) })
+	gauge("sett_voters_may_fail",
+		"Voters that may still fail without a loss of the quorum. The leader has the most reliable value.",
+		func() float64 { return float64(n.cluster.Margin().MayFail) })
 	gauge("sett_data_bytes", "Bytes of the data store on disk.", func() float64 {
 		lsm, vlog := n.store.Engine().Sizes()
 		return float64(lsm + vlog)

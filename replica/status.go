@@ -136,6 +136,9 @@ func (r *Replica) Health(ctx context.Context) kv.ClusterHealth {
 	wg.Go(func() { h.Nodes = r.cluster.Reports(ctx) })
 	h.Quorum, h.Reason = r.confirmQuorum(ctx)
 	wg.Wait()
+	if h.Quorum {
+		h.Margin = new(r.cluster.MarginOf(h.Nodes))
+	}
 	return h
 }
 

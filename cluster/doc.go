@@ -6,6 +6,7 @@
 //
 //   - Gossip (hashicorp/memberlist) reports which nodes are alive, and their addresses.
 //     Invariant (gossip informs): gossip never adds, removes or promotes a server.
+//   - An address in Config.Join may be that of any port of a node (locate.go).
 //   - Formation runs once in a cluster's life. formation.go is a pure state machine;
 //     bootstrapper.go sends its messages. Invariant (one formation): two halves of a cluster
 //     never form two clusters.

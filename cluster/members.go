@@ -73,10 +73,9 @@ type ServerStatus struct {
 func (c *Cluster) Statuses(ctx context.Context) []ServerStatus {
 	return forEachServer(ctx, c, func(ctx context.Context, s kv.Server) ServerStatus {
 		st, err := c.askStatus(ctx, s.ID, statusTimeout)
-		contact, known := c.cfg.Consensus.LastContact(s.ID)
 		return ServerStatus{
 			ServerID: s.ID, Name: c.nameOf(s.ID), Voter: s.Voter, Answered: err == nil, Status: st,
-			Live: err == nil || known && time.Since(contact) <= c.cfg.Timing.LiveWithin,
+			Live: err == nil || c.inContact(s.ID),
 		}
 	})
 }
@@ -129,7 +128,7 @@ func (c *Cluster) describeMember(ctx context.Context, s kv.Server) kv.Member {
 	commit := cons.CommitIndex()
 	p, seen := c.gossip.peer(s.ID)
 	contact, known := cons.LastContact(s.ID)
-	recent := known && time.Since(contact) <= c.cfg.Timing.LiveWithin
+	recent := c.inContact(s.ID)
 	if s.ID == c.cfg.ServerID {
 		seen, recent, m.LastContactMS = true, true, 0
 	} else if known && c.IsLeader() {

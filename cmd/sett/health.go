@@ -25,7 +25,8 @@ image uses this command as its health check.
 
 With --cluster, ask all endpoints whether the cluster has a leader that a majority of the
 voters follows. The exit code is 0 if it has, even if some members are down. It is 1 if it
-has not, or if the endpoints belong to two clusters that both accept writes.
+has not, or if the endpoints belong to two clusters that both accept writes. The output
+says how many more voters may fail.
 
 If no endpoint is given, and SETT_PROBE_ADDR or the file of SETT_CONFIG sets probe-addr,
 that port of this machine is asked. It needs neither a certificate nor a token. Without

@@ -21,7 +21,8 @@ func (a *app) statusCommand() *cobra.Command {
 		Short: "Show each node's role, term, lag, disk use and health",
 		Long: `Show the status of every endpoint and of every other member. One endpoint is enough: its
 node collects the status of the others. Below the table is the reason why a node is not
-ready, and what to do. Once history is compacted, standard error says how far back an undo
+ready, and what to do. Standard error says how many more voters may fail, and which to
+remove if they are gone for good. Once history is compacted, it says how far back an undo
 reaches. With a backup-target, it says up to which time that can restore the cluster.
 
 On a terminal the table has the columns that fit into 100 characters. In a pipe, and with
@@ -47,10 +48,19 @@ On a terminal the table has the columns that fit into 100 characters. In a pipe,
 		if err := conn.printTable(nodes, survey.Table(nodes, conn.width())); err != nil || !reasons {
 			return err
 		}
+		defer conn.printMargin(s.Margin())
 		defer conn.printRestorable(backups, nodes)
 		defer conn.printReach(nodes)
 		return conn.printReasons(nodes)
 	})
+}
+
+// printMargin says on standard error how many voters may fail, unless m is nil.
+func (c *connection) printMargin(m *kv.Margin) {
+	if m != nil {
+		fmt.Fprintln(c.app.err, "sett: "+survey.Tolerance(*m))
+		c.warn(survey.Removals(*m))
+	}
 }
 
 // printRestorable says on standard error how far the backup target reaches, if there is one.

@@ -36,8 +36,12 @@ func (v viewer) start(t *testing.T) string {
 		view.Health.Reason = "the voters are gone"
 	}
 	for _, id := range v.members {
-		view.Members = append(view.Members, kv.Member{ID: id, ServerID: "s-" + id, HTTPAddr: faultnet.DeadAddr(t), State: kv.StateAlive})
-		view.Health.Nodes = append(view.Health.Nodes, kv.NodeReport{ID: id, ServerID: "s-" + id, Responded: true, Status: status(id)})
+		view.Members = append(view.Members, kv.Member{
+			ID: id, ServerID: "s-" + id, HTTPAddr: faultnet.DeadAddr(t), State: kv.StateAlive, Voter: true,
+		})
+		view.Health.Nodes = append(view.Health.Nodes, kv.NodeReport{
+			ID: id, ServerID: "s-" + id, Responded: id != "gone", Status: status(id),
+		})
 	}
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Sett-Node", v.id)
@@ -94,6 +98,32 @@ func TestMembersBehindUnreachableAddressesAreHealthy(t *testing.T) {
 		if r := settAt(t, line, n1); r.code == exitDone || !strings.Contains(r.stderr, "n2 is healthy") || strings.Contains(r.stderr, "remove") {
 			t.Errorf("%s: %+v", line, r)
 		}
+	}
+}
+
+// The fake node sends no margin, like version 0.1.0.
+func TestStatusAndHealthTellTheMargin(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct{ members, text, json string }{
+		{"n1", "no voter may fail", `{"voters":1,"ready":1,"may_fail":0}`},
+		{"n1 n2 n3", "1 more voter may fail", `{"voters":3,"ready":3,"may_fail":1}`},
+		{"n1 n2 n3 gone", "no more voters may fail", `{"voters":4,"ready":3,"may_fail":0,"gone":["gone"]}`},
+	} {
+		n1 := viewer{id: "n1", cluster: "c", leader: "n1", members: strings.Fields(test.members)}.start(t)
+		for _, line := range []string{"status", "health --cluster"} {
+			r := settAt(t, line, n1)
+			if r.code != exitDone || !strings.Contains(r.out+r.stderr, test.text) ||
+				strings.Contains(r.stderr, "sett remove gone") != strings.Contains(test.members, "gone") {
+				t.Errorf("%s with %s: %+v", line, test.members, r)
+			}
+			if r = settAt(t, line+" --output json", n1); !strings.Contains(r.out, `"margin":`+test.json) {
+				t.Errorf("%s with %s: %+v", line, test.members, r)
+			}
+		}
+	}
+	leaderless := viewer{id: "n1", cluster: "c", members: []string{"n1", "gone"}}.start(t)
+	if r := settAt(t, "status", leaderless); strings.Contains(r.stderr, "sett remove") {
+		t.Errorf("a removal needs a quorum: %+v", r)
 	}
 }
 

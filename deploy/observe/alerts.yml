@@ -24,6 +24,14 @@ groups:
           summary: The cluster has no leader and takes no writes
           description: Start the voters that are down, or repair the network between them.
 
+      # A single voter has no margin by design. The aggregation lets the alert outlast a change of the leader.
+      - alert: SettNoVoterMayFail
+        expr: min(sett_voters_may_fail and sett_is_leader == 1 and sett_voters > 1) == 0
+        for: 5m
+        annotations:
+          summary: The cluster loses its quorum if one more voter fails
+          description: sett status names the voters that are down. Start them, or run sett remove NAME and add nodes.
+
       # The comparison with the past tolerates scrapes at different times.
       - alert: SettNodeBehind
         expr: sett_applied_index < scalar(max(sett_commit_index offset 1m))

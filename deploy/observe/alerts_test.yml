@@ -27,6 +27,37 @@ tests:
               summary: The cluster has no leader and takes no writes
               description: Start the voters that are down, or repair the network between them.
 
+  - name: one of four voters is gone after a minute, the leader changes, and the voter is removed after eight
+    interval: 5s
+    input_series:
+      - {series: 'sett_is_leader{instance="node1"}', values: "1x36 0x84"}
+      - {series: 'sett_is_leader{instance="node2"}', values: "0x36 1x84"}
+      - {series: 'sett_voters{instance="node1"}', values: "4x97 3x24"}
+      - {series: 'sett_voters{instance="node2"}', values: "4x97 3x24"}
+      - {series: 'sett_voters_may_fail{instance="node1"}', values: "1x12 0x84 1x24"}
+      - {series: 'sett_voters_may_fail{instance="node2"}', values: "1x12 0x84 1x24"}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: SettNoVoterMayFail}
+      - eval_time: 7m
+        alertname: SettNoVoterMayFail
+        exp_alerts:
+          - exp_annotations:
+              summary: The cluster loses its quorum if one more voter fails
+              description: sett status names the voters that are down. Start them, or run sett remove NAME and add nodes.
+      - {eval_time: 9m, alertname: SettNoVoterMayFail}
+
+  - name: node1 is the only voter, and the removed node2 still runs
+    interval: 5s
+    input_series:
+      - {series: 'sett_is_leader{instance="node1"}', values: "1x120"}
+      - {series: 'sett_voters{instance="node1"}', values: "1x120"}
+      - {series: 'sett_voters_may_fail{instance="node1"}', values: "0x120"}
+      - {series: 'sett_is_leader{instance="node2"}', values: "0x120"}
+      - {series: 'sett_voters{instance="node2"}', values: "2x120"}
+      - {series: 'sett_voters_may_fail{instance="node2"}', values: "0x120"}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: SettNoVoterMayFail}
+
   - name: node1 needs a minute to start, and node2 never finishes its start
     interval: 5s
     input_series:

@@ -19,6 +19,8 @@ const (
 	// stepDownTime is the time after which no node reports readiness without a quorum.
 	stepDownTime = 2 * time.Second
 	healthPause  = 250 * time.Millisecond
+
+	unknownMargin = "it has not said how many voters may fail, which needs a valid token"
 )
 
 // Health returns the health of a cluster and a sentence about it, or an error unless it has a quorum. Without a valid
@@ -34,8 +36,8 @@ func (c *Surveyor) Health(ctx context.Context) (*kv.ClusterHealth, string, error
 		}
 		i := slices.IndexFunc(s.reports, func(r client.EndpointReport) bool { return r.Health == nil && r.NotReady == nil })
 		if i >= 0 && asked.Sub(readySince) >= min(stepDownTime, c.Timeout/4) {
-			node := s.reports[i].Node
-			return &kv.ClusterHealth{Quorum: true, Nodes: []kv.NodeReport{}}, "ready: " + node + " has a leader", nil
+			sentence := "ready: " + s.reports[i].Node + " has a leader; " + unknownMargin
+			return &kv.ClusterHealth{Quorum: true, Nodes: []kv.NodeReport{}}, sentence, nil
 		}
 		if i < 0 {
 			readySince = time.Now()
@@ -71,6 +73,8 @@ func (c *Surveyor) summarize(s View) (*kv.ClusterHealth, string, error) {
 			}
 		}
 	}
-	c.Warn(warnings)
-	return h, fmt.Sprintf("ready: the cluster has a quorum, and %d of %d members are ready", ready, len(h.Nodes)), nil
+	h.Margin = s.Margin()
+	c.Warn(append(warnings, Removals(*h.Margin)...))
+	return h, fmt.Sprintf("ready: the cluster has a quorum, and %d of %d members are ready; %s",
+		ready, len(h.Nodes), Tolerance(*h.Margin)), nil
 }

@@ -31,6 +31,8 @@ type Node struct {
 	// Note has other facts that an operator should know, as a clause that continues the node's name.
 	Note string `json:"note,omitempty"`
 	Lag  uint64 `json:"lag"`
+	// Margin is that of the cluster. It is nil without a quorum, and for a node that is no member.
+	Margin *kv.Margin `json:"margin,omitempty"`
 	kv.Status
 
 	// member is the node in the list of members, or nil if it is not there.
@@ -190,7 +192,7 @@ func endpointRow(r client.EndpointReport) Node {
 // --endpoints.
 func (s View) complete(n *Node, named bool) {
 	m := n.member
-	n.Lag = m.Lag
+	n.Lag, n.Margin = m.Lag, s.Margin()
 	if m.Install != nil && m.State != kv.StateGone {
 		n.Note = "receives a snapshot: " + Installed(m.Install)
 	}

@@ -72,11 +72,22 @@ function backup(nodes, leader) {
   return [age, `${date(time)}. ${state.notice ? sentence(state.notice) : `${what} every ${every}`}`];
 }
 
+function tolerance({voters, may_fail}) {
+  if (voters === 1) return "The only voter must not fail";
+  return may_fail ? `${count(may_fail, "more voter")} may fail` : "No more voters may fail";
+}
+
+const removal = name => notice("warn", h("strong", name), " still counts as a voter. If it is gone for good, run ",
+  code(`sett remove ${name}`), ".");
+
 function tiles(feed) {
   const {members, health, term} = feed.data;
   const newest = health.nodes.flatMap(node => node.status ?? []).reduce((a, b) => b.revision > a.revision ? b : a, {revision: 0});
   return h("dl.tiles",
-    tile("Health", status(...summary(feed)), `${members.filter(m => healthOf(feed.data, m)[1] === "good").length} of ${count(members.length, "node")} ready`),
+    tile("Health", status(...summary(feed)), [
+      `${members.filter(m => healthOf(feed.data, m)[1] === "good").length} of ${count(members.length, "node")} ready`,
+      health.margin && h("div", tolerance(health.margin)),
+    ]),
     tile("Leader", leaderOf(feed.data) || "None", `Term ${number(term)}`),
     newest.disk && tile("Keys", number(newest.keys), `${size(newest.disk.live_bytes)} at revision ${newest.revision}`),
     tile("Restorable up to", ...backup(health.nodes, leaderOf(feed.data))));
@@ -128,9 +139,10 @@ export function clusterView({session: {cluster, activity}}) {
   const render = () => loaded({data: cluster.data, error: cluster.error?.code === "unreachable" ? null : cluster.error}, c => [
     heading("Cluster", [c.name, " · ", c.id || "not formed yet"]),
     tiles(cluster),
+    c.health.margin?.gone?.map(removal),
     card("Nodes", null, c.members.length
       ? table(["Node", "Role", "Health", "Lag>", "Disk", "Version", ""], c.members.map(member => nodeRow(cluster, member)))
-      : state("cluster", "This node is in no cluster yet", ["Start the other nodes, and check the settings ", code("join"), " and ", code("bootstrap-expect"), "."])),
+      : state("cluster", "This node is in no cluster yet", ["The cause is above, and in the output of ", code("sett status"), "."])),
     h("div.pair", card("Requests a second", muted("all nodes"), plot(requests)), card("Latency", muted("all nodes"), plot(latencies))),
   ]);
   return {render};

@@ -1,0 +1,45 @@
+package survey
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/settkv/sett/kv"
+)
+
+// Margin returns the margin of the cluster, or nil if it is not known to have a quorum.
+func (s View) Margin() *kv.Margin {
+	h := s.Best.Health
+	if h == nil || !h.Quorum {
+		return nil
+	}
+	if h.Margin != nil {
+		return h.Margin
+	}
+	return new(kv.NewMargin(h.Nodes, func(serverID string) bool { // older versions send only the reports
+		votes := func(m kv.Member) bool { return m.ServerID == serverID && m.Voter }
+		return slices.ContainsFunc(s.Best.Cluster.Members, votes)
+	}))
+}
+
+// Tolerance returns a clause that says how many more voters may fail.
+func Tolerance(m kv.Margin) string {
+	count := fmt.Sprintf("%d more voters", m.MayFail)
+	switch {
+	case m.Voters == 1:
+		return "no voter may fail, because there is only one"
+	case m.MayFail == 0:
+		count = "no more voters"
+	case m.MayFail == 1:
+		count = "1 more voter"
+	}
+	return fmt.Sprintf("%s may fail (%d of %d voters are ready)", count, m.Ready, m.Voters)
+}
+
+// Removals returns the advice for each voter that is gone.
+func Removals(m kv.Margin) (list []string) {
+	for _, name := range m.Gone {
+		list = append(list, name+" still counts as a voter; if it is gone for good, run: sett remove "+name)
+	}
+	return list
+}

@@ -48,16 +48,25 @@ func (r *Restore) progress(predicate string) {
 	r.say(fmt.Sprintf("[%d/%d] %s %s", len(j.Done)+1, len(j.Done)+len(j.Left), j.Left[0].ID, predicate))
 }
 
-// leaderLast orders servers so that leadership moves only once.
+// leaderLast orders servers so that leadership moves only once. Nonvoters follow the other voters, because a new
+// one is about to get its vote.
 func leaderLast(servers []Server, leader string) {
 	rank := map[string]int{leader: 1}
-	slices.SortFunc(servers, func(a, b Server) int { return cmp.Or(rank[a.ID]-rank[b.ID], cmp.Compare(a.ID, b.ID)) })
+	late := map[bool]int{false: 1}
+	slices.SortFunc(servers, func(a, b Server) int {
+		return cmp.Or(rank[a.ID]-rank[b.ID], late[a.Voter]-late[b.Voter], cmp.Compare(a.ID, b.ID))
+	})
 }
 
 func (r *Restore) replaceNext(ctx context.Context) error {
 	j, began := &r.journal, time.Now()
 	if j.Step == removing {
-		_ = r.await(ctx, joinGrace, r.joined) // if it has not, its disk is replaced below
+		_ = r.await(ctx, joinGrace, func(v view) error { // after an error, its disk is replaced below
+			if _, member := v.member(j.Left[0].ID); member {
+				return nil
+			}
+			return r.joined(v)
+		})
 	}
 	var found fate
 	err := r.await(ctx, r.Cluster.Timeout, func(v view) (err error) {

@@ -2,12 +2,14 @@
 # The container test. It builds the image, runs the cluster of docker-compose.yml with TLS
 # and tokens, under its own project name and ports, and injects faults under load. At the end
 # it verifies that no acknowledged write was lost, and removes everything that it created.
+# Before that it runs the commands of docs/compose.md, and loses all volumes but the backup's.
 #
 # Needs docker, docker-compose (or docker compose) and go. LIMIT is its time limit in
 # seconds. COMPOSE="docker-compose" or "docker compose" selects one if both exist.
 # BINARY=FILE uses that binary (static, for Linux) instead of compiling one.
 set -euo pipefail
 cd "$(dirname "$0")/.."
+root=$PWD
 
 limit=${LIMIT:-400}
 if [ -z "${SMOKE_INNER:-}" ]; then
@@ -23,6 +25,8 @@ project=settsmoke$$
 work=$(mktemp -d)
 load_pid=
 export COMPOSE_PROJECT_NAME=$project SETT_IMAGE=sett:$project GO_IMAGE=toolchain:$project COMPOSE_FILE=docker-compose.yml:deploy/tls.yml
+export COMPOSE XDG_CONFIG_HOME=$work/config
+unset COMPOSE_PROFILES SETT_ENDPOINTS SETT_CONTEXT
 
 cleanup() {
   rc=$?
@@ -58,6 +62,10 @@ sett=("$work/context/bin/sett")
 goes_on() { smoke -file "$work/ledger" -n 40 -timeout 20s progress; }
 address_of() { docker inspect -f '{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}' "$(id_of "$1")"; }
 id_of() { docker ps -aq --filter "label=com.docker.compose.project=$project" --filter "label=com.docker.compose.service=$1"; }
+quietly() { "$@" >"$work/last.log" 2>&1 </dev/null || { cat "$work/last.log" >&2; exit 1; }; }
+is() { [ "$2" = "$3" ] || { echo "$1: got '$2', want '$3'" >&2; exit 1; }; }
+# left COMMAND… lists the objects of the project with a command of docker.
+left() { docker "$@" -q --filter "label=com.docker.compose.project=$project"; }
 await_health() {
   for _ in $(seq 100); do
     health=$(docker inspect -f '{{.State.Health.Status}}' "$(id_of "$1")")
@@ -92,10 +100,10 @@ shown=$(printf 'data-dir: /tmp/from-file\ninsecure: true\n' |
 grep -q '^data-dir .*/tmp/from-file' <<<"$shown" && grep -q '^raft-addr .*0\.0\.0\.0:7000' <<<"$shown" || { echo "$shown" >&2; exit 1; }
 pass "sett is on the image's PATH, and a configuration file overrides the image's defaults"
 
-mapfile -t ports < <(smoke -n 4 ports)
-export NODE1_PORT=${ports[0]} NODE2_PORT=${ports[1]} NODE3_PORT=${ports[2]} NODE4_PORT=${ports[3]}
+mapfile -t ports < <(smoke -n 5 ports)
+export NODE1_PORT=${ports[0]} NODE2_PORT=${ports[1]} NODE3_PORT=${ports[2]} NODE4_PORT=${ports[3]} NODE5_PORT=${ports[4]}
 urls=()
-for p in "${ports[@]}"; do urls+=("https://127.0.0.1:$p"); done
+for p in "${ports[@]:0:4}"; do urls+=("https://127.0.0.1:$p"); done
 three=("${urls[@]:0:3}")
 url_of() { echo "${urls[${1#node} - 1]}"; }
 
@@ -110,19 +118,54 @@ COPY smoke /smoke
 COPY bin/sett /out/sett
 SHELL ["/smoke", "true"]
 EOF
-new_image=127.0.0.1:$NODE4_PORT/sett:$project
-for files in docker-compose.yml "$COMPOSE_FILE"; do
-  (
-    export COMPOSE_FILE=$files SETT_IMAGE=$new_image
-    "${compose[@]}" up -d --build >"$work/up.log" 2>&1 </dev/null || { cat "$work/up.log" >&2; exit 1; }
-    for n in node1 node2 node3; do await_health $n; done
-    "${compose[@]}" down --volumes >"$work/up.log" 2>&1 || { cat "$work/up.log" >&2; exit 1; }
-  )
-  docker rmi "$new_image" >/dev/null
-  pass "up --build without an image: $files"
-done
+new_image=127.0.0.1:$NODE5_PORT/sett:$project
+# The rest runs in a copy, which has a .env of its own.
+mkdir "$work/clone"
+cp -RP Dockerfile .dockerignore docker-compose.yml LICENSE go.mod go.sum deploy "$work/clone"
+cd "$work/clone"
+(
+  unset COMPOSE_FILE
+  export SETT_IMAGE=$new_image
+  plain=("${urls[@]/https/http}")
+  with_backup=("${compose[@]}" -f docker-compose.yml -f deploy/backup.yml)
+  inside() { docker exec -e SETT_TIMEOUT=1m "$(id_of node1)" sett "$@"; }
+  quietly "${compose[@]}" up -d --build
+  smoke -n 3 -timeout 60s voters "${plain[@]:0:3}"
+  pass "up --build without an image"
 
-"${compose[@]}" up -d --no-build >"$work/up.log" 2>&1 || { cat "$work/up.log" >&2; exit 1; }
+  echo COMPOSE_PROFILES=four >>.env
+  quietly "${compose[@]}" up -d
+  smoke -n 4 -timeout 60s voters "${plain[@]}"
+  quietly inside put first 1
+  quietly "${compose[@]}" down
+  is "containers after down" "$(left ps -a)" ""
+  quietly "${with_backup[@]}" up -d
+  smoke -timeout 60s ready "${plain[@]}"
+  smoke -n 4 -timeout 60s voters "${plain[@]}"
+  quietly "${sett[@]}" snapshot rolling --compose backups
+  quietly "${sett[@]}" snapshot rolling-restore --compose backups --dry-run
+  pass "grown to four nodes; down and up leave no voter gone"
+
+  quietly inside backup --now
+  revision=$(inside put second 2 --output raw)
+  until inside snapshot verify /backups --revision "$revision" >/dev/null 2>&1; do sleep 0.5; done
+  rm .env
+  quietly "${compose[@]}" -f docker-compose.yml --profile all down --volumes
+  is "containers and volumes after the loss" "$(left ps -a)$(left volume ls)" "${project}_backups"
+  quietly "${with_backup[@]}" up -d
+  smoke -timeout 60s ready "${plain[@]:0:3}"
+  is "keys after the loss" "$(inside ls)" ""
+  quietly "${compose[@]}" exec -T node1 sett restore /backups --with-setup
+  is "the restored values" "$(inside get first) $(inside get second)" "1 2"
+  quietly "${with_backup[@]}" --profile all down --volumes
+  is "containers and volumes at the end" "$(left ps -a)$(left volume ls)" ""
+  pass "lost all volumes but the backup's, and restored"
+)
+docker rmi "$new_image" "$SETT_IMAGE" >/dev/null
+
+SETT_IMAGE=$new_image
+quietly "${compose[@]}" up -d --build
+pass "up --build without an image: $COMPOSE_FILE"
 # The access of all clients below.
 docker cp "$(id_of node1):/secret/certs/ca.pem" "$work" >/dev/null
 export SETT_CACERT=$work/ca.pem
@@ -223,7 +266,9 @@ load_pid=$!
 "${sett[@]}" snapshot rolling "$work/backups" >/dev/null
 pass "a backup of every node, all with the same content"
 
-SETT="${sett[*]}" LIMIT=60 bash scripts/rolling-restore.sh "$(ls "$work"/backups/node1-*)" >"$work/restore.log" 2>&1 ||
+# The new containers must get deploy/tls.yml, although only the old ones name it.
+unset COMPOSE_FILE
+SETT="${sett[*]}" LIMIT=60 bash "$root/scripts/rolling-restore.sh" "$(ls "$work"/backups/node1-*)" >"$work/restore.log" 2>&1 ||
   { cat "$work/restore.log" >&2; exit 1; }
 kill -TERM "$load_pid" || true # it ends early if a call has failed
 wait "$load_pid" || { cat "$work/steady.log" >&2; exit 1; }

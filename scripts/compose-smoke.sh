@@ -107,7 +107,7 @@ for p in "${ports[@]:0:4}"; do urls+=("https://127.0.0.1:$p"); done
 three=("${urls[@]:0:3}")
 url_of() { echo "${urls[${1#node} - 1]}"; }
 
-# The README's first command, on a machine that has no image of Sett. Instead of the Go toolchain, the build gets an image that
+# up --build, on a machine that has no image of Sett. Instead of the Go toolchain, the build gets an image that
 # holds the binary already and skips each RUN. The name of the new image points to an unused port of this test, so a service
 # that tries to pull it fails at once.
 cp "$work/smoke" "$work/context"
@@ -123,6 +123,13 @@ new_image=127.0.0.1:$NODE5_PORT/sett:$project
 mkdir "$work/clone"
 cp -RP Dockerfile .dockerignore docker-compose.yml LICENSE go.mod go.sum deploy "$work/clone"
 cd "$work/clone"
+# The README's commands, as they stand there. The image of `make image` is built above.
+readme=$(sed -n '/^make image$/,/^```$/p' "$root/README.md" | sed "1d; \$d; s|^docker-compose|$COMPOSE|")
+quietly env -u COMPOSE_FILE PATH="$work/context/bin:$PATH" SETT_ENDPOINTS="127.0.0.1:$NODE1_PORT" SETT_TIMEOUT=1m \
+  bash -ec "$readme"
+is "writes of the README" "$(grep -c '^created at revision' "$work/last.log")" 1
+is "containers and volumes after the README" "$(left ps -a)$(left volume ls)" ""
+pass "the commands of the README"
 (
   unset COMPOSE_FILE
   export SETT_IMAGE=$new_image

@@ -28,7 +28,8 @@ Badger's data is checked before anything changes. For that, a pipe, a compressed
 is copied to an encrypted file in TMPDIR. A backup that Badger wrote has no checksum and no end
 mark, so a changed value or a cut between two frames can't be detected. Keys that can't be kept
 are named, and nothing is loaded unless --badger-skip-unfit is given. Those are keys with unmerged
-operands, a lost value, an expiry more than 100 years away, or a size above the cluster's limits.`
+operands, a lost value, an expiry more than 100 years away, or a size above the cluster's limits.
+For a DIR, Badger keeps the indexes of all tables in memory; a backup file needs no such memory.`
 
 // badgerImport reads the data of Badger, for sett import and sett restore.
 type badgerImport struct {

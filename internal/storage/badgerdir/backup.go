@@ -1,7 +1,9 @@
 package badgerdir
 
 import (
+	"bufio"
 	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -9,10 +11,10 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 
 	badger "github.com/dgraph-io/badger/v2"
 	"github.com/dgraph-io/badger/v2/options"
+	"github.com/dgraph-io/badger/v2/pb"
 	"github.com/gofrs/flock"
 
 	"github.com/settkv/sett/internal/base/files"
@@ -56,15 +58,44 @@ func (d Database) Backup(w io.Writer, verified func(bytes int64)) error {
 		return err
 	}
 	defer db.Close() // it fails to sync the directory of the links, which is gone
+	return writeBackup(db, w)
+}
 
-	out := &pacedWriter{w: w}
+// writeBackup runs Badger's Backup, but writes the records of each key as soon as Backup has made them. Backup's own
+// queue takes 500 MB and most of the time, and blocks for ever after a failed write.
+func writeBackup(db *badger.DB, w io.Writer) error {
+	out := bufio.NewWriterSize(w, 256<<10)
 	stream := db.NewStreamAt(math.MaxUint64) // a program in managed mode chooses any versions
-	stream.NumGo, stream.ChooseKey = 1, out.wait
-	_, err = stream.Backup(out, 0)
-	if err != nil {
-		return fmt.Errorf("a value log is corrupt or truncated: %w", err)
+	stream.NumGo = 1
+	// Backup sets KeyToList when it starts. The stream's only producer calls ChooseKey before it uses that.
+	stream.ChooseKey = func(*badger.Item) bool {
+		records := stream.KeyToList
+		stream.ChooseKey = nil
+		stream.KeyToList = func(key []byte, it *badger.Iterator) (_ *pb.KVList, err error) {
+			defer dbdir.CatchPanic(&err)
+			list, err := records(key, it)
+			if err != nil {
+				return nil, fmt.Errorf("a value log is corrupt or truncated at the key %.200q: %w", key, err)
+			}
+			return nil, writeFrame(out, list)
+		}
+		return true
 	}
-	return out.err
+	_, err := stream.Backup(out, 0)
+	if err != nil {
+		return err
+	}
+	return out.Flush()
+}
+
+func writeFrame(w *bufio.Writer, list *pb.KVList) error {
+	frame, err := list.Marshal()
+	if err != nil {
+		return err
+	}
+	_, _ = w.Write(binary.LittleEndian.AppendUint64(w.AvailableBuffer(), uint64(len(frame)))) // w keeps its error
+	_, err = w.Write(frame)
+	return err
 }
 
 // openLinked opens a database through links to its files, because even a read-only Badger creates and deletes files.
@@ -84,6 +115,7 @@ func openLinked(paths []string, key []byte) (_ *badger.DB, err error) {
 			return nil, err
 		}
 	}
+	// All indexes stay in memory. With a cache that is too small for them, Badger decodes them again and again.
 	db, err := badger.OpenManaged(dbdir.BaseOptions(links, 1<<20, dbdir.Logger(nil, "")).
 		WithReadOnly(true).
 		WithEncryptionKey(key).
@@ -93,28 +125,4 @@ func openLinked(paths []string, key []byte) (_ *badger.DB, err error) {
 		return nil, fmt.Errorf("a value log is truncated or of another database, or %w", errUnclean)
 	}
 	return db, err
-}
-
-// pacedWriter stops a stream while a frame is written. The stream would otherwise collect several 100 MB for a slow
-// writer. It also hides errors from the stream, which would block for ever after one.
-type pacedWriter struct {
-	mu  sync.Mutex
-	w   io.Writer
-	err error
-}
-
-func (p *pacedWriter) Write(b []byte) (int, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.err == nil {
-		_, p.err = p.w.Write(b)
-	}
-	return len(b), nil
-}
-
-// wait blocks during a write, and reports whether further keys are wanted.
-func (p *pacedWriter) wait(*badger.Item) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.err == nil
 }

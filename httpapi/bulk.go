@@ -125,7 +125,7 @@ func (r *batchReader) run() {
 // read reads the body up to its end or the first error. Whole lines may be left in buf.
 func (r *batchReader) read() error {
 	r.buf = make([]byte, 0, firstReadBytes)
-	text := input.Text(&r.x.body)
+	text := input.Text(&badgerRejecter{r: &r.x.body})
 	for {
 		if err := r.makeSpace(); err != nil {
 			return err

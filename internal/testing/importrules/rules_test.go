@@ -15,7 +15,7 @@ var ours = map[string][]string{
 	"internal/base/daytime":  {"kv"},
 
 	// The command line. It needs kv for the codes that determine exit codes.
-	"cmd/sett": {"internal/cli/rolling", "internal/state/setup", "internal/cli/backups", "internal/cli/contexts", "internal/cli/supervise", "internal/cli/bench", "internal/cli/kubebench", "internal/cli/etcdimport", "backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/base/files", "internal/base/sleep", "internal/cli/devcluster", "internal/cli/etcdflags", "internal/front/dump", "internal/cli/advice", "internal/cli/survey", "internal/cli/daemon", "internal/cli/cmdline", "internal/cli/manpage", "internal/cli/certs", "internal/front/etcdauth", "internal/state/accessedit", "internal/storage/archive", "internal/storage/manifest"},
+	"cmd/sett": {"internal/cli/rolling", "internal/cli/badgerimport", "internal/storage/badgerdir", "internal/state/setup", "internal/cli/backups", "internal/cli/contexts", "internal/cli/supervise", "internal/cli/bench", "internal/cli/kubebench", "internal/cli/etcdimport", "backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/base/files", "internal/base/sleep", "internal/cli/devcluster", "internal/cli/etcdflags", "internal/front/dump", "internal/cli/advice", "internal/cli/survey", "internal/cli/daemon", "internal/cli/cmdline", "internal/cli/manpage", "internal/cli/certs", "internal/front/etcdauth", "internal/state/accessedit", "internal/storage/archive", "internal/storage/manifest"},
 	// Lists, verifies and restores chains of backup files.
 	"internal/cli/backups": {"backup", "backup/diff", "backup/target", "client", "kv", "internal/base/files", "internal/cli/advice", "internal/cli/survey", "internal/storage/archive", "internal/storage/manifest"},
 	// Keeps the named contexts, and chooses that of a command.
@@ -80,6 +80,9 @@ var ours = map[string][]string{
 	"internal/front/etcdauth": {"kv"},
 	// Reads the data of etcd as a backup.
 	"internal/cli/etcdimport": {"kv", "engine", "internal/cli/tempindex", "internal/front/etcdfile", "internal/base/files", "internal/front/etcdauth"},
+	// Reads the backups and the databases of programs that embed Badger.
+	"internal/cli/badgerimport":  {"kv", "wire", "client", "backup", "internal/base/files", "internal/storage/badgerfile", "internal/storage/badgerdir"},
+	"internal/storage/badgerdir": {"internal/base/files", "internal/storage/dbdir", "internal/storage/table"},
 	// Writes snapshots in the format of etcd.
 	"internal/front/etcdfile": {"kv", "internal/base/files", "internal/front/etcdauth"},
 	// Locks and elections, for all front ends.
@@ -128,7 +131,7 @@ var ours = map[string][]string{
 	"internal/storage/format1": {"kv", "snapshot", "internal/storage/dbdir", "internal/storage/recovery", "internal/storage/table", "internal/storage/framing"},
 
 	// The format of backup files, the places where they are kept, and scheduled backups.
-	"backup":                    {"kv", "internal/storage/framing", "internal/storage/manifest"},
+	"backup":                    {"kv", "internal/storage/framing", "internal/storage/manifest", "internal/storage/badgerfile"},
 	"internal/storage/manifest": {"kv", "internal/storage/framing"},
 	"internal/storage/archive":  {"kv", "internal/storage/framing", "backup", "backup/target", "internal/storage/manifest"},
 	"backup/diff":               {"kv", "engine", "internal/cli/tempindex"},
@@ -253,6 +256,7 @@ var doors = map[string]map[string]reach{
 		"engine": anywhere, "raftstore": anywhere, "internal/storage/format1": anywhere, "backup": inTests, "internal/storage/framing": inTests,
 		"internal/storage/badgerhook": anywhere, "internal/storage/dbdir": anywhere, "internal/storage/table": anywhere,
 		"internal/storage/tree": anywhere, "internal/storage/recovery": anywhere, "internal/storage/supervisor": anywhere, "internal/testing/badgertest": anywhere,
+		"internal/storage/badgerdir": anywhere, "cmd/sett": inTests,
 	},
 	"github.com/golang/snappy":           {"internal/storage/table": anywhere},
 	"github.com/dgraph-io/ristretto":     {"internal/storage/badgerhook": oneFile, "internal/storage/table": anywhere},
@@ -273,7 +277,7 @@ var doors = map[string]map[string]reach{
 	"github.com/hashicorp/go-hclog":             {"consensus": anywhere, "raftstore": inTests},
 	"github.com/cenkalti/backoff":               {"backup/target": anywhere, "client": anywhere},
 	"github.com/google/uuid":                    {"cluster": anywhere, "node": anywhere},
-	"github.com/gofrs/flock":                    {"node": anywhere, "internal/cli/devcluster": oneFile, "internal/cli/contexts": oneFile, "internal/cli/rolling": oneFile},
+	"github.com/gofrs/flock":                    {"node": anywhere, "internal/cli/devcluster": oneFile, "internal/cli/contexts": oneFile, "internal/cli/rolling": oneFile, "internal/storage/badgerdir": oneFile},
 	"github.com/hashicorp/go-msgpack/codec":     {"raftstore": oneFile},
 	"github.com/hashicorp/go-msgpack/v2":        {"consensus": oneFile},
 	"github.com/grpc-ecosystem/grpc-gateway/v2": {"internal/front/etcdapi": oneFile},
@@ -282,7 +286,7 @@ var doors = map[string]map[string]reach{
 	"golang.org/x/sync/errgroup":                {"replica": oneFile, "internal/testing/blackbox": oneFile, "internal/cli/bench": anywhere, "scripts/bench": anywhere, "internal/cli/backups": oneFile, "internal/testing/testcluster": inTests},
 	"golang.org/x/sync/semaphore":               {"consensus": anywhere, "replica": anywhere},
 	"golang.org/x/sys":                          {"peer": oneFile, "internal/cli/supervise": oneFile, "cmd/sett": inTests, "internal/storage/dbdir": anywhere, "internal/storage/lthash": oneFile, "internal/testing/faulttest": oneFile, "internal/testing/faultdisk": oneFile, "internal/testing/soak": anywhere, "internal/base/files": oneFile},
-	"github.com/klauspost/compress":             {"backup": anywhere, "internal/storage/table": oneFile},
+	"github.com/klauspost/compress":             {"backup": anywhere, "internal/cli/badgerimport": oneFile, "internal/storage/table": oneFile},
 	"filippo.io/age":                            {"backup": oneFile, "cmd/sett": inTests, "internal/testing/compat": inTests, "internal/testing/faulttest": inTests, "internal/testing/soak": oneFile},
 	"golang.org/x/time/rate":                    {"internal/cli/backups": anywhere, "internal/front/gate": oneFile},
 	"golang.org/x/term":                         {"cmd/sett": oneFile},
@@ -301,7 +305,7 @@ var doors = map[string]map[string]reach{
 	// etcd's protocol and files. No package imports etcd's server.
 	"go.etcd.io/etcd/api/v3":     {"internal/cli/kubebench": anywhere, "internal/cli/takeover": inTests, "internal/front/etcdfile": anywhere, "internal/front/etcdauth": anywhere, "internal/front/tracing": inTests, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "cmd/sett": inTests, "internal/testing/soak": anywhere},
 	"google.golang.org/grpc":     {"internal/cli/kubebench": inTests, "internal/front/tracing": inTests, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "internal/testing/soak": anywhere},
-	"google.golang.org/protobuf": {"internal/cli/takeover": anywhere, "internal/front/tracing": inTests, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "cmd/sett": inTests, "internal/front/etcdfile": anywhere},
+	"google.golang.org/protobuf": {"internal/storage/badgerfile": oneFile, "internal/cli/takeover": anywhere, "internal/front/tracing": inTests, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "cmd/sett": inTests, "internal/front/etcdfile": anywhere},
 	"go.etcd.io/bbolt":           {"internal/cli/takeover": inTests, "internal/cli/etcdimport": oneFile, "cmd/sett": inTests, "internal/front/etcdfile": inTests},
 	"go.etcd.io/etcd/client/v3":  {"internal/cli/takeover": inTests, "internal/cli/bench": oneFile, "internal/cli/kubebench": anywhere, "internal/front/etcdapi": inTests, "internal/testing/soak": anywhere},
 	"go.uber.org/zap":            {"internal/cli/takeover": inTests, "internal/cli/bench": oneFile, "internal/front/etcdapi": inTests, "internal/testing/soak": anywhere},

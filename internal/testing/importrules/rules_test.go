@@ -15,7 +15,7 @@ var ours = map[string][]string{
 	"internal/base/daytime":  {"kv"},
 
 	// The command line. It needs kv for the codes that determine exit codes.
-	"cmd/sett": {"internal/cli/rolling", "internal/cli/badgerimport", "internal/storage/badgerdir", "internal/state/setup", "internal/cli/backups", "internal/cli/contexts", "internal/cli/supervise", "internal/cli/bench", "internal/cli/kubebench", "internal/cli/etcdimport", "backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/base/files", "internal/base/sleep", "internal/cli/devcluster", "internal/cli/etcdflags", "internal/front/dump", "internal/cli/advice", "internal/cli/survey", "internal/cli/daemon", "internal/cli/cmdline", "internal/cli/manpage", "internal/cli/certs", "internal/front/etcdauth", "internal/state/accessedit", "internal/storage/archive", "internal/storage/manifest"},
+	"cmd/sett": {"internal/cli/rolling", "internal/cli/badgerimport", "internal/storage/badgerdir", "internal/state/setup", "internal/cli/backups", "internal/cli/contexts", "internal/cli/supervise", "internal/cli/bench", "internal/cli/kubebench", "internal/cli/etcdimport", "backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/base/files", "internal/base/sleep", "internal/cli/devcluster", "internal/cli/etcdflags", "internal/front/dump", "internal/cli/advice", "internal/cli/survey", "internal/cli/daemon", "internal/cli/cmdline", "internal/cli/manpage", "internal/cli/certs", "internal/front/etcdauth", "internal/state/accessedit", "internal/storage/archive", "internal/storage/manifest", "internal/storage/badgerfile"},
 	// Lists, verifies and restores chains of backup files.
 	"internal/cli/backups": {"backup", "backup/diff", "backup/target", "client", "kv", "internal/base/files", "internal/cli/advice", "internal/cli/survey", "internal/storage/archive", "internal/storage/manifest"},
 	// Keeps the named contexts, and chooses that of a command.
@@ -60,14 +60,14 @@ var ours = map[string][]string{
 
 	// The API, its client and the configuration. None of them imports another.
 	"httpapi": {"kv", "wire", "backup", "internal/front/httprules", "internal/base/budget", "internal/front/gate", "internal/front/listener", "internal/front/locks", "internal/front/dump", "internal/base/arrival", "internal/base/deadline", "internal/base/staged", "internal/front/console"},
-	"client":  {"kv", "wire", "internal/base/deadline", "internal/base/numbered", "internal/base/sleep"},
+	"client":  {"kv", "wire", "internal/base/deadline", "internal/base/numbered", "internal/base/sleep", "internal/storage/badgerfile"},
 	"config":  {"kv", "internal/base/files", "internal/base/yamlfile"},
 	// The files of the web console.
 	"internal/front/console": {},
 	// Accepts the connections of all front ends.
 	"internal/front/listener": {"kv", "internal/base/seldom"},
 	// The limits, the rules and the audit log of all front ends.
-	"internal/front/gate": {"kv", "backup", "internal/base/author", "internal/base/undo", "internal/base/staged", "internal/base/budget", "internal/front/listener", "internal/base/seldom", "internal/base/sleep", "internal/front/etcdauth", "internal/front/etcdfile", "internal/front/top"},
+	"internal/front/gate": {"kv", "backup", "internal/base/author", "internal/base/undo", "internal/base/staged", "internal/base/budget", "internal/front/listener", "internal/base/seldom", "internal/base/sleep", "internal/front/etcdauth", "internal/front/etcdfile", "internal/front/top", "internal/storage/badgerfile"},
 	// Counts the busiest prefixes, keys and clients.
 	"internal/front/top": {"kv", "internal/base/sleep"},
 	// The rules about proxies, tokens and browsers that both ports share.
@@ -124,6 +124,9 @@ var ours = map[string][]string{
 		"internal/storage/manifest",
 	},
 
+	// The format of Badger's own backups.
+	"internal/storage/badgerfile": {"kv"},
+
 	// The set hash of the digest.
 	"internal/storage/lthash": {},
 
@@ -169,6 +172,7 @@ var ours = map[string][]string{
 
 	// The examples use only what users can import.
 	"examples":          {},
+	"examples/badger":   {},
 	"examples/election": {"client", "kv"},
 
 	// Separates the long tests from the quick ones.
@@ -201,6 +205,7 @@ var ours = map[string][]string{
 
 // oursInTests lists the packages that only the test files of a package may import.
 var oursInTests = map[string][]string{
+	"examples/badger":              {"client", "kv", "internal/testing/testnode"},
 	"examples":                     {"client", "kv", "internal/testing/blackbox"},
 	"client":                       {"internal/testing/faultnet"},
 	"cmd/sett":                     {"internal/testing/blackbox", "internal/testing/faultnet", "internal/testing/crash"},
@@ -256,7 +261,7 @@ var doors = map[string]map[string]reach{
 		"engine": anywhere, "raftstore": anywhere, "internal/storage/format1": anywhere, "backup": inTests, "internal/storage/framing": inTests,
 		"internal/storage/badgerhook": anywhere, "internal/storage/dbdir": anywhere, "internal/storage/table": anywhere,
 		"internal/storage/tree": anywhere, "internal/storage/recovery": anywhere, "internal/storage/supervisor": anywhere, "internal/testing/badgertest": anywhere,
-		"internal/storage/badgerdir": anywhere, "cmd/sett": inTests,
+		"internal/storage/badgerdir": anywhere, "cmd/sett": inTests, "internal/storage/badgerfile": inTests,
 	},
 	"github.com/golang/snappy":           {"internal/storage/table": anywhere},
 	"github.com/dgraph-io/ristretto":     {"internal/storage/badgerhook": oneFile, "internal/storage/table": anywhere},

@@ -222,8 +222,8 @@ func (e *Engine) supervision() supervisor.Config {
 }
 
 // openDB makes the first encryption key the current one, checks the table files, does the recovery open, and opens the
-// database. fail is called if Badger fails later, in the background. If fail is nil, such errors are only logged and
-// Badger tries again.
+// database. fail is called if Badger fails later, in the background. If fail is nil, the database has no compactors
+// and is only good for Tree.Load.
 func openDB(c Config, fail func(error)) (db *badger.DB, lsm *tree.Tree, err error) {
 	if err := dbdir.Rekey(c.Dir, c.EncryptionKeys); err != nil {
 		return nil, nil, err
@@ -241,6 +241,8 @@ func openDB(c Config, fail func(error)) (db *badger.DB, lsm *tree.Tree, err erro
 	lsm = &tree.Tree{CacheBytes: max(0, c.BlockCacheBytes), FilterBytes: c.IndexCacheBytes, PlainUpperLevels: c.Compression == "auto"}
 	if fail != nil {
 		o = lsm.Options(o, fail)
+	} else {
+		o.NumCompactors = 0
 	}
 	if db, err = recovery.OpenManaged(o); err != nil {
 		return nil, nil, err

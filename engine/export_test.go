@@ -213,7 +213,7 @@ func TestRestoreAbort(t *testing.T) {
 	commitAll(t, e, "", put("da", "1"))
 }
 
-// TestRestoreDiskFull: a restore returns an error before the disk is so full that Badger panics.
+// TestRestoreDiskFull: a restore returns an error before the disk is full.
 func TestRestoreDiskFull(t *testing.T) {
 	free := uint64(1 << 30)
 	dir := freshDir(t)

@@ -2,9 +2,14 @@ package engine
 
 import (
 	"bytes"
+	"cmp"
+	"encoding/binary"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
+	"slices"
+	"sync"
 
 	badger "github.com/dgraph-io/badger/v2"
 	"github.com/dgraph-io/badger/v2/pb"
@@ -13,23 +18,29 @@ import (
 	"github.com/settkv/sett/internal/storage/dbdir"
 )
 
-// RestoreWriter fills a new database with records in the order of an export. It must not be used concurrently, and
-// must be closed or aborted.
+// RestoreWriter fills a new database with records in the order of an export. It checks them, and passes them to
+// Badger's DB.Load in small frames (see tree.Tree.Load). It must not be used concurrently, and must be closed or
+// aborted.
 type RestoreWriter struct {
 	cfg   Config
 	db    *badger.DB
-	sw    *badger.StreamWriter
 	err   error // the first failure, or ErrClosed
 	ended bool
 
-	key   []byte // of the last record, nil before the first one
-	batch pb.KVList
-	size  int
+	backup  *io.PipeWriter // the input of the load
+	loading sync.WaitGroup
+	loadErr error // valid after loading
+
+	key    []byte // of the last record, nil before the first one
+	stored []byte // its value with the checksum
+	frame  []byte // the collected records, after space for their length
 }
 
 const (
-	// restoreBatchBytes is the size of a batch for Badger's stream writer.
-	restoreBatchBytes = 1 << 20
+	// restoreFrameBytes is the size at which a frame is passed to Badger.
+	restoreFrameBytes = 256 << 10
+	// frameLengthBytes is the size of the length that begins a frame.
+	frameLengthBytes = 8
 	// restoredSeq is the sequence number of all records in a restored database.
 	restoredSeq = 1
 )
@@ -50,15 +61,13 @@ func CreateRestore(cfg Config) (*RestoreWriter, error) {
 	case len(entries) > 0:
 		return nil, fmt.Errorf("create restore: %s is not empty", cfg.Dir)
 	}
-	db, _, err := openDB(cfg, nil)
+	db, lsm, err := openDB(cfg, nil)
 	if err != nil {
 		return nil, fmt.Errorf("create restore: %w", err)
 	}
-	w := &RestoreWriter{cfg: cfg, db: db, sw: db.NewStreamWriter()}
-	if err := w.sw.Prepare(); err != nil {
-		w.Abort()
-		return nil, fmt.Errorf("create restore: %w", err)
-	}
+	pr, pw := io.Pipe()
+	w := &RestoreWriter{cfg: cfg, db: db, backup: pw, frame: make([]byte, frameLengthBytes)}
+	w.loading.Go(func() { w.loadErr = lsm.Load(pr) })
 	return w, nil
 }
 
@@ -93,25 +102,29 @@ func (w *RestoreWriter) add(r *Record) error {
 	if err := checkValue(r.Value); err != nil {
 		return err
 	}
-	// Badger panics on keys that are out of order, in a goroutine of its own.
 	if bytes.Compare(r.Key, w.key) <= 0 {
 		return fmt.Errorf("%w: records out of order", ErrInvalid)
 	}
 	w.key = append(w.key[:0], r.Key...)
-	stored := sealed(r.Key, r.Value) // Badger keeps a reference to the value until it has built the table
-	w.batch.Kv = append(w.batch.Kv, &pb.KV{Key: bytes.Clone(r.Key), Value: stored, Version: restoredSeq, StreamId: 1})
-	w.size += entryBytes(len(r.Key), len(r.Value))
-	if w.size >= restoreBatchBytes {
+	w.stored = appendSealed(w.stored[:0], r.Key, r.Value)
+	// Encoded lists that follow each other are one list.
+	list := pb.KVList{Kv: []*pb.KV{{Key: r.Key, Value: w.stored, Version: restoredSeq}}}
+	start, size := len(w.frame), list.Size()
+	w.frame = slices.Grow(w.frame, size)[:start+size]
+	if _, err := list.MarshalTo(w.frame[start:]); err != nil {
+		return err
+	}
+	if len(w.frame) >= restoreFrameBytes {
 		return w.send()
 	}
 	return nil
 }
 
 func (w *RestoreWriter) send() error {
-	if w.size == 0 {
+	if len(w.frame) == frameLengthBytes {
 		return nil
 	}
-	// Badger panics if it cannot write a table.
+	// The current database shares the disk, and ends the process if it is full.
 	free, err := w.cfg.freeBytes(w.cfg.Dir)
 	if err != nil {
 		return err
@@ -119,9 +132,19 @@ func (w *RestoreWriter) send() error {
 	if free < w.cfg.MinFreeBytes {
 		return fmt.Errorf("%w: %s has %d MiB free", dbdir.ErrNoSpace, w.cfg.Dir, free>>20)
 	}
-	err = w.sw.Write(&w.batch)
-	w.batch.Kv, w.size = nil, 0
-	return err
+	binary.LittleEndian.PutUint64(w.frame, uint64(len(w.frame)-frameLengthBytes))
+	if _, err := w.backup.Write(w.frame); err != nil {
+		return cmp.Or(w.endLoad(err), err)
+	}
+	w.frame = w.frame[:frameLengthBytes]
+	return nil
+}
+
+// endLoad ends the input of the load, as complete if cause is nil, and waits for its result.
+func (w *RestoreWriter) endLoad(cause error) error {
+	_ = w.backup.CloseWithError(cause) // never fails
+	w.loading.Wait()
+	return w.loadErr
 }
 
 // Close writes the remaining records, syncs and closes the database. Only if Close returns nil does the directory hold a
@@ -147,8 +170,8 @@ func (w *RestoreWriter) finish() error {
 	if err := w.send(); err != nil {
 		return fmt.Errorf("restore: %w", err)
 	}
-	if err := w.sw.Flush(); err != nil {
-		return fmt.Errorf("restore: flush: %w", err)
+	if err := w.endLoad(nil); err != nil {
+		return fmt.Errorf("restore: load: %w", err)
 	}
 	if err := w.db.Sync(); err != nil {
 		return fmt.Errorf("restore: sync: %w", err)
@@ -171,10 +194,7 @@ func (w *RestoreWriter) Abort() {
 		w.err = ErrClosed
 	}
 	if w.db != nil {
-		// Only Flush ends the goroutines of the stream writer.
-		if err := w.sw.Flush(); err != nil {
-			w.cfg.Logger.Warn("abort restore: flush", "error", err)
-		}
+		_ = w.endLoad(ErrClosed) // the result is deleted
 		if err := w.db.Close(); err != nil {
 			w.cfg.Logger.Warn("abort restore: close", "error", err)
 		}

@@ -152,8 +152,7 @@ func (in *install) receive(r io.Reader) (*generation, error) {
 	s.cfg.step("install: label written")
 	g := &generation{name: in.name, dir: in.dir()}
 	g.setLabel(d.header.Label)
-	// A database that a StreamWriter has written must be reopened before use, and opening it checks every table. Do it
-	// here, while the old state is still in use, and not after the switch.
+	// Opening the database checks every table. Do it here, while the old state is still in use, and not after the switch.
 	if g.eng, err = engine.Open(s.engineConfig(g.dir)); err != nil {
 		return nil, err
 	}

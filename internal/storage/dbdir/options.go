@@ -38,7 +38,7 @@ func BaseOptions(dir string, memTableBytes int64, logger badger.Logger) badger.O
 		WithTruncate(true).
 		WithDetectConflicts(false).
 		WithNumVersionsToKeep(1).
-		// A little less than memTableBytes, which is usually a power of two. Badger's own builder, which writes restores,
+		// A little less than memTableBytes, which is usually a power of two. Badger's own builder, which a replay can use,
 		// would otherwise double its buffer once more.
 		WithMaxTableSize(memTableBytes - memTableBytes/16).
 		WithBlockSize(BlockBytes).

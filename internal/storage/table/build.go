@@ -61,6 +61,13 @@ func (b *Builder) Begin(path string) (err error) {
 // Begun reports whether a table is being written.
 func (b *Builder) Begun() bool { return b.file != nil }
 
+// Abandon closes the file of an incomplete table, if there is one. The Builder must not be used afterwards.
+func (b *Builder) Abandon() {
+	if b.Begun() {
+		_ = b.file.Close() // nobody reads it
+	}
+}
+
 // Size returns the size of the table so far.
 func (b *Builder) Size() int64 { return int64(b.written + len(b.out) + len(b.block)) }
 

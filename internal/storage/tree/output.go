@@ -35,12 +35,8 @@ type output struct {
 // write copies the entries of from, which is at its first one, and makes the tables durable. Level 0 gets one table, so
 // that a transaction is never divided. On other levels all versions of a key are in one table.
 func (o *output) write(from y.Iterator, b *table.Builder) (err error) {
-	if b.Options, err = o.in.db.TableOptions(); err != nil {
+	if err := o.prepare(b, o.compression()); err != nil {
 		return err
-	}
-	b.Options.Compression, b.MinEntries = o.compression(), 0
-	if b.Options.Compression != options.None {
-		b.MinEntries = 4
 	}
 	b.Wrote = o.pace
 	defer func() { b.Wrote = nil }() // it would keep the tables in memory until b is used again
@@ -74,6 +70,16 @@ func (o *output) write(from y.Iterator, b *table.Builder) (err error) {
 		err = o.endTable(b)
 	}
 	return errors.Join(err, files.Sync(o.in.options.Dir))
+}
+
+// prepare sets the options of the next tables of b.
+func (o *output) prepare(b *table.Builder, compression options.CompressionType) (err error) {
+	b.Options, err = o.in.db.TableOptions()
+	b.Options.Compression, b.MinEntries = compression, 0
+	if compression != options.None {
+		b.MinEntries = 4
+	}
+	return err
 }
 
 func (o *output) compression() options.CompressionType {

@@ -143,7 +143,7 @@ var ours = map[string][]string{
 	"internal/storage/framing":  {"kv"},
 
 	// The lowest level. Both packages that open Badger databases use internal/storage.
-	"engine":                      {"internal/storage/dbdir", "internal/storage/recovery", "internal/storage/supervisor", "internal/storage/table", "internal/storage/tree", "internal/base/files", "internal/base/sleep"},
+	"engine":                      {"internal/storage/dbdir", "internal/storage/framing", "internal/storage/recovery", "internal/storage/supervisor", "internal/storage/table", "internal/storage/tree", "internal/base/files", "internal/base/sleep"},
 	"raftstore":                   {"kv", "internal/storage/framing", "internal/storage/dbdir", "internal/storage/recovery", "internal/storage/supervisor", "internal/storage/tree", "internal/base/files"},
 	"internal/storage/supervisor": {"internal/storage/dbdir", "internal/storage/tree", "internal/base/files", "internal/base/sleep"},
 	"internal/storage/recovery":   {"internal/storage/badgerhook", "internal/storage/dbdir", "internal/storage/table", "internal/storage/tree", "internal/base/files"},
@@ -229,7 +229,7 @@ var oursInTests = map[string][]string{
 	"internal/storage/supervisor":  {"internal/testing/badgertest"},
 	"internal/storage/dbdir":       {"internal/testing/badgertest"},
 	"node":                         {"client"},
-	"engine":                       {"internal/testing/crash"},
+	"engine":                       {"internal/testing/crash", "kv", "fsm", "snapshot"},
 	"raftstore":                    {"internal/testing/crash"},
 	"snapshot":                     {"internal/testing/crash"},
 	"fsm":                          {"internal/testing/crash", "internal/base/numbered"},
@@ -255,13 +255,14 @@ const everywhere = "*"
 var doors = map[string]map[string]reach{
 	"github.com/hashicorp/raft": {
 		"raftstore": anywhere, "consensus": anywhere, "fsm": oneFile, "snapshot": oneFile, "internal/storage/format1": oneFile, "node": inTests, "internal/testing/testcluster": inTests,
+		"engine": inTests,
 	},
 	"github.com/BBVA/raft-badger": {"raftstore": anywhere, "internal/storage/format1": oneFile},
 	badger: {
 		"engine": anywhere, "raftstore": anywhere, "internal/storage/format1": anywhere, "backup": inTests, "internal/storage/framing": inTests,
 		"internal/storage/badgerhook": anywhere, "internal/storage/dbdir": anywhere, "internal/storage/table": anywhere,
 		"internal/storage/tree": anywhere, "internal/storage/recovery": anywhere, "internal/storage/supervisor": anywhere, "internal/testing/badgertest": anywhere,
-		"internal/storage/badgerdir": anywhere, "cmd/sett": inTests, "internal/storage/badgerfile": inTests,
+		"internal/storage/badgerdir": anywhere, "cmd/sett": inTests, "internal/storage/badgerfile": inTests, "snapshot": inTests,
 	},
 	"github.com/golang/snappy":           {"internal/storage/table": anywhere},
 	"github.com/dgraph-io/ristretto":     {"internal/storage/badgerhook": oneFile, "internal/storage/table": anywhere},

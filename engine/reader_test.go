@@ -162,10 +162,10 @@ func TestCorruptValueIsNoMissingKey(t *testing.T) {
 	e := open(t, freshDir(t))
 	commitAll(t, e, "", put("da", "right"), put("db", "other"))
 	txn := e.db.NewTransactionAt(e.newest.Load().seq, true)
-	stored := appendSealed(nil, []byte("da"), []byte("right"))
+	stored := sealed([]byte("da"), []byte("right"))
 	stored[2] ^= 1
 	must(t, txn.Set([]byte("da"), stored))
-	must(t, txn.Set([]byte("db"), appendSealed(nil, []byte("da"), []byte("of another key"))))
+	must(t, txn.Set([]byte("db"), sealed([]byte("da"), []byte("of another key"))))
 	must(t, txn.Set([]byte("dc"), nil))
 	seq := e.newest.Load().seq + 2
 	must(t, txn.CommitAt(seq, nil))

@@ -16,6 +16,7 @@ import (
 
 	"github.com/settkv/sett/internal/base/files"
 	"github.com/settkv/sett/internal/storage/dbdir"
+	"github.com/settkv/sett/internal/storage/framing"
 )
 
 // RestoreWriter fills a new database with records in the order of an export. It checks them, and passes them to
@@ -106,7 +107,7 @@ func (w *RestoreWriter) add(r *Record) error {
 		return fmt.Errorf("%w: records out of order", ErrInvalid)
 	}
 	w.key = append(w.key[:0], r.Key...)
-	w.stored = appendSealed(w.stored[:0], r.Key, r.Value)
+	w.stored = framing.AppendStored(w.stored[:0], r.Key, r.Value)
 	// Encoded lists that follow each other are one list.
 	list := pb.KVList{Kv: []*pb.KV{{Key: r.Key, Value: w.stored, Version: restoredSeq}}}
 	start, size := len(w.frame), list.Size()

@@ -5,9 +5,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 
 	"github.com/settkv/sett/internal/storage/dbdir"
+	"github.com/settkv/sett/internal/storage/framing"
 	"github.com/settkv/sett/internal/storage/tree"
 )
 
@@ -59,30 +59,19 @@ func checkValue(value []byte) error {
 	return nil
 }
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
-func checksum(key, value []byte) uint32 {
-	return crc32.Update(crc32.Checksum(key, castagnoli), castagnoli, value)
-}
-
-// appendSealed appends value and the checksum of key and value to dst. This is the stored form of a value.
-func appendSealed(dst, key, value []byte) []byte {
-	return binary.LittleEndian.AppendUint32(append(dst, value...), checksum(key, value))
-}
-
 // sealed returns the stored form of a value in a new slice.
 func sealed(key, value []byte) []byte {
-	return appendSealed(make([]byte, 0, len(value)+checksumBytes), key, value)
+	return framing.AppendStored(make([]byte, 0, len(value)+checksumBytes), key, value)
 }
 
 // unseal verifies the checksum of a stored value and returns the value, a slice of stored.
 func (e *Engine) unseal(key, stored []byte) ([]byte, error) {
-	n := len(stored) - checksumBytes
-	if n < 0 || binary.LittleEndian.Uint32(stored[n:]) != checksum(key, stored[:n]) {
+	value, ok := framing.CutStored(key, stored)
+	if !ok {
 		dbdir.ScheduleVerify(e.cfg.Dir)
 		return nil, fmt.Errorf("%w: the value of key %q, %d bytes, does not match its checksum", ErrCorrupt, key, len(stored))
 	}
-	return stored[:n:n], nil
+	return value, nil
 }
 
 // Writer collects the changes of one commit. It must not be used concurrently, and must end with Commit or Discard.
@@ -202,7 +191,7 @@ func (w *Writer) set(key, value []byte) error {
 		w.buf.bytes = make([]byte, 0, max(n, 2*cap(w.buf.bytes), 4<<10))
 	}
 	at := len(w.buf.bytes)
-	w.buf.bytes = appendSealed(w.buf.bytes, key, value)
+	w.buf.bytes = framing.AppendStored(w.buf.bytes, key, value)
 	w.change(key, w.buf.bytes[at:])
 	w.buf.keys = append(w.buf.keys, writtenKey{key: key, value: w.buf.bytes[at : at+len(value)]})
 	return nil

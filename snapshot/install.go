@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"io"
 	"os"
 	"path/filepath"
@@ -200,41 +201,43 @@ func (s *Store) checkSpace(size uint64) error {
 	return nil
 }
 
-// fill writes the stream's content into the new database and closes the database. It returns the summary of the verified
-// stream.
-func (in *install) fill(d *decoder) (Summary, error) {
+// fill writes the stream's content into the new database and closes the database. It returns the fingerprint of the
+// verified stream's records.
+func (in *install) fill(d *decoder) (*fingerprint, error) {
 	s := in.store
 	cfg := s.engineConfig(in.dir())
 	// Errors are returned. They do not affect the current database.
 	cfg.OnFatal = nil
 	w, err := engine.CreateRestore(cfg)
 	if err != nil {
-		return Summary{}, err
+		return nil, err
 	}
+	sum := &fingerprint{seed: maphash.MakeSeed()}
 	for n := 0; err == nil; n++ {
 		if n == 1 {
 			s.cfg.step("install: mid-stream")
 		}
 		var r engine.Record
 		if r, err = d.next(); err == nil {
+			sum.add(r)
 			err = w.Write(r)
 		}
 	}
 	if !errors.Is(err, io.EOF) {
 		w.Abort()
-		return Summary{}, err
+		return nil, err
 	}
 	s.cfg.step("install: after verification")
 	if err := w.Close(); err != nil {
-		return Summary{}, err
+		return nil, err
 	}
 	s.cfg.step("install: database closed")
-	return d.summary(), nil
+	return sum, nil
 }
 
 // verifyInstalled exports an installed database again, compares the result with its stream, and checks the content.
 // An error in the content is the sender's, so it does not stop this server.
-func (s *Store) verifyInstalled(eng *engine.Engine, want Summary) error {
+func (s *Store) verifyInstalled(eng *engine.Engine, want *fingerprint) error {
 	// Each check reads all data, and the install waits for both, so they run side by side.
 	var content sync.WaitGroup
 	var contentErr error
@@ -261,14 +264,30 @@ func readInstalled(eng *engine.Engine, use func(*engine.Reader) error) error {
 	return use(r)
 }
 
-// compareWithStream returns an error unless an export of r gives the stream that want describes.
-func compareWithStream(r *engine.Reader, want Summary) error {
-	got, err := WriteStream(io.Discard, want.Header, r)
+// fingerprint identifies a sequence of records within this process. The SHA-256 of a stream can't, because it also
+// depends on the frames, and on the older versions in a body that Badger's Backup has written.
+type fingerprint struct {
+	seed       maphash.Seed
+	keys, hash uint64
+}
+
+func (f *fingerprint) add(r engine.Record) {
+	f.keys++
+	f.hash = maphash.Comparable(f.seed, [...]uint64{f.hash, maphash.Bytes(f.seed, r.Key), maphash.Bytes(f.seed, r.Value)})
+}
+
+// compareWithStream returns an error unless an export of r gives the records that want describes.
+func compareWithStream(r *engine.Reader, want *fingerprint) error {
+	got := fingerprint{seed: want.seed}
+	err := r.Export(func(record engine.Record) error {
+		got.add(record)
+		return nil
+	})
 	if err != nil {
 		return fmt.Errorf("read installed database: %w", err)
 	}
-	if got.SHA256 != want.SHA256 {
-		return corrupt("installed database differs from its stream: %d of %d keys", got.Keys, want.Keys)
+	if got != *want {
+		return corrupt("installed database differs from its stream: %d of %d keys", got.keys, want.keys)
 	}
 	return nil
 }

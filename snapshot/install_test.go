@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"io"
 	"math/rand/v2"
 	"os"
@@ -636,7 +637,7 @@ func TestInstallMemoryIsBounded(t *testing.T) {
 	}
 	grown := int64(peak) - int64(before.HeapAlloc)
 	t.Logf("stream of %d MiB, heap grew by at most %d MiB", size>>20, grown>>20)
-	// This includes Badger's memtables and the tables that wait to be written, of which Badger allows sixteen.
+	// This includes Badger's memtables that wait to be written.
 	if grown > 150<<20 || size < 190<<20 {
 		t.Errorf("heap grew by %d bytes while %d were installed", grown, size)
 	}
@@ -649,3 +650,31 @@ func (f exporterFunc) Export(fn func(engine.Record) error) error { return f(fn) 
 type readerFunc func(p []byte) (int, error)
 
 func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
+
+// The comparison after an install notices each way in which the database can differ from the stream's records.
+func TestInstalledDatabaseIsComparedWithItsStream(t *testing.T) {
+	m := startMachine(t, nil)
+	m.put("value", "key")
+	content := m.model(1)
+	compare := func(last ...engine.Record) error {
+		want := &fingerprint{seed: maphash.MakeSeed()}
+		for _, r := range slices.Concat(content[:len(content)-1], last) {
+			want.add(r)
+		}
+		return m.store.verifyInstalled(m.store.Engine(), want)
+	}
+	record := func(key, value string) engine.Record { return engine.Record{Key: []byte(key), Value: []byte(value)} }
+	if err := compare(record("key", "value")); err != nil {
+		t.Errorf("equal records: %v", err)
+	}
+	for name, err := range map[string]error{
+		"an invented key": compare(),
+		"a lost key":      compare(record("key", "value"), record("lost", "")),
+		"another key":     compare(record("kez", "value")),
+		"another value":   compare(record("key", "other")),
+	} {
+		if !errors.Is(err, kv.ErrCorruption) {
+			t.Errorf("%s: %v, want corruption", name, err)
+		}
+	}
+}

@@ -20,12 +20,13 @@ var streamFormat = framing.Format{
 	MaxHeaderBytes: headerFixedBytes + maxLabelBytes,
 	// Every record that the engine can store fits a frame.
 	MaxFrameBytes: 4 << 20,
+	TakesBackup:   true,
 }
 
 const (
 	// headerFixedBytes is the length of the header fields before the label.
 	headerFixedBytes = 8
-	// recordVersion is the version of all records.
+	// recordVersion is the version of all records that WriteStream writes.
 	recordVersion = 1
 )
 
@@ -89,6 +90,9 @@ type decoder struct {
 	stream *framing.Reader
 	header Header
 	order  order
+
+	version uint64 // of the last record
+	stored  bool   // the values have the engine's checksums
 }
 
 // newDecoder reads the header of a stream.
@@ -111,16 +115,49 @@ func newDecoder(r io.Reader) (*decoder, error) {
 // next returns the next record, which is valid until the next call. It returns io.EOF after it has verified the whole
 // stream and that nothing follows.
 func (d *decoder) next() (engine.Record, error) {
-	r, err := d.stream.Next()
-	switch {
-	case errors.Is(err, io.EOF):
-		return engine.Record{}, d.end()
-	case err != nil:
-		return engine.Record{}, err
-	case r.Version != recordVersion || r.Deleted:
-		return engine.Record{}, corrupt("snapshot stream has a record of version %d", r.Version)
+	for {
+		r, err := d.stream.Next()
+		switch {
+		case errors.Is(err, io.EOF):
+			return engine.Record{}, d.end()
+		case err != nil:
+			return engine.Record{}, err
+		case d.stream.FromBackup():
+			record, live, err := d.fromBackup(r)
+			if !live && err == nil {
+				continue
+			}
+			return record, err
+		case r.Version != recordVersion || r.Deleted:
+			return engine.Record{}, corrupt("snapshot stream has a record of version %d", r.Version)
+		}
+		return engine.Record{Key: r.Key, Value: r.Value}, d.order.add(r.Key)
 	}
-	return engine.Record{Key: r.Key, Value: r.Value}, d.order.add(r.Key)
+}
+
+// fromBackup converts a record that Badger's Backup has written. live is false for an older version and a deletion.
+func (d *decoder) fromBackup(r framing.Record) (record engine.Record, live bool, err error) {
+	older := bytes.Equal(r.Key, d.order.key) && r.Version < d.version
+	d.version = r.Version
+	if older {
+		return record, false, nil
+	}
+	if err := d.order.add(r.Key); err != nil {
+		return record, false, fmt.Errorf("%w: Badger's Stream.Backup keeps the order only if NumGo is 1", err)
+	}
+	if r.Deleted {
+		return record, false, nil
+	}
+	// In a Backup of the engine's database all values have checksums. The engine's own keys come first and tell.
+	value, ok := framing.CutStored(r.Key, r.Value)
+	d.stored = d.stored || ok && r.Key[0] == 0
+	switch {
+	case !d.stored:
+		value = r.Value
+	case !ok:
+		return record, false, corrupt("a value of the snapshot stream does not match its checksum")
+	}
+	return engine.Record{Key: r.Key, Value: value}, true, nil
 }
 
 func (d *decoder) end() error {
@@ -136,6 +173,3 @@ func (d *decoder) end() error {
 	}
 	return io.EOF
 }
-
-// summary is valid after next has returned io.EOF.
-func (d *decoder) summary() Summary { return Summary{Header: d.header, Summary: d.stream.Summary()} }

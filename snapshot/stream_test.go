@@ -69,7 +69,7 @@ func readRecords(r io.Reader) (recordList, Summary, error) {
 	for {
 		rec, err := d.next()
 		if errors.Is(err, io.EOF) {
-			return list, d.summary(), nil
+			return list, Summary{Header: d.header, Summary: d.stream.Summary()}, nil
 		}
 		if err != nil {
 			return nil, Summary{}, err
@@ -247,6 +247,7 @@ func FuzzStreamRead(f *testing.F) {
 	f.Add(whole[:len(whole)/2])
 	f.Add(whole[len(head):])
 	f.Add(empty)
+	f.Add(enclose(f, h, frameOf(f, backupKV("a", 2), backupKV("a", 1), backupKV("b", 1))))
 	f.Add([]byte(streamFormat.Magic))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		// Use the input as a whole stream, and as the body after a valid header.
@@ -255,12 +256,12 @@ func FuzzStreamRead(f *testing.F) {
 			if err != nil {
 				continue
 			}
-			if uint64(len(in)) != sum.Bytes || sum.Keys != uint64(len(list)) {
+			if uint64(len(in)) != sum.Bytes || sum.Keys < uint64(len(list)) {
 				t.Fatalf("summary %+v of %d bytes, %d records", sum, len(in), len(list))
 			}
 			again, wrote := mustStream(t, sum.Header, list)
 			back, _, err := readRecords(bytes.NewReader(again))
-			if err != nil || wrote.Keys != sum.Keys || !reflect.DeepEqual(back, list) {
+			if err != nil || wrote.Keys != uint64(len(list)) || !reflect.DeepEqual(back, list) {
 				t.Fatalf("accepted content doesn't survive being written: %v", err)
 			}
 		}

@@ -36,6 +36,9 @@ type Format struct {
 	// MaxHeaderBytes and MaxFrameBytes are limits for the header and for the list of one frame. A record must fit a frame.
 	MaxHeaderBytes int
 	MaxFrameBytes  int
+	// TakesBackup lets a Reader take a body that Badger's Backup has written. Its records have more fields, and its
+	// frames have any length; MaxFrameBytes then bounds each record.
+	TakesBackup bool
 }
 
 // Record is a key and its value at a version. Badger requires a version above 0.

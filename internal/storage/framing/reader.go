@@ -16,8 +16,8 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// Reader reads one stream. It holds one frame in memory, and allocates memory only for bytes that have arrived. Do not
-// trust its records before Next has returned io.EOF.
+// Reader reads one stream. It holds at most MaxFrameBytes, and allocates memory only for bytes that have arrived. Do
+// not trust its records before Next has returned io.EOF.
 type Reader struct {
 	f     *Format
 	r     *bufio.Reader
@@ -26,6 +26,9 @@ type Reader struct {
 	frame []byte
 	list  []byte // the rest of frame
 	err   error
+
+	unread     uint64 // bytes of a long frame that follow list
+	fromBackup bool
 }
 
 // NewReader returns a Reader of the stream at the current position of r, and the stream's header. The Reader reads no
@@ -96,6 +99,10 @@ func (s *Reader) Next() (Record, error) {
 		return Record{}, s.err
 	}
 	r, rest, err := takeRecord(s.list)
+	if err != nil && s.f.TakesBackup {
+		s.fromBackup = true
+		r, rest, err = takeBackupRecord(s.list)
+	}
 	if err != nil {
 		e := s.f.malformed("is corrupt: it has a malformed record after %d keys", s.sum.Keys)
 		e.Err, s.err = err, e
@@ -106,26 +113,63 @@ func (s *Reader) Next() (Record, error) {
 	return r, nil
 }
 
-// fill reads the next frame, or the end of the stream.
+// FromBackup reports whether a record so far was encoded by Badger's Backup, and not by a Writer.
+func (s *Reader) FromBackup() bool { return s.fromBackup }
+
+// fill reads the next frame, the next record of a long frame, or the end of the stream.
 func (s *Reader) fill() error {
-	var err error
-	if s.frame, err = s.appendNext(s.frame[:0], prefixBytes, "body"); err != nil {
+	s.frame = s.frame[:0]
+	if s.unread == 0 {
+		if err := s.beginFrame(); err != nil {
+			return err
+		}
+	}
+	n, err := s.partBytes()
+	if err != nil {
+		return err
+	}
+	start := len(s.frame)
+	if s.frame, err = s.appendNext(s.frame, n, "body"); err != nil {
+		return err
+	}
+	s.hash.Write(s.frame)
+	s.sum.BodyBytes += uint64(len(s.frame))
+	s.unread -= uint64(n)
+	s.list = s.frame[start:]
+	return nil
+}
+
+// beginFrame reads the length of a frame, or the end of the stream.
+func (s *Reader) beginFrame() (err error) {
+	if s.frame, err = s.appendNext(s.frame, prefixBytes, "body"); err != nil {
 		return err
 	}
 	n := binary.LittleEndian.Uint64(s.frame)
 	if n == endMarker {
 		return s.finish()
 	}
-	if n == 0 || n > uint64(s.f.MaxFrameBytes) {
+	if n == 0 || n > uint64(s.f.MaxFrameBytes) && !s.f.TakesBackup {
 		return s.f.malformed("is corrupt: a frame of %d bytes is out of bounds", n)
 	}
-	if s.frame, err = s.appendNext(s.frame, int(n), "body"); err != nil {
-		return err
-	}
-	s.hash.Write(s.frame)
-	s.sum.BodyBytes += uint64(len(s.frame))
-	s.list = s.frame[prefixBytes:]
+	s.unread = n
 	return nil
+}
+
+// partBytes returns how much to read next: the rest of the frame if it fits MaxFrameBytes, and otherwise one record.
+func (s *Reader) partBytes() (int, error) {
+	limit := uint64(s.f.MaxFrameBytes)
+	if s.unread <= limit {
+		return int(s.unread), nil
+	}
+	head, err := s.r.Peek(1 + binary.MaxVarintLen64) // the record's tag and length
+	if err != nil {
+		return 0, s.readError(err, "body")
+	}
+	n, _, ok := takeUvarint(head[1:])
+	if !ok || n > limit || fieldBytes(int(n)) > s.f.MaxFrameBytes {
+		return 0, s.f.malformed("is corrupt: a record of %d bytes is out of bounds", n)
+	}
+	return fieldBytes(int(n)), nil
 }
 
 // finish compares the end record with everything that was read, and returns io.EOF if it matches.

@@ -90,7 +90,8 @@ func nodeSettings() []setting {
 		{name: "bootstrap-expect", def: "0", binding: bind(orOff(integer(0, 99)), func(c *Config) *int { return &c.BootstrapExpect }),
 			help: "form a new cluster once this many servers see each other; 1 is alone, 0 never; ignored forever once the node holds Raft state"},
 		{name: "join", defDoc: "none", binding: bindList(nodeAddress, func(c *Config) *[]string { return &c.Join }),
-			help: "nodes to contact, retried forever: each a URL, a host, or the host:port of HTTP, etcd's API, Raft or gossip"},
+			help: "nodes to contact, retried forever: each a URL, a host, " +
+				"or the host:port of HTTP, etcd's API, Raft or gossip"},
 		{name: "nonvoter", def: "false", binding: bind(boolean, func(c *Config) *bool { return &c.Nonvoter }),
 			help: "stay a read replica"},
 		{name: "cluster-name", def: "sett", binding: bind(name, func(c *Config) *string { return &c.ClusterName }),

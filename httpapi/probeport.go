@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/settkv/sett/internal/base/signpost"
 	"github.com/settkv/sett/internal/front/httprules"
 	"github.com/settkv/sett/internal/front/listener"
 	"github.com/settkv/sett/kv"
@@ -70,6 +71,9 @@ func (s *ProbeServer) Close() error { return s.http.Close() }
 func (s *ProbeServer) serve(w http.ResponseWriter, r *http.Request) {
 	maps.Copy(w.Header(), protection)
 	node := s.node()
+	if signpost.Asked([]byte(r.Method)) {
+		w.Header().Set(headerNode, node.ID) // so that a joining node knows that this is a port of Sett
+	}
 	respond := node.probe(r)
 	switch {
 	case respond == nil && r.URL.EscapedPath() != "/metrics":

@@ -214,8 +214,9 @@ func (c *Compose) Replace(ctx context.Context, lock *Lock, s Server) error {
 		cmd.Env, cmd.Stderr = environ, &stderr
 		return describe(run(ctx, cmd), args, &stderr)
 	}
+	// With --no-deps, Compose v2 would take the container for outdated, and its next up would restart all nodes at once.
 	up := func(mode string) error {
-		return change(c.compose("up", mode, "--no-build", "--no-deps", "--no-recreate", s.ID)...)
+		return change(c.compose("up", mode, "--no-build", "--no-recreate", s.ID)...)
 	}
 	if c.containers[s.ID].ID == "" { // an interrupted run has removed it, and perhaps not its volume
 		if err := cmp.Or(up("--no-start"), c.refresh(ctx)); err != nil {

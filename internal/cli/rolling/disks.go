@@ -94,7 +94,8 @@ func (r *Restore) replaceNext(ctx context.Context) error {
 		return ctx.Err()
 	}
 	if err != nil { // the Replacer may be at fault, so the next run calls it again unless the node has joined
-		late := fmt.Errorf("%s is not back after %v (%s); see its log", s.ID, r.Limit, advice.Line(err))
+		late := fmt.Errorf("%s is not back after %v (%s); see its log, and check that it starts with an empty "+
+			"data directory and the setting join", s.ID, r.Limit, advice.Line(err))
 		return errors.Join(late, r.record(removing))
 	}
 	r.progress(fmt.Sprintf("is back with all data, after %v", time.Since(began).Round(time.Second)))
@@ -157,7 +158,7 @@ func (r *Restore) removeServer(ctx context.Context, v view, s Server) error {
 func (r *Restore) joined(v view) error {
 	s := r.journal.Left[0]
 	if m, ok := v.member(s.ID); !ok || m.ServerID == s.ServerID {
-		return fmt.Errorf("%s has not joined; it must start with an empty data directory and the setting join", s.ID)
+		return fmt.Errorf("%s has not joined as a new server yet", s.ID)
 	}
 	return nil
 }

@@ -61,9 +61,16 @@ func expired(fulls []archive.File, now time.Time, cfg Config) int {
 		if interval := f.Time.Truncate(cfg.Interval); !interval.Equal(newer) {
 			intervals, newer = intervals+1, interval
 		}
-		if intervals > max(cfg.Keep, 1) && now.Sub(f.Time) > cfg.KeepFor {
+		if intervals > max(cfg.Keep, 1) && olderThan(cfg.KeepFor, f, now, fulls[len(fulls)-1].Skew) {
 			return i + 1
 		}
 	}
 	return 0
+}
+
+// olderThan reports whether f is older than d by both the cluster clock and the time of day, which is now plus skew.
+// Each can overstate an age: the time of day if it was behind, and the cluster clock after a restart of all nodes with
+// wall clocks that were ahead.
+func olderThan(d time.Duration, f archive.File, now time.Time, skew time.Duration) bool {
+	return now.Sub(f.Time) > d && (d == 0 || now.Add(skew).Sub(f.TimeOfDay()) > d)
 }

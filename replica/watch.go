@@ -165,12 +165,13 @@ func (r *Replica) guardWatches() {
 	interrupt := func(error) {}
 	for r.serve.Err() == nil {
 		access := r.fsm.Access() // before Store, so that no watch with the new context has decided by older rules
+		skew := r.skew()         // a correction of the clocks changes how long each token has left
 		ctx, cancel := context.WithCancelCause(context.Background())
 		end := func(cause error) { cancel(cause); r.fsm.RouseWatchers() }
 		r.watches.Store(&ctx)
 		interrupt(errAccessChanged) // after Store, so that the watches that go on find the new context
 		reason := r.mayWatch()
-		for reason == nil && r.fsm.Access() == access {
+		for reason == nil && r.fsm.Access() == access && r.skew() == skew {
 			sleep.For(r.serve, sleep.UntilTick(guardPeriod))
 			reason = r.mayWatch()
 		}

@@ -199,6 +199,9 @@ func TestForgottenDataSetLeavesTheStore(t *testing.T) {
 	}
 	for _, forgotten := range []kv.Revision{rev - 1, rev} {
 		m.apply(EncodeForgetReplaced(forgotten))
+		if forgotten == rev && !m.trimming {
+			t.Error("the engine takes the data set for garbage before a trim has removed it")
+		}
 		if _, err := m.takeBack(onlyRevision(forgotten)); !errors.Is(err, kv.ErrCompacted) {
 			t.Errorf("the undo of revision %d: %v", forgotten, err)
 		}

@@ -97,15 +97,19 @@ func TestNewLeaderVerifiesTheFilesOfOthers(t *testing.T) {
 
 func TestHangingTargetIsReported(t *testing.T) {
 	inWorlds(t, func(t *testing.T, w *world) {
-		for writes := range 2 {
+		// If only uploads hang, the checks pass, and nothing but the age of the saved revision tells.
+		for writes, hanging := range []string{"all", "all", "put"} {
+			saved := len(w.times)
 			back := make(chan struct{})
-			w.hook.Store(new(func(string) error {
-				<-back
+			w.hook.Store(new(func(op string) error {
+				if hanging == "all" || hanging == op {
+					<-back
+				}
 				return nil
 			}))
 			w.write(writes)
 			pass(90 * time.Second)
-			if s := w.nodes[0].State(); s.Warning == "" || s.Revision != 1 {
+			if s := w.nodes[0].State(); s.Warning == "" || int(s.Revision) != saved {
 				t.Errorf("after %d writes: %+v", writes, s)
 			}
 			close(back)

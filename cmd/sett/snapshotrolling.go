@@ -98,11 +98,13 @@ func (c *connection) openCompose() (*rolling.Compose, error) {
 	return project, nil
 }
 
-// notRolling rejects sett restore rolling and sett snapshot rolling restore, unless a file has the name of that word.
+// notRolling rejects sett restore rolling and sett snapshot rolling restore FILE, unless a file has the name of that
+// word. Alone, restore is a valid name for the directory of a rolling snapshot.
 func notRolling(cmd *cobra.Command, word string) *cobra.Command {
 	count := cmd.Args
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		if len(args) > 0 && args[0] == word && backups.Stat(word) == nil {
+		guessed := len(args) > 0 && args[0] == word && !slices.Equal(args, []string{"restore"})
+		if guessed && backups.Stat(word) == nil {
 			return usagef("a rolling restore is sett snapshot rolling-restore; for a path, write ./%s", word)
 		}
 		return count(cmd, args)

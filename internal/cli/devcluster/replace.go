@@ -91,9 +91,11 @@ func (c *cluster) accept(path string) error {
 			if errors.Is(err, net.ErrClosed) {
 				return
 			}
-			if err == nil {
-				c.requests <- conn
+			if err != nil { // such as a lack of descriptors
+				<-time.After(pollInterval)
+				continue
 			}
+			c.requests <- conn
 		}
 	}()
 	return nil

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 
-	"github.com/schollz/progressbar/v3"
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
@@ -57,14 +56,14 @@ func (b *badgerImport) addDirectoryFlags(cmd *cobra.Command) {
 // read returns the checked data that add has added. The caller must close it. Signals end the process while add runs.
 func (b *badgerImport) read(add func(*badgerimport.Source) error) (src *badgerimport.Source, err error) {
 	a := b.conn.app
-	var bar *progressbar.ProgressBar
+	clearBar := func() error { return nil }
 	b.options.Progress = func(step string, total int64) (func(int64), func()) {
-		own := a.progressBar(step, cmp.Or(total, -1), progressbar.OptionShowBytes(true))
-		bar = own
-		return func(n int64) { _ = own.Add64(n) }, func() { _ = own.Finish() } // errors affect only the display
+		bar := a.bytesBar(step, cmp.Or(total, -1))
+		clearBar = bar.Clear
+		return func(n int64) { _ = bar.Add64(n) }, func() { _ = bar.Finish() } // errors affect only the display
 	}
 	b.options.Warn = func(text string) {
-		_ = bar.Clear()
+		_ = clearBar()
 		a.warnOf(text)
 	}
 	err = b.conn.stream(func(ctx context.Context, cl *client.Client) error {

@@ -190,8 +190,13 @@ func (a *app) progress(what string, size int64) (w io.Writer, done func()) {
 	if !isTerminal(a.err) {
 		return io.Discard, func() {}
 	}
-	bar := a.progressBar(what, size, progressbar.OptionShowBytes(true))
+	bar := a.bytesBar(what, size)
 	return bar, func() { _ = bar.Finish() } // an error affects only the display
+}
+
+// bytesBar returns a bar that counts bytes. size is -1 if it is unknown.
+func (a *app) bytesBar(what string, size int64) *progressbar.ProgressBar {
+	return a.progressBar(what, size, progressbar.OptionShowBytes(true))
 }
 
 // keysBar returns a bar that counts keys. total is -1 if it is unknown.

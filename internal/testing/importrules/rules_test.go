@@ -59,7 +59,7 @@ var ours = map[string][]string{
 	"replica":                    {"kv", "fsm", "consensus", "cluster", "peer", "internal/state/maintenance", "internal/base/sleep", "internal/base/budget", "internal/base/arrival", "internal/base/author", "internal/base/undo", "internal/base/staged", "internal/base/login", "internal/base/numbered"},
 
 	// The API, its client and the configuration. None of them imports another.
-	"httpapi": {"kv", "wire", "backup", "internal/front/httprules", "internal/base/budget", "internal/front/gate", "internal/front/listener", "internal/front/locks", "internal/front/dump", "internal/base/arrival", "internal/base/deadline", "internal/base/staged", "internal/front/console"},
+	"httpapi": {"kv", "wire", "backup", "internal/front/httprules", "internal/base/budget", "internal/front/gate", "internal/front/listener", "internal/front/locks", "internal/front/dump", "internal/base/arrival", "internal/base/deadline", "internal/base/staged", "internal/front/console", "internal/storage/badgerfile"},
 	"client":  {"kv", "wire", "internal/base/deadline", "internal/base/numbered", "internal/base/sleep", "internal/storage/badgerfile"},
 	"config":  {"kv", "internal/base/files", "internal/base/yamlfile"},
 	// The files of the web console.

@@ -125,3 +125,17 @@ func (r *backupRecorder) allMembers(ctx context.Context, test func(kv.NodeReport
 	reports := r.n.cluster.Reports(ctx)
 	return len(reports) > 0 && !slices.ContainsFunc(reports, func(m kv.NodeReport) bool { return !test(m) })
 }
+
+// advanceClock makes the leader write the record again before a full backup. A file has the time of the last log entry,
+// and a chain includes the journals with the time of its full backup. Without a new entry, an idle cluster could not
+// leave behind a journal that has other keys.
+func (s backupStore) advanceClock(ctx context.Context) {
+	record, kept := s.n.fsm.BackupRecord()
+	_, leads := s.n.consensus.Ready()
+	if !kept || !leads {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
+	defer cancel()
+	_ = s.n.replica.Load().RecordBackups(ctx, record) // a cluster that can't write still needs its backup
+}

@@ -108,6 +108,7 @@ func (s backupStore) OnDuty(ctx context.Context, number uint64) bool {
 }
 
 func (s backupStore) Backup(ctx context.Context) (kv.Backup, error) {
+	s.advanceClock(ctx)
 	b, err := s.n.replica.Load().Own().Backup(ctx, kv.BackupQuery{}, &kv.Trace{})
 	if err != nil {
 		return nil, err

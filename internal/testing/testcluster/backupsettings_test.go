@@ -134,3 +134,21 @@ func TestFullBackupsAloneAreChecked(t *testing.T) {
 		t.Errorf("%+v, with %d files", b, countFiles(t, dir, "*"))
 	}
 }
+
+// Otherwise the last journal would be a part of each new chain, even after a change of the keys.
+func TestFullBackupOfAnIdleClusterIsLaterThanItsJournals(t *testing.T) {
+	t.Parallel()
+	n := startTimed(t, 0)
+	state := n.Running().FSM()
+	var last time.Time // no journal is later
+	n.cluster.until(time.Minute, "an idle cluster", func() bool {
+		record, _ := state.BackupRecord()
+		last = state.Info().Clock
+		now, _ := state.ClusterTime()
+		return record.Checked.Revision != 0 && now.After(last)
+	})
+	n.cluster.must(n.Node, Request{Method: http.MethodPost, Path: "/v1/backup"})
+	if got := n.awaitSaved(time.Time{}, 1).Plan.End.Time; !got.After(last) {
+		t.Errorf("the new chain begins at %v, and the old one may reach %v", got, last)
+	}
+}

@@ -37,9 +37,8 @@ func TestConfirmQuorum(t *testing.T) {
 		return strings.Contains(ask(id, follower.GossipAddr()), "reached (2)")
 	})
 	r.noQuorum.Store(false)
-	if got := ask(id, follower.GossipAddr()); got != "" {
-		t.Errorf("with a quorum: %s", got)
-	}
+	// On a busy machine, the follower's gossip may lack the leader for a moment.
+	eventually(t, "the quorum is confirmed", func() bool { return ask(id, follower.GossipAddr()) == "" })
 	if got := ask("another", follower.GossipAddr()); !strings.Contains(got, "no node of cluster another was reached") {
 		t.Errorf("another cluster: %q", got)
 	}

@@ -16,7 +16,7 @@ const (
 //
 // If c does not come from Load, each zero field but Console gets its default. Without Join, RaftAddr and GossipAddr,
 // the node is then a cluster of one, and takes free ports for Raft and gossip. To give a setting the value 0 instead
-// of its default, change the result of Load or Complete.
+// of its default, change the result of Complete or Load.
 //
 // An advertised address that the program has not set follows the address to listen on.
 func Complete(c Config) (*Loaded, error) {
@@ -36,7 +36,7 @@ func Complete(c Config) (*Loaded, error) {
 	}
 	invalid = cmp.Or(invalid, l.check(), l.checkTLS())
 	// Released versions run a Config that has these fields without any check, so its mistakes are only warnings.
-	if c.MaxKeyBytes != 0 && c.MaxValueBytes != 0 && c.GossipAddr != "" {
+	if min(c.MaxKeyBytes, c.MaxValueBytes, c.MaxRequestBytes) != 0 && c.GossipAddr != "" {
 		l.warnOf(invalid)
 		return l, nil
 	}

@@ -89,7 +89,7 @@ func TestCompleteAcceptsWhatLoadAccepts(t *testing.T) {
 }
 
 func TestConfigThatAReleaseRunsGetsOnlyAWarning(t *testing.T) {
-	written := config.Config{MaxKeyBytes: 4096, MaxValueBytes: 1 << 20}
+	written := config.Config{MaxKeyBytes: 4096, MaxValueBytes: 1 << 20, MaxRequestBytes: 1 << 20}
 	for _, c := range []config.Config{written, mustLoad(t, input{}).Config} {
 		c.GossipAddr = "10.0.0.1:7946"
 		if got := mustComplete(t, c).Warnings; len(got) != 1 || !strings.Contains(got[0], "open to other machines") {

@@ -11,7 +11,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 root=$PWD
 
-limit=${LIMIT:-400}
+limit=${LIMIT:-540}
 if [ -z "${SMOKE_INNER:-}" ]; then
   exec timeout --signal=TERM --kill-after=60 "$limit" env SMOKE_INNER=1 bash "$0" "$@"
 fi

@@ -24,7 +24,7 @@ func (a *app) importCommand() *cobra.Command {
 	var format string
 	var etcd etcdImport
 	cmd := &cobra.Command{
-		Use:   "import [FILE | DIR]",
+		Use:   "import [FILE | DIR | BADGER-FILE...]",
 		Short: "Import keys from Badger or from JSON of Sett, Consul or etcd, or move all data of etcd",
 		Long: `Load keys from FILE, or from standard input if FILE is - or absent. The input is one of:
 
@@ -53,13 +53,13 @@ where it stopped. Stop etcd's clients first. The cluster's revision must be belo
 Users, passwords and roles are copied first, and if etcd required a login, the cluster does
 from then on. If the import fails, no key changes.`,
 		Example: `  sett import badger.bak
-  cat full.bak monday.bak | sett import
+  sett import full.bak monday.bak tuesday.bak
   sett import /var/lib/app/badger --badger-key-file app.key
   consul kv export | sett import
   etcdctl get "" --prefix -w json | sett import
   sett import --from-etcd https://etcd1:2379 --etcd-cacert ca.crt --etcd-cert c.crt --etcd-key c.key
   sett import --from-etcd-snapshot snapshot.db`,
-		Args: cobra.MaximumNArgs(1),
+		Args: cobra.ArbitraryArgs,
 	}
 	conn := a.connectionFlags(cmd)
 	cmd.Flags().BoolVar(&o.Partial, "partial", false, "load a truncated input up to its end")
@@ -88,6 +88,10 @@ from then on. If the import fails, no key changes.`,
 		if len(args) > 0 && args[0] == "" {
 			return usagef("FILE is empty; name a file, or - for standard input")
 		}
+		badger.options.Partial = o.Partial
+		if len(args) > 1 {
+			return badger.runFiles(args, o.Format)
+		}
 		if isDir && (o.Format == dump.Auto || o.Format == dump.Badger) {
 			return badger.runDirectory(name)
 		}
@@ -103,7 +107,6 @@ from then on. If the import fails, no key changes.`,
 		whole, isBadger := badgerimport.Detect(whole)
 		switch {
 		case o.Format == dump.Badger || o.Format == dump.Auto && isBadger:
-			badger.options.Partial = o.Partial
 			return badger.run(func(src *badgerimport.Source) error { return src.Add(whole) })
 		case isBadger:
 			return fmt.Errorf("the input is a backup of Badger; leave out --format %s", o.Format)

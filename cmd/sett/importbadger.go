@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 
 	"github.com/spf13/cobra"
@@ -14,14 +15,16 @@ import (
 	"github.com/settkv/sett/internal/cli/backups"
 	"github.com/settkv/sett/internal/cli/badgerimport"
 	"github.com/settkv/sett/internal/cli/daemon"
+	"github.com/settkv/sett/internal/front/dump"
 	"github.com/settkv/sett/internal/storage/badgerdir"
 )
 
 const badgerImportHelp = `From Badger, the newest version of each key is put, with its expiry. User metadata N
 other than 0 becomes the content type "application/octet-stream; badger-meta=N". A key that the
 input marks as deleted or expired is deleted in the cluster, whoever wrote it, and is counted.
-Import incremental backups after the full one, oldest first, or concatenate all in any order.
-An incremental backup lacks the deletes that Badger has compacted away before it was made.
+Name a full backup and its incremental ones in one command, in any order. Of two commands the
+later one wins, even with older data. An incremental backup lacks the effect of DropPrefix and
+DropAll, and the deletes that Badger has compacted away before it was made.
 
 Badger's data is checked before anything changes. For that, a pipe, a compressed file or a DIR
 is copied to an encrypted file in TMPDIR. A backup that Badger wrote has no checksum and no end
@@ -95,8 +98,8 @@ func (b *badgerImport) run(add func(*badgerimport.Source) error) error {
 	return b.conn.stream(func(ctx context.Context, cl *client.Client) error {
 		res, err := src.Load(ctx, cl)
 		if err != nil {
-			return fmt.Errorf("%w; the import is incomplete, so repeat it: at least %d keys were loaded and %d deleted",
-				err, res.Applied, res.Deleted)
+			return fmt.Errorf("%w; the import is incomplete, with at least %d keys loaded and %d deleted: "+
+				"fix the cause and repeat it", err, res.Applied, res.Deleted)
 		}
 		line := fmt.Sprintf("loaded %d keys from Badger, up to revision %d", res.Applied, res.Revision)
 		if res.Deleted > 0 {
@@ -106,6 +109,33 @@ func (b *badgerImport) run(add func(*badgerimport.Source) error) error {
 			line += fmt.Sprintf("; skipped %d keys, which stay as they were in the cluster", res.Skipped)
 		}
 		return b.conn.printResult(res, res.Applied, line)
+	})
+}
+
+// runFiles imports several backups as one, so that the newest version of each key counts.
+func (b *badgerImport) runFiles(names []string, format dump.Format) error {
+	inputs := make([]io.Reader, len(names))
+	found := format == dump.Badger
+	for i, name := range names {
+		in, err := b.conn.app.openFile(name)
+		if err != nil {
+			return asUsage(err)
+		}
+		defer in.Close()
+		whole, isBadger := badgerimport.Detect(in)
+		inputs[i] = whole
+		found = found || isBadger && format == dump.Auto // an incremental backup may be empty
+	}
+	if !found {
+		return usagef("only backups of Badger can be imported together; import each other FILE alone")
+	}
+	return b.run(func(src *badgerimport.Source) error {
+		for i, in := range inputs {
+			if err := src.Add(in); err != nil {
+				return fmt.Errorf("%s: %w", backups.Printable(names[i]), err)
+			}
+		}
+		return nil
 	})
 }
 

@@ -123,6 +123,25 @@ func TestRestoreTakesBackupsOfBadger(t *testing.T) {
 	o.run("ls", exitDone, "^b\nown\n$")
 }
 
+func TestSeveralFilesOfBadgerReviveNoKey(t *testing.T) {
+	t.Parallel()
+	full, increment := badgerBackups()
+	o := newOperator(t, t.TempDir())
+	for name, content := range map[string]string{"full": full, "increment": increment, "idle": "", "json": "[{}, {}]"} {
+		writeBackupFile(t, o.dir, name, []byte(content))
+	}
+	o.run("import DIR/full DIR/missing", exitUsage, "missing")
+	o.run("import DIR/json DIR/json", exitUsage, "only backups of Badger")
+	o.run("import DIR/full DIR/json", exitOther, "json: .*nothing was loaded")
+	o.run("import DIR/idle DIR/increment DIR/full", exitDone, "input 1 has no keys")
+	o.run("ls", exitDone, "^a\nd\n$")
+	o.run("restore DIR/increment --dry-run", exitDone, "unless the input includes the full one")
+
+	o.do("export --format badger DIR/monday", "del a", "export --format badger DIR/tuesday")
+	o.run("restore DIR/monday DIR/tuesday", exitOther, "several exports")
+	o.run("restore DIR/tuesday", exitDone, "restored 1 keys")
+}
+
 func TestRoutesNameTheCommandForBadger(t *testing.T) {
 	t.Parallel()
 	full, _ := badgerBackups()

@@ -61,7 +61,7 @@ func (c *connection) confirmRestore(chain *backups.Chain, part partialRestore) e
 func describeOrigin(chain *backups.Chain, running string) string {
 	h := chain.Header
 	if h.ClusterID == badgerimport.Origin {
-		return "The backup is in Badger's format, which tells neither its origin and time, nor whether it is a full one."
+		return "The backup is in Badger's format, which tells neither its origin nor its time."
 	}
 	if chain.Plan != nil {
 		h.Revision, h.CreatedAt = chain.Plan.End.Revision, chain.Plan.ShownEnd().Time

@@ -18,10 +18,13 @@ const maxNamedKeys = 20
 
 // Check warns of the keys that can't be kept. They are an error unless Options.SkipUnfit is set. It changes nothing.
 func (s *Source) Check(ctx context.Context, cl *client.Client) error {
-	if s.bytes == 0 {
-		s.o.Warn("the input has no keys; the database had none to save, or the command that wrote the input failed")
-	}
-	if !s.o.Replace {
+	switch {
+	case s.o.Replace && s.index.Exports > 1:
+		return errors.New("the input has several exports, and together they would bring deleted keys back; name one")
+	case s.o.Replace && s.index.Exports == 0:
+		s.o.Warn("Badger does not mark an incremental backup; unless the input includes the full one, " +
+			"the restore lacks all keys that have not changed since")
+	case !s.o.Replace:
 		page, err := cl.List(ctx, s.o.Keys, client.ListOptions{Limit: 1, KeysOnly: true})
 		if err != nil && !errors.Is(err, kv.ErrForbidden) {
 			return err
@@ -46,7 +49,8 @@ func (s *Source) Check(ctx context.Context, cl *client.Client) error {
 		} else if err == nil && m.Newest.Operand() {
 			operands++
 			if operands <= maxNamedKeys {
-				s.o.Warn(fmt.Sprintf("the key %.200q has a single merge operand, which is its value", m.Newest.Key))
+				s.o.Warn(fmt.Sprintf("the key %.200q gets its single merge operand as its value, "+
+					"which is right only if the input includes the full backup", m.Newest.Key))
 			}
 		}
 		return err

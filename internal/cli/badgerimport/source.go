@@ -37,6 +37,7 @@ type Source struct {
 
 	index  badgerfile.Index
 	spools []*spool
+	inputs int
 	// doubtful is true if any version of a key has something to report.
 	doubtful bool
 	// firstGone is the earliest time, in seconds, at which any record is deleted or expired.
@@ -129,8 +130,9 @@ func (s *Source) addCopy(r io.Reader) error {
 }
 
 func (s *Source) scan(r io.Reader, size int64, file io.ReaderAt) error {
-	now := s.now()
-	return s.index.Add(r, size, file, func(r *badgerfile.Record) {
+	now, before := s.now(), s.bytes
+	s.inputs++
+	err := s.index.Add(r, size, file, func(r *badgerfile.Record) {
 		s.bytes += r.Bytes()
 		if r.Gone(now) {
 			s.firstGone = 0
@@ -141,6 +143,11 @@ func (s *Source) scan(r io.Reader, size int64, file io.ReaderAt) error {
 		}
 		s.doubtful = s.doubtful || r.Operand() || s.mayExceedLine(r) || s.unfitRecord(r, now) != ""
 	})
+	if err == nil && s.bytes == before {
+		s.o.Warn(fmt.Sprintf("input %d has no keys; the database had none to save, or the command that wrote it failed",
+			s.inputs))
+	}
+	return err
 }
 
 // walk calls visit for each selected key, in order. Unless step is "", it shows its progress.

@@ -103,7 +103,7 @@ func openLinked(paths []string, key []byte) (_ *badger.DB, err error) {
 	defer dbdir.CatchPanic(&err)
 	links, err := files.MkdirTemp("sett-import-")
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w; set TMPDIR to a directory that you can write to", err)
 	}
 	defer os.RemoveAll(links) // Badger keeps the files open
 	for _, path := range paths {

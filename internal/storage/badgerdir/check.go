@@ -48,7 +48,7 @@ func (d Database) CheckKind() error {
 	}
 	const formatOfV2 = 7
 	const advice = "run badger backup --dir DIR -f badger.bak with the badger program of that version, " +
-		"or call DB.Backup, and then sett import badger.bak"
+		"or call DB.Backup, as an encrypted one needs, and then sett import badger.bak"
 	switch format := binary.BigEndian.Uint16(head[6:]); {
 	case format < formatOfV2:
 		return errors.New("it is a database of Badger v1, and only a directory of v2 can be read; " +

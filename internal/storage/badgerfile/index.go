@@ -24,6 +24,9 @@ var errUnordered = errors.New("the records are far less ordered than Badger's Ba
 // pages, and in each incremental backup. So an Index notes where the sorted runs of records are, and merges them. The
 // zero value is empty.
 type Index struct {
+	// Exports counts the files of a Writer among the backups.
+	Exports int
+
 	runs      []sortedRun
 	runsBytes int
 }
@@ -65,5 +68,6 @@ func (x *Index) Add(r io.Reader, size int64, file io.ReaderAt, each func(*Record
 		last.Key, last.Version = append(last.Key[:0], record.Key...), record.Version
 		each(record)
 	}
+	x.Exports += in.exports
 	return in.err
 }

@@ -44,8 +44,11 @@ const (
 	operandBit = 1 << 3
 )
 
-// moreFrames is the number in markMore.
-var moreFrames, _ = binary.Uvarint([]byte(markMore[1:]))
+// The numbers in markMore and markLast.
+var (
+	moreFrames, _ = binary.Uvarint([]byte(markMore[1:]))
+	lastFrame, _  = binary.Uvarint([]byte(markLast[1:]))
+)
 
 // Record is one version of a key, without its value.
 type Record struct {
@@ -89,6 +92,7 @@ type recordReader struct {
 	err  error
 	// unfinished is true if the last mark of a Writer has announced another frame.
 	unfinished bool
+	exports    int // whole files of a Writer
 
 	record Record
 	value  []byte // a part of in's buffer; nil if the record is larger than that
@@ -104,7 +108,11 @@ func (r *recordReader) next() bool {
 				return r.err == nil
 			}
 		case number > numberRecord && kind == protowire.VarintType: // v3 and v4 have alloc_ref
-			r.unfinished = r.uvarint(r.frameEnd) == moreFrames
+			mark := r.uvarint(r.frameEnd)
+			r.unfinished = mark == moreFrames
+			if mark == lastFrame {
+				r.exports++
+			}
 		default:
 			r.corrupt("no record begins there")
 		}

@@ -88,7 +88,7 @@ func TestImportNamesKeysOfBadgerThatItCannotKeep(t *testing.T) {
 		steps = append(steps, []writeStep{
 			{line: "import", in: in, code: exitOther, stderr: warning},
 			{line: "restore FILE", in: in, code: exitOther, stderr: warning},
-			{line: "restore FILE --dry-run --prefix a", in: in, out: "would add 1"},
+			{line: "restore FILE --dry-run --prefix a", in: in, out: "would add 1", stderr: "does not mark"},
 			{line: "import --badger-skip-unfit", in: in, out: "skipped 1 keys", stderr: warning},
 			{line: "del a"},
 		}...)

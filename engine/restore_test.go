@@ -17,7 +17,7 @@ import (
 // smallLevels makes a few megabytes fill several levels.
 func smallLevels(c *Config) {
 	c.tune = func(o badger.Options) badger.Options {
-		return o.WithMaxTableSize(3 << 20).WithLevelOneSize(4 << 20).WithLevelSizeMultiplier(2).WithValueThreshold(300 << 10)
+		return o.WithMaxTableSize(3 << 20).WithLevelOneSize(2 << 20).WithLevelSizeMultiplier(2).WithValueThreshold(300 << 10)
 	}
 }
 
@@ -59,7 +59,7 @@ func TestRestoreFillsSeveralLevels(t *testing.T) {
 	for _, table := range e.db.Tables(false) {
 		levels[table.Level] = true
 	}
-	if len(levels) < 3 || levels[0] {
+	if len(levels) < 3 || levels[0] || levels[1] {
 		t.Errorf("the tables are on the levels %v", levels)
 	}
 	records[0].Value = []byte("new")

@@ -13,6 +13,7 @@ import (
 	"github.com/dgraph-io/badger/v2/y"
 
 	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/storage/framing"
 	"github.com/settkv/sett/internal/storage/tree"
 )
 
@@ -42,7 +43,7 @@ const (
 // flushMemtable writes an empty value under nearKey and a deletion of farKey, which no caller uses. The key range of the new table then
 // overlaps all other tables, so that a merge includes all of them.
 var (
-	nearKey = []byte{0, 'f'}
+	nearKey = []byte(framing.MergeMarkKey)
 	farKey  = bytes.Repeat([]byte{0xff}, 16)
 )
 

@@ -134,7 +134,7 @@ func TestBadgerLoadsTheBodyOfASnapshot(t *testing.T) {
 func TestInstallTakesBackupOfADataStore(t *testing.T) {
 	leader, follower := changedMachine(t), startMachine(t, nil)
 	dir := leader.store.engineConfig(leader.store.generation().dir).Dir
-	check.Must(t, leader.store.Close())
+	check.Must(t, leader.store.Engine().Compact(t.Context()), leader.store.Close())
 	body := backupOf(t, openBadger(t, dir))
 	err := follower.installBody(bytes.Replace(body, []byte("second"), []byte("sekond"), 1))
 	if !errors.Is(err, kv.ErrCorruption) {

@@ -10,7 +10,8 @@
 //
 // Taking a Raft snapshot syncs the database and writes the label. It reads no data, so its cost does not grow with the
 // data. The content is read only when a follower needs it, from the live database as of one commit. An install writes into
-// a new generation, verifies the stream, reads the new database back from disk, and then replaces CURRENT.
+// a new generation with Badger's Load, verifies the stream, reads the new database back from disk, and then replaces
+// CURRENT.
 //
 // Invariants:
 //

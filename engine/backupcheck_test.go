@@ -17,6 +17,7 @@ func TestBackupExportEqualsExport(t *testing.T) {
 	for _, record := range mixedRecords()[:2000] {
 		commitAll(t, e, "big", put(string(record.Key), string(record.Value)))
 	}
+	must(t, e.Compact(t.Context()))
 	r := read(t, e)
 	commitAll(t, e, "later", put("d000000", "later"), del("d000002"))
 	b := &BackupExport{Reader: r}

@@ -85,7 +85,7 @@ func (s *backupSink) choose(item *badger.Item) bool {
 	if s.failed.Load() {
 		runtime.Goexit() // Backup can't be cancelled, and it hangs if its writer returns an error
 	}
-	if item.IsDeletedOrExpired() {
+	if item.IsDeletedOrExpired() || bytes.Equal(item.Key(), nearKey) {
 		return false
 	}
 	s.ahead.Add(item.EstimatedSize() + minFieldBytes)

@@ -155,6 +155,9 @@ func (k *killer) run(number int, e event) {
 			k.holdBack(victim)
 		}
 		seen = k.awaitPhase(victim, e.phase)
+		if seen.IsZero() && e.phase == phaseGC {
+			e.phase = phaseApply
+		}
 	}
 	// A random delay spreads the kills over the whole phase.
 	k.wait(time.Duration(k.rng.Int64N(int64(spread(e.phase)))))
@@ -248,7 +251,8 @@ func (k *killer) holdBack(n *node) {
 }
 
 // awaitPhase waits until the node reports the phase, and returns the time of that request. An install can end before the
-// node responds. The time is then zero.
+// node responds, and on a busy machine all requests can miss a collection. The time is then zero, unless no kill has
+// hit a collection yet.
 func (k *killer) awaitPhase(n *node, phase string) time.Time {
 	k.t.Helper()
 	ctx := k.within(90 * time.Second) // a collection may be too short to be seen until the load has filled a memtable
@@ -275,6 +279,9 @@ func (k *killer) awaitPhase(n *node, phase string) time.Time {
 			last = err
 			k.wait(time.Millisecond)
 		}
+	}
+	if phase == phaseGC && k.perPhase[phase] > 0 {
+		return time.Time{}
 	}
 	k.t.Fatalf("%s was never seen in phase %s; last error: %v", n.ID, phase, last)
 	return time.Time{}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"slices"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/base/signpost"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
@@ -58,13 +60,22 @@ If only the leader reaches the node, give --id, --raft-addr and --http-addr inst
 		spec.Voter = !nonvoter
 		m, err := cl.AddMember(ctx, spec)
 		if err != nil {
-			return err
+			return adviseOfLoopback(err, spec)
 		}
 		if m.Voter || nonvoter {
 			return conn.printDone(m, "%s is a member", spec.ID)
 		}
 		return conn.printDone(m, "%s is a member; it becomes a voter once it has caught up", spec.ID)
 	})
+}
+
+// adviseOfLoopback explains a failure to add a node that has only its HTTP API in the network.
+func adviseOfLoopback(err error, spec kv.MemberSpec) error {
+	if !config.IsLoopback(spec.RaftAddr) || config.IsLoopback(spec.HTTPAddr) {
+		return err
+	}
+	return fmt.Errorf("%s advertises the raft address %s, which other machines can't reach; "+
+		"set its raft-addr and gossip-addr to addresses in the network. The leader says: %w", spec.ID, spec.RaftAddr, err)
 }
 
 // hostAndPort returns an advertised HTTP address as HOST:PORT. Nodes of sett etcd advertise a URL.

@@ -139,9 +139,10 @@ func TestJoinAddsTheNodeAtAnAddress(t *testing.T) {
 		join("http://"+n.HTTPAddr()+"/", id+" is a member", true)
 	}
 	for want, change := range map[string]func(*config.Config){
-		"another cluster-secret": func(c *config.Config) { c.ClusterSecrets = secretOf(2) },
-		"only one of the leader": func(c *config.Config) { c.ClusterSecrets = nil },
-		`named "other"`:          func(c *config.Config) { c.ClusterName = "other" },
+		"another cluster-secret":     func(c *config.Config) { c.ClusterSecrets = secretOf(2) },
+		"only one of the leader":     func(c *config.Config) { c.ClusterSecrets = nil },
+		"other machines can't reach": func(c *config.Config) { c.HTTPAdvertise, c.ClusterName = "0.0.0.0:0", "other" },
+		`named "other"`:              func(c *config.Config) { c.ClusterName = "other" },
 	} {
 		join(startNewNode(t, "outsider", change).HTTPAddr(), want, false)
 	}

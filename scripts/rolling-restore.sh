@@ -10,6 +10,20 @@ set -euo pipefail
 [ $# -gt 0 ] || { sed -n '2,8s/^# \{0,1\}//p' "$0" >&2; exit 2; }
 read -r -a sett <<<"${SETT:-sett}"
 
+# runs_here reports whether SETT has the command, and sees the files of this shell.
+runs_here() (
+  probe=$(mktemp -d) || exit
+  trap 'rm -rf "$probe"' EXIT
+  "${sett[@]}" snapshot rolling-restore --help | grep -e --state-dir &&
+    "${sett[@]}" secret new --file "$probe/file" && [ -f "$probe/file" ]
+) </dev/null >/dev/null 2>&1
+
+if ! runs_here; then
+  [[ " $* " != *" --dry-run"* ]] || exec "${sett[@]}" snapshot restore "$@"
+  echo "SETT runs elsewhere or is older, so this rolling restore can't continue after an interruption" >&2
+  exec bash "$(dirname "$0")/rolling-restore-remote.sh" "$@"
+fi
+
 how=(--compose)
 # shellcheck disable=SC2016 # The inner bash splits REPLACE, which may name an exported function.
 if [ -n "${REPLACE:-}" ]; then
@@ -17,5 +31,6 @@ if [ -n "${REPLACE:-}" ]; then
   export REPLACE_SCRIPT
   how=(--replace 'bash -c "$REPLACE_SCRIPT" bash')
 fi
+[ -n "${XDG_CONFIG_HOME:-}" ] || [ -w "${HOME:-}" ] || how+=(--state-dir "${TMPDIR:-/tmp}/sett-$UID")
 limit=${LIMIT:-600}
 exec "${sett[@]}" snapshot rolling-restore "${how[@]}" --limit "$((limit > 0 ? limit : 1))s" "$@"

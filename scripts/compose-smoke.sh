@@ -273,8 +273,8 @@ load_pid=$!
 "${sett[@]}" snapshot rolling "$work/backups" >/dev/null
 pass "a backup of every node, all with the same content"
 
-# The new containers must get deploy/tls.yml, although only the old ones name it.
-unset COMPOSE_FILE
+# The new containers must get deploy/tls.yml, the image and their ports, although only the old ones name them.
+export -n COMPOSE_FILE SETT_IMAGE NODE1_PORT
 SETT="${sett[*]}" LIMIT=60 bash "$root/scripts/rolling-restore.sh" "$(ls "$work"/backups/node1-*)" >"$work/restore.log" 2>&1 ||
   { cat "$work/restore.log" >&2; exit 1; }
 kill -TERM "$load_pid" || true # it ends early if a call has failed

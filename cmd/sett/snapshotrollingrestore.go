@@ -43,7 +43,8 @@ The cluster needs three voters, and the token the permissions snapshots and memb
 command stops before a node would leave while another is not ready.
 
 After an interruption, run it again as the same user on the same machine. It repeats neither
-the restore nor a finished node, so the writes since the restore stay.`
+the restore nor a finished node, so the writes since the restore stay. After an hour or an
+undo, only --continue goes on.`
 	cmd.Args, cmd.RunE = cobra.ArbitraryArgs, r.run
 	fs := cmd.Flags()
 	fs.BoolVar(&r.compose, "compose", false, composeUsage)

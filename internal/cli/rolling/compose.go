@@ -20,7 +20,10 @@ import (
 	"github.com/settkv/sett/internal/cli/backups"
 )
 
-const composeLabel = "com.docker.compose."
+const (
+	composeLabel = "com.docker.compose."
+	apiPort      = "8080/tcp"
+)
 
 // Compose is the project of Docker Compose in the current directory. Each node is a service of its name, with a volume
 // at /data.
@@ -35,12 +38,13 @@ type Compose struct {
 type container struct {
 	ID     string
 	Config struct {
+		Image  string
 		Env    []string
 		Labels map[string]string
 	}
 	Mounts     []struct{ Name, Destination string }
 	HostConfig struct {
-		PortBindings map[string][]struct{ HostPort string }
+		PortBindings map[string][]struct{ HostIP, HostPort string }
 	}
 }
 
@@ -48,7 +52,7 @@ func (c container) label(name string) string { return c.Config.Labels[composeLab
 
 // port returns the published port of the HTTP API, or "".
 func (c container) port() string {
-	if bound := c.HostConfig.PortBindings["8080/tcp"]; len(bound) > 0 && c.getenv("SETT_DEFAULT_DATA_DIR") != "" {
+	if bound := c.HostConfig.PortBindings[apiPort]; len(bound) > 0 && c.getenv("SETT_DEFAULT_DATA_DIR") != "" {
 		return bound[0].HostPort
 	}
 	return ""
@@ -199,9 +203,19 @@ func (c *Compose) Check(ctx context.Context, _ string, servers []Server) error {
 	return nil
 }
 
+// variables returns the variables of docker-compose.yml as the containers were made with them, for a shell that lacks
+// them. Otherwise a new container could get another version, or a port that is taken.
+func (c *Compose) variables() (list []string) {
+	for _, one := range c.nodes() {
+		list = append(list, "SETT_IMAGE="+one.Config.Image, "PUBLISH_ON="+one.HostConfig.PortBindings[apiPort][0].HostIP,
+			strings.ToUpper(one.label("service"))+"_PORT="+one.port())
+	}
+	return list
+}
+
 // Replace implements Replacer. The new container is made from the same files as the old one, or else as another node.
 func (c *Compose) Replace(ctx context.Context, lock *Lock, s Server) error {
-	environ := c.environ
+	environ := append(c.variables(), c.environ...)
 	for _, one := range append([]container{c.containers[s.ID]}, c.nodes()...) {
 		if files := one.files(); files != "" {
 			environ = append(slices.Clip(environ), "COMPOSE_FILE="+files)

@@ -179,7 +179,7 @@ func (r *Restore) returned(ctx context.Context, v view) error {
 		return err
 	}
 	if s.Voter && !m.Voter {
-		return fmt.Errorf("%s has no vote yet; if it has the setting nonvoter, run sett promote %[1]s", s.ID)
+		return fmt.Errorf("%s has no vote yet, which it gets by itself unless it has the setting nonvoter", s.ID)
 	}
 	return nil
 }

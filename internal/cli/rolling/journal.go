@@ -33,6 +33,7 @@ type journal struct {
 	Format    int       `json:"format"`
 	Cluster   string    `json:"cluster"`
 	Began     time.Time `json:"began"`
+	Written   time.Time `json:"written"`
 	Source    Source    `json:"source"`
 	Endpoints []string  `json:"endpoints"`
 	// Base is the revision of the cluster's last restore, or 0. Until Restored is set, that is the one before this run.
@@ -73,6 +74,7 @@ func readJournal(path string) (j journal, err error) {
 }
 
 func (j journal) write(dir string) error {
+	j.Written = time.Now()
 	data, err := json.MarshalIndent(j, "", "  ")
 	if err == nil {
 		err = files.Replace(journalPath(dir, j.Cluster), append(data, '\n'))

@@ -65,6 +65,29 @@ func lastRestore(ctx context.Context, cl *client.Client) (kv.Revision, error) {
 	return 0, changes.Close()
 }
 
+// undoLevel is the feature level from which the history names undos.
+const undoLevel = 3
+
+// undoAfter returns the revision of an undo after base, or 0. It sees only the history that the token may read.
+func undoAfter(ctx context.Context, cl *client.Client, base kv.Revision) (kv.Revision, error) {
+	q := kv.ChangesQuery{Limit: kv.MaxRangeLimit}
+	for {
+		page, err := cl.Changes(ctx, q)
+		if errors.Is(err, kv.ErrForbidden) {
+			return 0, nil
+		}
+		for _, r := range page.Revisions {
+			if r.Cause == kv.CauseUndo && r.Revision > base {
+				return r.Revision, nil
+			}
+		}
+		if err != nil || page.Next <= base {
+			return 0, err
+		}
+		q.To = page.Next
+	}
+}
+
 // awaitRestores returns once a restore in flight has completed or failed. A cluster runs one restore at a time, so it
 // sends a backup without its end record, which a node rejects when its turn has come.
 func awaitRestores(ctx context.Context, cl *client.Client) error {

@@ -3,8 +3,10 @@ package rolling
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"io"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -112,6 +114,28 @@ func TestOtherDataDoesNotPassForTheBackup(t *testing.T) {
 	g.restore()
 	_, err = g.open("a")
 	wantError(t, err, "its data was replaced")
+	g.wantRestored("", true)
+}
+
+func TestUndoneOrOldRestoreDoesNotPassForTheBackup(t *testing.T) {
+	g := newRig(t)
+	g.restore()
+	g.begin(g.restore, nil)
+	r, err := g.open("a")
+	check.Must(t, err)
+	r.journal.Written = time.Now().Add(-2 * resumeWithin)
+	old, err := json.Marshal(r.journal)
+	check.Must(t, err, os.WriteFile(r.path(), old, 0o600))
+	_, err = g.open("a")
+	wantError(t, err, "long ago")
+
+	check.Must(t, r.record(untouched))
+	_, err = g.cl.Put(t.Context(), "new", nil, client.WriteOptions{})
+	check.Must(t, err)
+	_, err = g.cl.Undo(t.Context(), kv.Undo{Selection: kv.Selection{From: r.journal.Base}}, nil)
+	check.Must(t, err)
+	_, err = g.open("a")
+	wantError(t, err, "may have taken it back")
 	g.wantRestored("", true)
 }
 

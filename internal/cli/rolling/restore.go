@@ -19,6 +19,10 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
+// resumeWithin is how long after an interruption the same command line means to continue. Later it may mean to restore
+// the backup again.
+const resumeWithin = time.Hour
+
 // Config configures a rolling restore.
 type Config struct {
 	Cluster  *survey.Surveyor // its Client is used only by Open
@@ -144,7 +148,7 @@ func (r *Restore) resume(ctx context.Context) error {
 		return err
 	}
 	r.addEndpoints(j.Endpoints...)
-	var base kv.Revision
+	var base, undo kv.Revision
 	err = r.await(ctx, r.Cluster.Timeout, func(v view) (err error) {
 		if !j.Restored {
 			if err := awaitRestores(ctx, v.at); err != nil {
@@ -152,6 +156,9 @@ func (r *Restore) resume(ctx context.Context) error {
 			}
 		}
 		base, err = lastRestore(ctx, v.at)
+		if err == nil && r.Source == j.Source && v.FeatureLevel >= undoLevel {
+			undo, err = undoAfter(ctx, v.at, base)
+		}
 		return err
 	})
 	earlier := fmt.Sprintf("the rolling restore of %s from %s",
@@ -167,6 +174,10 @@ func (r *Restore) resume(ctx context.Context) error {
 		return fmt.Errorf("%s is unfinished, and this backup may be another; %s", earlier, choices)
 	case j.Restored && base != j.Base:
 		return fmt.Errorf("%s is unfinished, and its data was replaced at revision %d; %s", earlier, base, choices)
+	case undo != 0:
+		return fmt.Errorf("%s is unfinished, and the undo at revision %d may have taken it back; %s", earlier, undo, choices)
+	case time.Since(j.Written) > r.Limit+resumeWithin:
+		return fmt.Errorf("%s is unfinished, and has restored this backup long ago; %s", earlier, choices)
 	}
 	if !j.Restored {
 		j.Restored, j.Base = true, base

@@ -9,7 +9,7 @@ import (
 
 // complete gives the zero values of a program's settings their defaults, and logs the warnings about the others.
 func complete(cfg config.Config, opts Options) (config.Config, Options, error) {
-	opts.Logger = cmp.Or(opts.Logger, slog.Default())
+	opts.Logger = cmp.Or(opts.Logger, slog.Default()) //nolint:forbidigo // it belongs to the embedding program
 	loaded, err := config.Complete(cfg)
 	if err != nil {
 		return cfg, opts, err

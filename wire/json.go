@@ -222,7 +222,7 @@ func (b *blob) UnmarshalJSONFrom(dec *jsontext.Decoder) error {
 	}
 	*b = make(blob, base64.StdEncoding.DecodedLen(len(t)))
 	n, err := base64.StdEncoding.Strict().Decode(*b, t)
-	if err != nil || bytes.ContainsAny(t, "\r\n") { // the decoder ignores line breaks
+	if err != nil || base64.StdEncoding.EncodedLen(n) != len(t) { // the decoder ignores line breaks
 		return errors.New("it takes base64 of the standard alphabet, padded")
 	}
 	*b = (*b)[:n]

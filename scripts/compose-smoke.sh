@@ -277,6 +277,7 @@ pass "a backup of every node, all with the same content"
 export -n COMPOSE_FILE SETT_IMAGE NODE1_PORT
 SETT="${sett[*]}" LIMIT=60 bash "$root/scripts/rolling-restore.sh" "$(ls "$work"/backups/node1-*)" >"$work/restore.log" 2>&1 ||
   { cat "$work/restore.log" >&2; exit 1; }
+is "the wrapper's last line" "$(tail -n 1 "$work/restore.log")" "sett: the rolling restore is complete"
 kill -TERM "$load_pid" || true # it ends early if a call has failed
 wait "$load_pid" || { cat "$work/steady.log" >&2; exit 1; }
 load_pid=

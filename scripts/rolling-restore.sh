@@ -10,18 +10,17 @@ set -euo pipefail
 [ $# -gt 0 ] || { sed -n '2,8s/^# \{0,1\}//p' "$0" >&2; exit 2; }
 read -r -a sett <<<"${SETT:-sett}"
 
-# runs_here reports whether SETT has the command, and sees the files of this shell.
+# runs_here reports whether SETT is of this version, and sees the files of this shell.
 runs_here() (
   probe=$(mktemp -d) || exit
   trap 'rm -rf "$probe"' EXIT
-  "${sett[@]}" snapshot rolling-restore --help | grep -e --state-dir &&
-    "${sett[@]}" secret new --file "$probe/file" && [ -f "$probe/file" ]
+  [[ $("${sett[@]}" import "$probe" 2>&1) == *"Badger's MANIFEST"* ]] # it rejects the empty directory, offline
 ) </dev/null >/dev/null 2>&1
 
 if ! runs_here; then
-  [[ " $* " != *" --dry-run"* ]] || exec "${sett[@]}" snapshot restore "$@"
+  case " $* " in *" --dry-run"* | *" --help "* | *" -h "*) exec "${sett[@]}" snapshot restore "$@" ;; esac
   echo "SETT runs elsewhere or is older, so this rolling restore can't continue after an interruption" >&2
-  exec bash "$(dirname "$0")/rolling-restore-remote.sh" "$@"
+  exec bash "$(dirname "$(realpath "$0")")/rolling-restore-remote.sh" "$@"
 fi
 
 how=(--compose)

@@ -138,7 +138,8 @@ func TestSeveralFilesOfBadgerReviveNoKey(t *testing.T) {
 	o.run("restore DIR/increment --dry-run", exitDone, "unless the input includes the full one")
 
 	o.do("export --format badger DIR/monday", "del a", "export --format badger DIR/tuesday")
-	o.run("restore DIR/monday DIR/tuesday", exitOther, "several exports")
+	o.run("restore DIR/monday DIR/tuesday", exitOther, "name it alone")
+	o.run("import DIR/full DIR/tuesday", exitOther, "name it alone")
 	o.run("restore DIR/tuesday", exitDone, "restored 1 keys")
 }
 

@@ -19,8 +19,8 @@ const maxNamedKeys = 20
 // Check warns of the keys that can't be kept. They are an error unless Options.SkipUnfit is set. It changes nothing.
 func (s *Source) Check(ctx context.Context, cl *client.Client) error {
 	switch {
-	case s.o.Replace && s.index.Exports > 1:
-		return errors.New("the input has several exports, and together they would bring deleted keys back; name one")
+	case s.index.Exports > 1, s.index.Exports == 1 && s.inputs > 1:
+		return errors.New("an export of Sett is complete, and with other files it would bring old keys back; name it alone")
 	case s.o.Replace && s.index.Exports == 0:
 		s.o.Warn("Badger does not mark an incremental backup; unless the input includes the full one, " +
 			"the restore lacks all keys that have not changed since")

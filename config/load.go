@@ -245,8 +245,9 @@ func (l *Loaded) checkOpenPorts() error {
 	c := &l.Config
 	for _, a := range []struct{ name, addr string }{{"raft-addr", c.RaftAddr}, {"gossip-addr", c.GossipAddr}} {
 		if !IsLoopback(a.addr) && len(c.ClusterSecrets) == 0 && c.ClusterSecretFile == "" && !c.Insecure {
-			return l.conflict(a.name, "is open to other machines, and without a cluster secret they could read and change all data: "+
-				"make a secret with `sett secret new --file cluster.secret`, copy the file to all nodes, and set cluster-secret-file to its path; "+
+			return l.conflict(a.name, "is open to other machines, and without a cluster secret they could read "+
+				"and change all data: make a secret with `sett secret new --file cluster.secret`, "+
+				"copy the file to all nodes, and set cluster-secret-file to its path; "+
 				"or set insecure to true if you trust everybody in this network")
 		}
 	}

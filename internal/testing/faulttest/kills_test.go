@@ -155,9 +155,6 @@ func (k *killer) run(number int, e event) {
 			k.holdBack(victim)
 		}
 		seen = k.awaitPhase(victim, e.phase)
-		if seen.IsZero() && e.phase == phaseGC {
-			e.phase = phaseApply
-		}
 	}
 	// A random delay spreads the kills over the whole phase.
 	k.wait(time.Duration(k.rng.Int64N(int64(spread(e.phase)))))
@@ -251,11 +248,11 @@ func (k *killer) holdBack(n *node) {
 }
 
 // awaitPhase waits until the node reports the phase, and returns the time of that request. An install can end before the
-// node responds, and on a busy machine all requests can miss a collection. The time is then zero, unless no kill has
-// hit a collection yet.
+// node responds. The time is then zero.
 func (k *killer) awaitPhase(n *node, phase string) time.Time {
 	k.t.Helper()
-	ctx := k.within(90 * time.Second) // a collection may be too short to be seen until the load has filled a memtable
+	ctx := k.within(90 * time.Second)
+	began := time.Now()
 	if phase == phaseSnapshot {
 		defer k.keepSnapshotting(ctx, n)()
 	}
@@ -264,6 +261,9 @@ func (k *killer) awaitPhase(n *node, phase string) time.Time {
 	for asks := 1; ctx.Err() == nil; asks++ {
 		if phase == phaseInstall && asks%20 == 0 && blackbox.Ready(ctx, n.URL) == nil {
 			return time.Time{}
+		}
+		if phase == phaseGC && time.Since(began) > collectionPatience {
+			return k.awaitCollected(n)
 		}
 		asked := time.Now()
 		v, present, err := blackbox.Metric(ctx, n.URL, sample)
@@ -280,11 +280,28 @@ func (k *killer) awaitPhase(n *node, phase string) time.Time {
 			k.wait(time.Millisecond)
 		}
 	}
-	if phase == phaseGC && k.perPhase[phase] > 0 {
-		return time.Time{}
-	}
 	k.t.Fatalf("%s was never seen in phase %s; last error: %v", n.ID, phase, last)
 	return time.Time{}
+}
+
+// collectionPatience is how long awaitPhase tries to see a collection in progress. With files in memory, or on a busy
+// machine, all requests can miss it.
+const collectionPatience = 10 * time.Second
+
+// awaitCollected waits until the node has ended another collection.
+func (k *killer) awaitCollected(n *node) time.Time {
+	k.t.Helper()
+	k.t.Logf("no collection of %s was seen in progress, so the kill follows the end of the next one", n.ID)
+	ctx := k.within(time.Minute)
+	count := func() float64 {
+		v, _, err := blackbox.Metric(ctx, n.URL, `sett_phase_seconds_count{phase="gc"}`)
+		k.must(err)
+		return v
+	}
+	for before := count(); count() == before; {
+		k.wait(time.Millisecond)
+	}
+	return time.Now()
 }
 
 // keepSnapshotting requests snapshots from a node, one after another, until the returned function is called. That

@@ -1,6 +1,7 @@
 version: "2"
 
 run:
+  build-tags: [snapshotbench]
   timeout: 10m
   tests: true
 

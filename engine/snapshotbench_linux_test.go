@@ -1,3 +1,7 @@
+//go:build snapshotbench
+
+// Without the tag, every change of the state machine would make `make check` run the engine's tests.
+
 package engine_test
 
 import (

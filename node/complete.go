@@ -17,7 +17,11 @@ func complete(cfg config.Config, opts Options) (config.Config, Options, error) {
 	if cfg.ID == "" {
 		loaded.KeepID(StoredID(loaded.Config.DataDir))
 	}
-	FitDefaults(loaded)
+	if cfg.MaxConnections == 0 { // only its default needs a count of the data files
+		FitDefaults(loaded)
+	} else {
+		loaded.FitMemory(nodeMemoryBytes())
+	}
 	for _, w := range loaded.Warnings {
 		opts.Logger.Warn("setting", "warning", w)
 	}

@@ -9,7 +9,8 @@ import (
 	etcdversion "go.etcd.io/etcd/api/v3/version"
 
 	"github.com/settkv/sett/internal/cli/daemon"
-	"github.com/settkv/sett/internal/cli/etcdflags"
+	"github.com/settkv/sett/internal/standin"
+	"github.com/settkv/sett/internal/standin/etcdflags"
 )
 
 func (a *app) etcdCommand() *cobra.Command {
@@ -37,11 +38,11 @@ protection that Sett does not give is an error. SETT_ variables set the rest.`,
 				return a.printf("etcd Version: %s\nSett Version: %s\nGo Version: %s\nGo OS/Arch: %s/%s\n",
 					etcdversion.Version, buildVersion(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
 			}
-			loaded, err := daemon.LoadPlan(plan, a.environ)
+			loaded, err := standin.LoadPlan(plan, a.environ)
 			if err != nil {
 				return asUsage(err)
 			}
-			return wholeCause(a.process().StandIn(cmd.Context(), plan, loaded))
+			return wholeCause(standin.Serve(cmd.Context(), a.process(), plan, loaded))
 		},
 	}
 }

@@ -18,8 +18,8 @@ type uniqueKeys struct {
 	prefix string
 }
 
-// asEtcd returns a logger like log, which must come from Process.Options, whose lines also have the keys of etcd's.
-func asEtcd(log *slog.Logger) *slog.Logger {
+// AsEtcd returns a logger like log, which must come from Process.Options, whose lines also have the keys of etcd's.
+func AsEtcd(log *slog.Logger) *slog.Logger {
 	h, _ := log.Handler().(uniqueKeys)
 	h.etcd = true
 	return slog.New(h)

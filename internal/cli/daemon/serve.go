@@ -48,7 +48,7 @@ func (p Process) Options(c config.Config) node.Options {
 // Serve runs a node until a signal arrives or ctx ends.
 func (p Process) Serve(ctx context.Context, loaded *config.Loaded) error {
 	o := p.Options(loaded.Config)
-	return serve(ctx, loaded, o, func(ctx context.Context, n *node.Node) {
+	return Run(ctx, loaded, o, func(ctx context.Context, n *node.Node) {
 		var wg sync.WaitGroup
 		defer wg.Wait()
 		wg.Go(func() { warnOfOverridden(ctx, n, loaded, o.Logger) })
@@ -76,9 +76,9 @@ func (p Process) fatal(err error) {
 	os.Exit(exitFailure)
 }
 
-// serve runs a node until a signal arrives or ctx ends. o.Exit must end the process. serve calls
+// Run runs a node until a signal arrives or ctx ends. o.Exit must end the process. Run calls
 // opened in a goroutine once the node listens, and waits for it before it stops the node.
-func serve(ctx context.Context, loaded *config.Loaded, o node.Options, opened func(context.Context, *node.Node)) error {
+func Run(ctx context.Context, loaded *config.Loaded, o node.Options, opened func(context.Context, *node.Node)) error {
 	log := o.Logger
 	o.Traces = true
 	signals := make(chan os.Signal, 2)

@@ -30,6 +30,9 @@ type systemd struct {
 
 func (p Process) systemd(log *slog.Logger) systemd { return systemd{p.NotifySocket, log} }
 
+// NotifyReady tells systemd that the node serves.
+func (p Process) NotifyReady(log *slog.Logger) { p.systemd(log).notify("READY=1") }
+
 // notify sends one message. It logs an error, because the node works without its service manager.
 func (s systemd) notify(message string) {
 	if s.socket == "" {

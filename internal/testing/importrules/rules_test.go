@@ -15,9 +15,22 @@ var ours = map[string][]string{
 	"internal/base/daytime":  {"kv"},
 
 	// The command line. It needs kv for the codes that determine exit codes.
-	"cmd/sett": {"internal/cli/rolling", "internal/cli/badgerimport", "internal/storage/badgerdir", "internal/state/setup", "internal/cli/backups", "internal/cli/contexts", "internal/cli/supervise", "internal/cli/bench", "internal/cli/kubebench", "internal/cli/etcdimport", "backup/diff", "backup/target", "wire", "node", "client", "config", "kv", "backup", "internal/base/files", "internal/base/sleep", "internal/cli/devcluster", "internal/cli/etcdflags", "internal/front/dump", "internal/cli/advice", "internal/cli/survey", "internal/cli/daemon", "internal/cli/cmdline", "internal/cli/manpage", "internal/cli/certs", "internal/front/etcdauth", "internal/state/accessedit", "internal/storage/archive", "internal/storage/manifest", "internal/storage/badgerfile"},
+	"cmd/sett": {
+		"backup", "backup/diff", "backup/target", "client", "config", "internal/base/files",
+		"internal/base/sleep", "internal/cli/advice", "internal/cli/backups", "internal/cli/badgerimport",
+		"internal/cli/bench", "internal/cli/certs", "internal/cli/cmdline", "internal/cli/contexts",
+		"internal/cli/daemon", "internal/cli/devcluster", "internal/cli/etcdimport", "internal/cli/kubebench",
+		"internal/cli/manpage", "internal/cli/rolling", "internal/cli/supervise", "internal/cli/survey",
+		"internal/front/dump", "internal/front/etcdauth", "internal/standin", "internal/standin/etcdflags",
+		"internal/state/accessedit", "internal/state/setup", "internal/storage/archive",
+		"internal/storage/badgerdir", "internal/storage/badgerfile", "internal/storage/manifest", "kv", "node",
+		"wire",
+	},
 	// Lists, verifies and restores chains of backup files.
-	"internal/cli/backups": {"backup", "backup/diff", "backup/target", "client", "kv", "internal/base/files", "internal/cli/advice", "internal/cli/survey", "internal/storage/archive", "internal/storage/manifest"},
+	"internal/cli/backups": {
+		"backup", "backup/diff", "backup/target", "client", "internal/base/files", "internal/cli/advice",
+		"internal/cli/survey", "internal/storage/archive", "internal/storage/manifest", "kv",
+	},
 	// Keeps the named contexts, and chooses that of a command.
 	"internal/cli/contexts": {"client", "kv", "internal/base/files", "internal/cli/advice"},
 	// Runs the command of sett lock and sett elect.
@@ -27,7 +40,7 @@ var ours = map[string][]string{
 	// The loads of Kubernetes, for the same two.
 	"internal/cli/kubebench": {"internal/cli/bench", "internal/base/sleep"},
 	// Translates the flags of etcd.
-	"internal/cli/etcdflags": {"kv", "peer", "internal/base/login", "internal/base/yamlfile"},
+	"internal/standin/etcdflags": {"kv", "peer", "internal/base/login", "internal/base/yamlfile"},
 	// Runs the processes of sett dev.
 	"internal/cli/devcluster": {"client", "cluster", "kv", "internal/base/files"},
 	// The rolling restore.
@@ -40,9 +53,17 @@ var ours = map[string][]string{
 	// Combines the views of all nodes, and scales a cluster.
 	"internal/cli/survey": {"client", "kv", "internal/cli/advice", "internal/base/sleep"},
 	// Runs a node as a process.
-	"internal/cli/daemon": {"config", "kv", "node", "internal/cli/advice", "internal/cli/etcdflags", "internal/front/listener", "internal/base/sleep", "peer", "internal/base/files", "internal/cli/takeover"},
+	"internal/cli/daemon": {"config", "kv", "node", "internal/cli/advice", "internal/base/sleep"},
+	// Runs a node in the place of a member of etcd.
+	"internal/standin": {
+		"config", "internal/base/files", "internal/base/sleep", "internal/cli/daemon", "internal/front/listener",
+		"internal/standin/etcdflags", "internal/standin/takeover", "kv", "node", "peer",
+	},
 	// Continues a cluster of etcd from its data directories.
-	"internal/cli/takeover": {"internal/state/setup", "kv", "cluster", "fsm", "replica", "node", "internal/cli/etcdimport", "internal/front/etcdauth", "internal/base/files", "internal/base/sleep"},
+	"internal/standin/takeover": {
+		"cluster", "fsm", "internal/base/files", "internal/base/sleep", "internal/cli/etcdimport",
+		"internal/front/etcdauth", "internal/state/setup", "kv", "node", "replica",
+	},
 	// Explains mistyped commands and flags.
 	"internal/cli/cmdline": {"config", "internal/cli/advice"},
 	// Writes the pages of sett man.
@@ -52,22 +73,44 @@ var ours = map[string][]string{
 	// Sorts keys in a temporary database.
 	"internal/cli/tempindex": {"engine"},
 	// Assembles a node from all other packages.
-	"node": {"internal/state/setup", "kv", "config", "engine", "fsm", "snapshot", "raftstore", "consensus", "cluster", "peer", "replica", "httpapi", "internal/front/etcdapi", "internal/front/tracing", "backup/schedule", "backup/target", "internal/base/files", "internal/storage/format1", "internal/base/seldom", "internal/base/sleep", "internal/base/budget", "internal/base/staged", "internal/front/gate", "internal/front/listener", "internal/base/login", "internal/front/etcdfile", "internal/storage/manifest", "backup"},
+	"node": {
+		"backup", "backup/schedule", "backup/target", "cluster", "config", "consensus", "engine", "fsm",
+		"httpapi", "internal/base/budget", "internal/base/files", "internal/base/login", "internal/base/seldom",
+		"internal/base/sleep", "internal/base/staged", "internal/front/etcdapi", "internal/front/etcdfile",
+		"internal/front/gate", "internal/front/listener", "internal/front/tracing", "internal/state/setup",
+		"internal/storage/format1", "internal/storage/manifest", "kv", "peer", "raftstore", "replica", "snapshot",
+	},
 
 	// Offers the whole store on every node.
 	"internal/state/maintenance": {"kv", "fsm", "cluster", "internal/base/sleep"},
-	"replica":                    {"kv", "fsm", "consensus", "cluster", "peer", "internal/state/maintenance", "internal/base/sleep", "internal/base/budget", "internal/base/arrival", "internal/base/author", "internal/base/undo", "internal/base/staged", "internal/base/login", "internal/base/numbered"},
+	"replica": {
+		"cluster", "consensus", "fsm", "internal/base/arrival", "internal/base/author", "internal/base/budget",
+		"internal/base/login", "internal/base/numbered", "internal/base/sleep", "internal/base/staged",
+		"internal/base/undo", "internal/state/maintenance", "kv", "peer",
+	},
 
 	// The API, its client and the configuration. None of them imports another.
-	"httpapi": {"kv", "wire", "backup", "internal/front/httprules", "internal/base/budget", "internal/front/gate", "internal/front/listener", "internal/front/locks", "internal/front/dump", "internal/base/arrival", "internal/base/deadline", "internal/base/staged", "internal/front/console", "internal/storage/badgerfile"},
-	"client":  {"kv", "wire", "internal/base/deadline", "internal/base/numbered", "internal/base/sleep", "internal/storage/badgerfile"},
-	"config":  {"kv", "internal/base/files", "internal/base/yamlfile"},
+	"httpapi": {
+		"backup", "internal/base/arrival", "internal/base/budget", "internal/base/deadline",
+		"internal/base/staged", "internal/front/console", "internal/front/dump", "internal/front/gate",
+		"internal/front/httprules", "internal/front/listener", "internal/front/locks",
+		"internal/storage/badgerfile", "kv", "wire",
+	},
+	"client": {
+		"internal/base/deadline", "internal/base/numbered", "internal/base/sleep", "internal/storage/badgerfile",
+		"kv", "wire",
+	},
+	"config": {"kv", "internal/base/files", "internal/base/yamlfile"},
 	// The files of the web console.
 	"internal/front/console": {},
 	// Accepts the connections of all front ends.
 	"internal/front/listener": {"kv", "internal/base/seldom"},
 	// The limits, the rules and the audit log of all front ends.
-	"internal/front/gate": {"kv", "backup", "internal/base/author", "internal/base/undo", "internal/base/staged", "internal/base/budget", "internal/front/listener", "internal/base/seldom", "internal/base/sleep", "internal/front/etcdauth", "internal/front/etcdfile", "internal/front/top", "internal/storage/badgerfile"},
+	"internal/front/gate": {
+		"backup", "internal/base/author", "internal/base/budget", "internal/base/seldom", "internal/base/sleep",
+		"internal/base/staged", "internal/base/undo", "internal/front/etcdauth", "internal/front/etcdfile",
+		"internal/front/listener", "internal/front/top", "internal/storage/badgerfile", "kv",
+	},
 	// Counts the busiest prefixes, keys and clients.
 	"internal/front/top": {"kv", "internal/base/sleep"},
 	// The rules about proxies, tokens and browsers that both ports share.
@@ -75,13 +118,23 @@ var ours = map[string][]string{
 	// Exports the calls of the gate as traces.
 	"internal/front/tracing": {"kv", "wire", "internal/front/gate", "internal/base/seldom"},
 	// The front end for etcd's clients.
-	"internal/front/etcdapi": {"kv", "internal/front/etcdauth", "internal/front/etcdfile", "internal/front/httprules", "internal/base/budget", "internal/front/gate", "internal/front/listener", "internal/front/locks", "internal/base/sleep"},
+	"internal/front/etcdapi": {
+		"internal/base/budget", "internal/base/sleep", "internal/front/etcdauth", "internal/front/etcdfile",
+		"internal/front/gate", "internal/front/httprules", "internal/front/listener", "internal/front/locks",
+		"kv",
+	},
 	// Converts between etcd's users and roles, and tokens and policies.
 	"internal/front/etcdauth": {"kv"},
 	// Reads the data of etcd as a backup.
-	"internal/cli/etcdimport": {"kv", "engine", "internal/cli/tempindex", "internal/front/etcdfile", "internal/base/files", "internal/front/etcdauth"},
+	"internal/cli/etcdimport": {
+		"engine", "internal/base/files", "internal/cli/tempindex", "internal/front/etcdauth",
+		"internal/front/etcdfile", "kv",
+	},
 	// Reads the backups and the databases of programs that embed Badger.
-	"internal/cli/badgerimport":  {"kv", "wire", "client", "backup", "internal/base/files", "internal/storage/badgerfile", "internal/storage/badgerdir"},
+	"internal/cli/badgerimport": {
+		"backup", "client", "internal/base/files", "internal/storage/badgerdir", "internal/storage/badgerfile",
+		"kv", "wire",
+	},
 	"internal/storage/badgerdir": {"internal/base/files", "internal/storage/dbdir", "internal/storage/table"},
 	// Writes snapshots in the format of etcd.
 	"internal/front/etcdfile": {"kv", "internal/base/files", "internal/front/etcdauth"},
@@ -108,9 +161,16 @@ var ours = map[string][]string{
 	"internal/state/codec":      {"kv"},
 	"internal/state/accessedit": {"kv", "internal/state/codec"},
 	"internal/state/command":    {"kv", "internal/state/codec", "internal/base/numbered", "internal/base/author"},
-	"internal/state/results":    {"kv", "engine", "internal/state/codec", "internal/state/command", "internal/state/mvcc"},
-	"internal/state/mvcc":       {"kv", "engine", "internal/base/budget", "internal/state/codec", "internal/base/author", "internal/base/undo"},
-	"internal/state/integrity":  {"kv", "engine", "internal/state/codec", "internal/state/mvcc", "internal/storage/lthash"},
+	"internal/state/results": {
+		"engine", "internal/state/codec", "internal/state/command", "internal/state/mvcc", "kv",
+	},
+	"internal/state/mvcc": {
+		"engine", "internal/base/author", "internal/base/budget", "internal/base/undo", "internal/state/codec",
+		"kv",
+	},
+	"internal/state/integrity": {
+		"engine", "internal/state/codec", "internal/state/mvcc", "internal/storage/lthash", "kv",
+	},
 	"internal/state/leasetimer": {"kv", "internal/state/codec", "internal/state/command", "internal/state/mvcc"},
 	"internal/state/cost":       {"kv", "engine", "internal/state/command", "internal/state/mvcc"},
 
@@ -131,23 +191,47 @@ var ours = map[string][]string{
 	"internal/storage/lthash": {},
 
 	// Reads data directories of format 1, for sett node upgrade.
-	"internal/storage/format1": {"kv", "snapshot", "internal/storage/dbdir", "internal/storage/recovery", "internal/storage/table", "internal/storage/framing"},
+	"internal/storage/format1": {
+		"internal/storage/dbdir", "internal/storage/framing", "internal/storage/recovery",
+		"internal/storage/table", "kv", "snapshot",
+	},
 
 	// The format of backup files, the places where they are kept, and scheduled backups.
-	"backup":                    {"kv", "internal/storage/framing", "internal/storage/manifest", "internal/storage/badgerfile"},
+	"backup": {
+		"internal/storage/badgerfile", "internal/storage/framing", "internal/storage/manifest", "kv",
+	},
 	"internal/storage/manifest": {"kv", "internal/storage/framing"},
-	"internal/storage/archive":  {"kv", "internal/storage/framing", "backup", "backup/target", "internal/storage/manifest"},
-	"backup/diff":               {"kv", "engine", "internal/cli/tempindex"},
-	"backup/target":             {"internal/base/files"},
-	"backup/schedule":           {"kv", "backup", "backup/target", "internal/base/sleep", "internal/storage/archive", "internal/storage/manifest"},
-	"internal/storage/framing":  {"kv"},
+	"internal/storage/archive": {
+		"backup", "backup/target", "internal/storage/framing", "internal/storage/manifest", "kv",
+	},
+	"backup/diff":   {"kv", "engine", "internal/cli/tempindex"},
+	"backup/target": {"internal/base/files"},
+	"backup/schedule": {
+		"backup", "backup/target", "internal/base/sleep", "internal/storage/archive", "internal/storage/manifest",
+		"kv",
+	},
+	"internal/storage/framing": {"kv"},
 
 	// The lowest level. Both packages that open Badger databases use internal/storage.
-	"engine":                      {"internal/storage/dbdir", "internal/storage/framing", "internal/storage/recovery", "internal/storage/supervisor", "internal/storage/table", "internal/storage/tree", "internal/base/files", "internal/base/sleep"},
-	"raftstore":                   {"kv", "internal/storage/framing", "internal/storage/dbdir", "internal/storage/recovery", "internal/storage/supervisor", "internal/storage/tree", "internal/base/files"},
-	"internal/storage/supervisor": {"internal/storage/dbdir", "internal/storage/tree", "internal/base/files", "internal/base/sleep"},
-	"internal/storage/recovery":   {"internal/storage/badgerhook", "internal/storage/dbdir", "internal/storage/table", "internal/storage/tree", "internal/base/files"},
-	"internal/storage/tree":       {"internal/storage/badgerhook", "internal/storage/dbdir", "internal/storage/table", "internal/base/files"},
+	"engine": {
+		"internal/base/files", "internal/base/sleep", "internal/storage/dbdir", "internal/storage/framing",
+		"internal/storage/recovery", "internal/storage/supervisor", "internal/storage/table",
+		"internal/storage/tree",
+	},
+	"raftstore": {
+		"internal/base/files", "internal/storage/dbdir", "internal/storage/framing", "internal/storage/recovery",
+		"internal/storage/supervisor", "internal/storage/tree", "kv",
+	},
+	"internal/storage/supervisor": {
+		"internal/base/files", "internal/base/sleep", "internal/storage/dbdir", "internal/storage/tree",
+	},
+	"internal/storage/recovery": {
+		"internal/base/files", "internal/storage/badgerhook", "internal/storage/dbdir", "internal/storage/table",
+		"internal/storage/tree",
+	},
+	"internal/storage/tree": {
+		"internal/base/files", "internal/storage/badgerhook", "internal/storage/dbdir", "internal/storage/table",
+	},
 	"internal/storage/table":      {"internal/storage/badgerhook", "internal/storage/dbdir", "internal/base/files"},
 	"internal/storage/dbdir":      {"internal/base/files"},
 	"internal/storage/badgerhook": {},
@@ -166,9 +250,12 @@ var ours = map[string][]string{
 	"kv":                          {},
 
 	// A cluster in one process for tests, and its network, which injects faults.
-	"internal/testing/testcluster": {"internal/testing/procs", "internal/testing/check", "node", "config", "cluster", "internal/testing/blackbox", "internal/testing/faultnet", "internal/testing/histories", "internal/base/sleep"},
-	"internal/testing/faultnet":    {},
-	"internal/testing/histories":   {"internal/testing/blackbox", "internal/base/sleep"},
+	"internal/testing/testcluster": {
+		"cluster", "config", "internal/base/sleep", "internal/testing/blackbox", "internal/testing/check",
+		"internal/testing/faultnet", "internal/testing/histories", "internal/testing/procs", "node",
+	},
+	"internal/testing/faultnet":  {},
+	"internal/testing/histories": {"internal/testing/blackbox", "internal/base/sleep"},
 
 	// The examples use only what users can import.
 	"examples":          {},
@@ -191,49 +278,71 @@ var ours = map[string][]string{
 	"internal/testing/check": {},
 
 	// Tests that use Sett as a user does, and their tools.
-	"internal/testing/blackbox":    {"internal/base/sleep"},
-	"internal/testing/compat":      {"client", "kv", "internal/base/sleep", "internal/testing/blackbox"},
-	"internal/testing/faulttest":   {"client", "internal/base/sleep", "internal/testing/blackbox", "internal/testing/histories"},
-	"internal/testing/faultdisk":   {"internal/base/sleep"},
-	"internal/testing/soak":        {"internal/testing/procs", "backup", "client", "kv", "wire", "internal/testing/blackbox", "internal/testing/faultdisk", "internal/testing/histories", "internal/base/sleep", "internal/cli/etcdimport", "internal/cli/backups"},
+	"internal/testing/blackbox": {"internal/base/sleep"},
+	"internal/testing/compat":   {"client", "kv", "internal/base/sleep", "internal/testing/blackbox"},
+	"internal/testing/faulttest": {
+		"client", "internal/base/sleep", "internal/testing/blackbox", "internal/testing/histories",
+	},
+	"internal/testing/faultdisk": {"internal/base/sleep"},
+	"internal/testing/soak": {
+		"backup", "client", "internal/base/sleep", "internal/cli/backups", "internal/cli/etcdimport",
+		"internal/testing/blackbox", "internal/testing/faultdisk", "internal/testing/histories",
+		"internal/testing/procs", "kv", "wire",
+	},
 	"scripts/soak":                 {"internal/testing/soak"},
 	"internal/testing/importrules": {},
-	"scripts/bench":                {"internal/testing/procs", "internal/cli/bench", "internal/cli/kubebench", "client", "kv", "internal/testing/nocloud", "internal/testing/blackbox", "internal/base/sleep"},
-	"scripts/image":                {},
-	"scripts/smoke":                {"internal/testing/procs", "internal/testing/blackbox", "client", "kv"},
+	"scripts/bench": {
+		"client", "internal/base/sleep", "internal/cli/bench", "internal/cli/kubebench",
+		"internal/testing/blackbox", "internal/testing/nocloud", "internal/testing/procs", "kv",
+	},
+	"scripts/image": {},
+	"scripts/smoke": {"internal/testing/procs", "internal/testing/blackbox", "client", "kv"},
 }
 
 // oursInTests lists the packages that only the test files of a package may import.
 var oursInTests = map[string][]string{
-	"examples/badger":              {"client", "kv", "internal/testing/testnode"},
-	"examples":                     {"client", "kv", "internal/testing/blackbox"},
-	"client":                       {"internal/testing/faultnet"},
-	"cmd/sett":                     {"internal/testing/blackbox", "internal/testing/faultnet", "internal/testing/crash"},
-	everywhere:                     {"internal/testing/long", "internal/testing/nocloud", "internal/testing/check", "internal/testing/procs", "internal/testing/property"},
-	"internal/front/tracing":       {"config", "node", "internal/testing/testnode"},
-	"internal/front/locks":         {"replica", "internal/base/sleep", "internal/testing/testnode"},
-	"internal/front/gate":          {"config", "httpapi", "node", "internal/testing/testnode"},
-	"httpapi":                      {"client", "config", "node", "replica", "internal/base/undo", "internal/testing/faultnet", "internal/testing/testnode"},
-	"internal/front/etcdapi":       {"client", "config", "node", "internal/testing/testnode", "internal/testing/blackbox", "internal/cli/etcdimport"},
-	"peer":                         {"internal/testing/faultnet"},
-	"internal/cli/takeover":        {"internal/front/etcdfile", "internal/testing/blackbox", "internal/testing/faultdisk"},
-	"internal/cli/daemon":          {"internal/testing/testnode"},
-	"internal/cli/rolling":         {"internal/testing/testnode"},
-	"internal/cli/kubebench":       {"config", "node", "internal/testing/testnode"},
-	"cluster":                      {"internal/testing/faultnet"},
-	"consensus":                    {"internal/testing/faultnet"},
-	"internal/testing/testcluster": {"kv", "engine", "fsm", "snapshot", "peer", "replica", "httpapi", "wire", "internal/cli/backups"},
-	"internal/storage/recovery":    {"internal/testing/badgertest", "internal/testing/crash"},
-	"internal/storage/tree":        {"internal/testing/badgertest", "internal/storage/recovery"},
-	"internal/storage/table":       {"internal/testing/badgertest"},
-	"internal/storage/supervisor":  {"internal/testing/badgertest"},
-	"internal/storage/dbdir":       {"internal/testing/badgertest"},
-	"node":                         {"client"},
-	"engine":                       {"internal/testing/crash", "kv", "fsm", "snapshot"},
-	"raftstore":                    {"internal/testing/crash"},
-	"snapshot":                     {"internal/testing/crash"},
-	"fsm":                          {"internal/testing/crash", "internal/base/numbered"},
-	"backup":                       {"internal/storage/dbdir"},
+	"examples/badger": {"client", "kv", "internal/testing/testnode"},
+	"examples":        {"client", "kv", "internal/testing/blackbox"},
+	"client":          {"internal/testing/faultnet"},
+	"cmd/sett": {
+		"internal/testing/blackbox", "internal/testing/crash", "internal/testing/faultnet",
+	},
+	everywhere:               {"internal/testing/long", "internal/testing/nocloud", "internal/testing/check", "internal/testing/procs", "internal/testing/property"},
+	"internal/front/tracing": {"config", "node", "internal/testing/testnode"},
+	"internal/front/locks":   {"replica", "internal/base/sleep", "internal/testing/testnode"},
+	"internal/front/gate":    {"config", "httpapi", "node", "internal/testing/testnode"},
+	"httpapi": {
+		"client", "config", "internal/base/undo", "internal/testing/faultnet", "internal/testing/testnode",
+		"node", "replica",
+	},
+	"internal/front/etcdapi": {
+		"client", "config", "internal/cli/etcdimport", "internal/testing/blackbox", "internal/testing/testnode",
+		"node",
+	},
+	"peer": {"internal/testing/faultnet"},
+	"internal/standin/takeover": {
+		"internal/front/etcdfile", "internal/testing/blackbox", "internal/testing/faultdisk",
+	},
+	"internal/cli/daemon":    {"internal/testing/testnode"},
+	"internal/standin":       {"internal/testing/testnode"},
+	"internal/cli/rolling":   {"internal/testing/testnode"},
+	"internal/cli/kubebench": {"config", "node", "internal/testing/testnode"},
+	"cluster":                {"internal/testing/faultnet"},
+	"consensus":              {"internal/testing/faultnet"},
+	"internal/testing/testcluster": {
+		"engine", "fsm", "httpapi", "internal/cli/backups", "kv", "peer", "replica", "snapshot", "wire",
+	},
+	"internal/storage/recovery":   {"internal/testing/badgertest", "internal/testing/crash"},
+	"internal/storage/tree":       {"internal/testing/badgertest", "internal/storage/recovery"},
+	"internal/storage/table":      {"internal/testing/badgertest"},
+	"internal/storage/supervisor": {"internal/testing/badgertest"},
+	"internal/storage/dbdir":      {"internal/testing/badgertest"},
+	"node":                        {"client"},
+	"engine":                      {"internal/testing/crash", "kv", "fsm", "snapshot"},
+	"raftstore":                   {"internal/testing/crash"},
+	"snapshot":                    {"internal/testing/crash"},
+	"fsm":                         {"internal/testing/crash", "internal/base/numbered"},
+	"backup":                      {"internal/storage/dbdir"},
 }
 
 // reach is the part of a package that may import a library.
@@ -271,59 +380,110 @@ var doors = map[string]map[string]reach{
 	"github.com/gorilla/mux":             {"httpapi": anywhere},
 	"golang.org/x/net/http2/hpack":       {"internal/front/listener": oneFile, "httpapi": inTests},
 	"github.com/go-json-experiment/json": {"wire": anywhere, "internal/front/dump": anywhere},
-	"go.yaml.in/yaml":                    {"config": anywhere, "internal/cli/etcdflags": oneFile, "internal/testing/compat": inTests, "internal/base/yamlfile": oneFile},
-	"github.com/spf13/pflag":             {"config": anywhere, "cmd/sett": anywhere, "internal/cli/cmdline": anywhere, "internal/cli/daemon": oneFile},
-	"github.com/spf13/cobra":             {"cmd/sett": anywhere, "internal/cli/cmdline": anywhere, "internal/cli/manpage": anywhere},
-	"go.etcd.io/etcd/api/v3/version":     {"cmd/sett": oneFile, "internal/front/etcdapi": anywhere},
+	"go.yaml.in/yaml": {
+		"config": anywhere, "internal/base/yamlfile": oneFile, "internal/standin/etcdflags": oneFile,
+		"internal/testing/compat": inTests,
+	},
+	"github.com/spf13/pflag": {
+		"cmd/sett": anywhere, "config": anywhere, "internal/cli/cmdline": anywhere, "internal/standin": oneFile,
+	},
+	"github.com/spf13/cobra": {
+		"cmd/sett": anywhere, "internal/cli/cmdline": anywhere, "internal/cli/manpage": anywhere,
+	},
+	"go.etcd.io/etcd/api/v3/version": {"cmd/sett": oneFile, "internal/front/etcdapi": anywhere},
 
 	"github.com/prometheus/client_golang": {
 		"httpapi": anywhere, "internal/front/etcdapi": anywhere, "consensus": anywhere, "node": anywhere,
 	},
 	// raft logs to hclog; consensus converts this to log/slog.
-	"github.com/hashicorp/go-hclog":             {"consensus": anywhere, "raftstore": inTests},
-	"github.com/cenkalti/backoff":               {"backup/target": anywhere, "client": anywhere},
-	"github.com/google/uuid":                    {"cluster": anywhere, "node": anywhere},
-	"github.com/gofrs/flock":                    {"node": anywhere, "internal/cli/devcluster": oneFile, "internal/cli/contexts": oneFile, "internal/cli/rolling": oneFile, "internal/storage/badgerdir": oneFile},
+	"github.com/hashicorp/go-hclog": {"consensus": anywhere, "raftstore": inTests},
+	"github.com/cenkalti/backoff":   {"backup/target": anywhere, "client": anywhere},
+	"github.com/google/uuid":        {"cluster": anywhere, "node": anywhere},
+	"github.com/gofrs/flock": {
+		"internal/cli/contexts": oneFile, "internal/cli/devcluster": oneFile, "internal/cli/rolling": oneFile,
+		"internal/storage/badgerdir": oneFile, "node": anywhere,
+	},
 	"github.com/hashicorp/go-msgpack/codec":     {"raftstore": oneFile},
 	"github.com/hashicorp/go-msgpack/v2":        {"consensus": oneFile},
 	"github.com/grpc-ecosystem/grpc-gateway/v2": {"internal/front/etcdapi": oneFile},
 	"github.com/coder/websocket":                {"internal/front/etcdapi": oneFile},
 	"github.com/google/btree":                   {"fsm": anywhere},
-	"golang.org/x/sync/errgroup":                {"replica": oneFile, "internal/testing/blackbox": oneFile, "internal/cli/bench": anywhere, "scripts/bench": anywhere, "internal/cli/backups": oneFile, "internal/testing/testcluster": inTests},
-	"golang.org/x/sync/semaphore":               {"consensus": anywhere, "replica": anywhere},
-	"golang.org/x/sys":                          {"peer": oneFile, "internal/cli/supervise": oneFile, "cmd/sett": inTests, "internal/storage/dbdir": anywhere, "internal/storage/lthash": oneFile, "internal/testing/faulttest": oneFile, "internal/testing/faultdisk": oneFile, "internal/testing/soak": anywhere, "internal/base/files": oneFile},
-	"github.com/klauspost/compress":             {"backup": anywhere, "internal/cli/badgerimport": oneFile, "internal/storage/table": oneFile},
-	"filippo.io/age":                            {"backup": oneFile, "cmd/sett": inTests, "internal/testing/compat": inTests, "internal/testing/faulttest": inTests, "internal/testing/soak": oneFile},
-	"golang.org/x/time/rate":                    {"internal/cli/backups": anywhere, "internal/front/gate": oneFile},
-	"golang.org/x/term":                         {"cmd/sett": oneFile},
-	"github.com/schollz/progressbar":            {"cmd/sett": oneFile},
-	"github.com/KimMachineGun/automemlimit":     {"internal/cli/daemon": oneFile},
-	"github.com/pbnjay/memory":                  {"node": oneFile},
-	"github.com/minio/minio-go":                 {"backup/target": anywhere},
-	"github.com/aws/aws-sdk-go-v2":              {"backup/target": anywhere},
-	"golang.org/x/crypto/bcrypt":                {"internal/cli/takeover": inTests, "internal/base/login": anywhere},
-	"github.com/golang-jwt/jwt/v5":              {"internal/base/login": anywhere},
-	"golang.org/x/crypto/x509roots":             {"backup/target": oneFile},
+	"golang.org/x/sync/errgroup": {
+		"internal/cli/backups": oneFile, "internal/cli/bench": anywhere, "internal/testing/blackbox": oneFile,
+		"internal/testing/testcluster": inTests, "replica": oneFile, "scripts/bench": anywhere,
+	},
+	"golang.org/x/sync/semaphore": {"consensus": anywhere, "replica": anywhere},
+	"golang.org/x/sys": {
+		"cmd/sett": inTests, "internal/base/files": oneFile, "internal/cli/supervise": oneFile,
+		"internal/storage/dbdir": anywhere, "internal/storage/lthash": oneFile,
+		"internal/testing/faultdisk": oneFile, "internal/testing/faulttest": oneFile,
+		"internal/testing/soak": anywhere, "peer": oneFile,
+	},
+	"github.com/klauspost/compress": {
+		"backup": anywhere, "internal/cli/badgerimport": oneFile, "internal/storage/table": oneFile,
+	},
+	"filippo.io/age": {
+		"backup": oneFile, "cmd/sett": inTests, "internal/testing/compat": inTests,
+		"internal/testing/faulttest": inTests, "internal/testing/soak": oneFile,
+	},
+	"golang.org/x/time/rate":                {"internal/cli/backups": anywhere, "internal/front/gate": oneFile},
+	"golang.org/x/term":                     {"cmd/sett": oneFile},
+	"github.com/schollz/progressbar":        {"cmd/sett": oneFile},
+	"github.com/KimMachineGun/automemlimit": {"internal/cli/daemon": oneFile},
+	"github.com/pbnjay/memory":              {"node": oneFile},
+	"github.com/minio/minio-go":             {"backup/target": anywhere},
+	"github.com/aws/aws-sdk-go-v2":          {"backup/target": anywhere},
+	"golang.org/x/crypto/bcrypt": {
+		"internal/base/login": anywhere, "internal/standin/takeover": inTests,
+	},
+	"github.com/golang-jwt/jwt/v5":  {"internal/base/login": anywhere},
+	"golang.org/x/crypto/x509roots": {"backup/target": oneFile},
 
 	"go.opentelemetry.io":            {"internal/front/tracing": anywhere},
 	"golang.org/x/net/http/httpguts": {"internal/front/tracing": oneFile},
 
 	// etcd's protocol and files. No package imports etcd's server.
-	"go.etcd.io/etcd/api/v3":     {"internal/cli/kubebench": anywhere, "internal/cli/takeover": inTests, "internal/front/etcdfile": anywhere, "internal/front/etcdauth": anywhere, "internal/front/tracing": inTests, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "cmd/sett": inTests, "internal/testing/soak": anywhere},
-	"google.golang.org/grpc":     {"internal/cli/kubebench": inTests, "internal/front/tracing": inTests, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "internal/testing/soak": anywhere},
-	"google.golang.org/protobuf": {"internal/storage/badgerfile": oneFile, "internal/cli/takeover": anywhere, "internal/front/tracing": inTests, "internal/front/etcdapi": anywhere, "internal/cli/etcdimport": anywhere, "cmd/sett": inTests, "internal/front/etcdfile": anywhere},
-	"go.etcd.io/bbolt":           {"internal/cli/takeover": inTests, "internal/cli/etcdimport": oneFile, "cmd/sett": inTests, "internal/front/etcdfile": inTests},
-	"go.etcd.io/etcd/client/v3":  {"internal/cli/takeover": inTests, "internal/cli/bench": oneFile, "internal/cli/kubebench": anywhere, "internal/front/etcdapi": inTests, "internal/testing/soak": anywhere},
-	"go.uber.org/zap":            {"internal/cli/takeover": inTests, "internal/cli/bench": oneFile, "internal/front/etcdapi": inTests, "internal/testing/soak": anywhere},
+	"go.etcd.io/etcd/api/v3": {
+		"cmd/sett": inTests, "internal/cli/etcdimport": anywhere, "internal/cli/kubebench": anywhere,
+		"internal/front/etcdapi": anywhere, "internal/front/etcdauth": anywhere,
+		"internal/front/etcdfile": anywhere, "internal/front/tracing": inTests,
+		"internal/standin/takeover": inTests, "internal/testing/soak": anywhere,
+	},
+	"google.golang.org/grpc": {
+		"internal/cli/etcdimport": anywhere, "internal/cli/kubebench": inTests,
+		"internal/front/etcdapi": anywhere, "internal/front/tracing": inTests, "internal/testing/soak": anywhere,
+	},
+	"google.golang.org/protobuf": {
+		"cmd/sett": inTests, "internal/cli/etcdimport": anywhere, "internal/front/etcdapi": anywhere,
+		"internal/front/etcdfile": anywhere, "internal/front/tracing": inTests,
+		"internal/standin/takeover": anywhere, "internal/storage/badgerfile": oneFile,
+	},
+	"go.etcd.io/bbolt": {
+		"cmd/sett": inTests, "internal/cli/etcdimport": oneFile, "internal/front/etcdfile": inTests,
+		"internal/standin/takeover": inTests,
+	},
+	"go.etcd.io/etcd/client/v3": {
+		"internal/cli/bench": oneFile, "internal/cli/kubebench": anywhere, "internal/front/etcdapi": inTests,
+		"internal/standin/takeover": inTests, "internal/testing/soak": anywhere,
+	},
+	"go.uber.org/zap": {
+		"internal/cli/bench": oneFile, "internal/front/etcdapi": inTests, "internal/standin/takeover": inTests,
+		"internal/testing/soak": anywhere,
+	},
 
-	"github.com/hashicorp/go-metrics":       {"consensus": inTests},
-	"github.com/johannesboyne/gofakes3":     {"backup/target": inTests, "cmd/sett": inTests, "internal/testing/faulttest": inTests},
+	"github.com/hashicorp/go-metrics": {"consensus": inTests},
+	"github.com/johannesboyne/gofakes3": {
+		"backup/target": inTests, "cmd/sett": inTests, "internal/testing/faulttest": inTests,
+	},
 	"github.com/pb33f/libopenapi":           {"httpapi": inTests},
 	"github.com/pb33f/libopenapi-validator": {"httpapi": inTests},
 	"github.com/prometheus/client_model/go": {everywhere: inTests, "internal/front/etcdapi": oneFile},
 	"github.com/hanwen/go-fuse/v2":          {"internal/testing/faultdisk": oneFile},
 	"pgregory.net/rapid":                    {everywhere: inTests, "internal/testing/property": oneFile},
-	"github.com/anishathalye/porcupine":     {"internal/testing/histories": anywhere, "internal/testing/soak": oneFile, "internal/testing/testcluster": inTests, "internal/testing/faulttest": inTests},
+	"github.com/anishathalye/porcupine": {
+		"internal/testing/faulttest": inTests, "internal/testing/histories": anywhere,
+		"internal/testing/soak": oneFile, "internal/testing/testcluster": inTests,
+	},
 }
 
 // banned lists forbidden packages of the standard library, with the reason and the exceptions.

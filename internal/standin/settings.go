@@ -1,4 +1,4 @@
-package daemon
+package standin
 
 import (
 	"context"
@@ -11,7 +11,7 @@ import (
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/base/files"
 	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/cli/etcdflags"
+	"github.com/settkv/sett/internal/standin/etcdflags"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
 )

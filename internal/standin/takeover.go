@@ -1,4 +1,4 @@
-package daemon
+package standin
 
 import (
 	"context"
@@ -9,8 +9,8 @@ import (
 	"sync"
 
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/cli/etcdflags"
-	"github.com/settkv/sett/internal/cli/takeover"
+	"github.com/settkv/sett/internal/standin/etcdflags"
+	"github.com/settkv/sett/internal/standin/takeover"
 	"github.com/settkv/sett/node"
 )
 

@@ -1,4 +1,4 @@
-package daemon
+package standin
 
 import (
 	"crypto/tls"
@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/cli/etcdflags"
+	"github.com/settkv/sett/internal/standin/etcdflags"
 	"github.com/settkv/sett/peer"
 )
 

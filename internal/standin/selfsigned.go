@@ -1,4 +1,4 @@
-package daemon
+package standin
 
 import (
 	"crypto/ecdsa"
@@ -14,7 +14,7 @@ import (
 
 	"github.com/settkv/sett/internal/base/files"
 	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/cli/etcdflags"
+	"github.com/settkv/sett/internal/standin/etcdflags"
 )
 
 // renewBefore is how long before its end a start replaces a self-signed certificate.

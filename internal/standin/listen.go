@@ -1,4 +1,4 @@
-package daemon
+package standin
 
 import (
 	"context"
@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/cli/etcdflags"
 	"github.com/settkv/sett/internal/front/listener"
+	"github.com/settkv/sett/internal/standin/etcdflags"
 	"github.com/settkv/sett/peer"
 )
 

@@ -1,4 +1,4 @@
-package daemon
+package standin
 
 import (
 	"cmp"
@@ -16,8 +16,9 @@ import (
 
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/cli/etcdflags"
-	"github.com/settkv/sett/internal/cli/takeover"
+	"github.com/settkv/sett/internal/cli/daemon"
+	"github.com/settkv/sett/internal/standin/etcdflags"
+	"github.com/settkv/sett/internal/standin/takeover"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
 )
@@ -68,8 +69,8 @@ func preferData(plan *etcdflags.Plan, loaded *config.Loaded) error {
 	return nil
 }
 
-// StandIn runs the node of a plan.
-func (p Process) StandIn(ctx context.Context, plan *etcdflags.Plan, loaded *config.Loaded) (err error) {
+// Serve runs the node of a plan in the process p.
+func Serve(ctx context.Context, p daemon.Process, plan *etcdflags.Plan, loaded *config.Loaded) (err error) {
 	var outputs []io.Writer
 	for _, name := range plan.LogOutputs {
 		w := map[string]io.Writer{"stderr": p.Stderr, "stdout": p.Stdout}[name]
@@ -84,7 +85,7 @@ func (p Process) StandIn(ctx context.Context, plan *etcdflags.Plan, loaded *conf
 		outputs = append(outputs, w)
 	}
 	o := p.Options(loaded.Config)
-	o.Logger = asEtcd(Process{Stderr: io.MultiWriter(outputs...)}.Options(loaded.Config).Logger)
+	o.Logger = daemon.AsEtcd(daemon.Process{Stderr: io.MultiWriter(outputs...)}.Options(loaded.Config).Logger)
 	o.EtcdTxnOps, o.EtcdWriteBytes, o.EtcdQuotaBytes, o.EtcdHistograms = plan.API.MaxTxnOps, plan.API.MaxWriteBytes, plan.API.QuotaBytes, plan.API.Histograms
 	o.ClientURL, o.Network = plan.ClientURL, newNetwork(plan)
 	o.Listeners, o.PlainPeers, o.HeartbeatTimeout = listeners(plan), plan.PlainPeers, plan.ElectionTimeout
@@ -102,7 +103,7 @@ func (p Process) StandIn(ctx context.Context, plan *etcdflags.Plan, loaded *conf
 			defer close(applied)
 			applyChangedFlags(ctx, n, plan, &loaded.Config, o.Logger)
 		})
-		p.announceReady(ctx, n, applied, o.Logger)
+		announceReady(ctx, p, n, applied, o.Logger)
 	})
 }
 
@@ -110,7 +111,7 @@ func (p Process) StandIn(ctx context.Context, plan *etcdflags.Plan, loaded *conf
 const notReadyEvery = 10 * time.Second
 
 // announceReady waits until the node is ready, and for a while until applied is closed. Then it tells the log and systemd.
-func (p Process) announceReady(ctx context.Context, n *node.Node, applied <-chan struct{}, log *slog.Logger) {
+func announceReady(ctx context.Context, p daemon.Process, n *node.Node, applied <-chan struct{}, log *slog.Logger) {
 	for said := time.Now(); ; {
 		failed := slices.DeleteFunc(n.Replica().Ready(), func(c kv.Check) bool { return c.OK })
 		if len(failed) == 0 {
@@ -129,5 +130,5 @@ func (p Process) announceReady(ctx context.Context, n *node.Node, applied <-chan
 	case <-time.After(notReadyEvery):
 	}
 	log.Info("ready to serve client requests") // scripts wait for these words
-	p.systemd(log).notify("READY=1")
+	p.NotifyReady(log)
 }

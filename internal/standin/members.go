@@ -1,4 +1,4 @@
-package daemon
+package standin
 
 import (
 	"context"
@@ -9,15 +9,16 @@ import (
 
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/cli/etcdflags"
+	"github.com/settkv/sett/internal/cli/daemon"
+	"github.com/settkv/sett/internal/standin/etcdflags"
 	"github.com/settkv/sett/node"
 )
 
 // removalGrace lets the calls in flight on a removed member finish. One of them may be the removal.
 const removalGrace = time.Second
 
-// serveMember is serve for the stand-in. As etcd does, it ends without an error once the member was removed from its cluster.
-// outcast is true if that had happened before the start.
+// serveMember is daemon.Run for the stand-in. As etcd does, it ends without an error once the member was removed
+// from its cluster. outcast is true if that had happened before the start.
 func serveMember(ctx context.Context, m etcdflags.Membership, loaded *config.Loaded, o node.Options, opened func(context.Context, *node.Node)) (outcast bool, err error) {
 	o.Members, o.SteadyFor = m.Listed, m.SteadyFor
 	if m.ForceNew {
@@ -27,7 +28,7 @@ func serveMember(ctx context.Context, m etcdflags.Membership, loaded *config.Loa
 	}
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	err = serve(ctx, loaded, o, func(ctx context.Context, n *node.Node) {
+	err = daemon.Run(ctx, loaded, o, func(ctx context.Context, n *node.Node) {
 		var wg sync.WaitGroup
 		defer wg.Wait()
 		wg.Go(func() { opened(ctx, n) })

@@ -12,7 +12,7 @@ STRIP_FLAGS :=
 TARGETS := linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
 IMAGES  := sett sett-etcd
 DIST    := dist
-# Arguments of `make bench`; see docs/benchmarks.md.
+# Arguments of `make bench`; see docs/reference/benchmarks.md.
 BENCH      ?= -clients 1,64 -value-size 256 -duration 10s
 BENCH_ETCD ?= -duration 2.5s -rounds 3 -chart docs/images/bench-etcd.svg
 # Arguments of `make soak`; `make soak SOAK=-h` lists them.

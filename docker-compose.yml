@@ -6,7 +6,7 @@
 #   docker compose --profile all down --volumes     the end of it, data included
 #
 # With the profile in .env, a plain `down` and `up` cover all nodes. `up -d node4` and `--profile more`
-# work too, but Compose does not remember them. docs/compose.md has the rest.
+# work too, but Compose does not remember them. docs/run/compose.md has the rest.
 #
 # With COMPOSE_FILE=docker-compose.yml:deploy/tls.yml in the environment, clients use TLS.
 # With deploy/backup.yml in that list, the cluster saves every change to a volume.

@@ -1,6 +1,6 @@
 // Package config defines a node's settings in one table. From the table it makes the
 // command-line flags, environment variables, YAML keys, defaults and validation, the output
-// of `sett serve --print-config`, and docs/configuration.md.
+// of `sett serve --print-config`, and docs/reference/configuration.md.
 //
 // A setting has the same name in three places. raft-addr is --raft-addr on the command line,
 // SETT_RAFT_ADDR in the environment and raft-addr in the file. badger.value_threshold is

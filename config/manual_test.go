@@ -10,20 +10,20 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write the tables of docs/configuration.md")
+var update = flag.Bool("update", false, "write the tables of docs/reference/configuration.md")
 
 // settingsTable matches a generated table of the manual. The rest of the page is written by hand.
 var settingsTable = regexp.MustCompile(`(?m)^\| setting \| kind .*\n(\|.*\n)*`)
 
 func TestManual(t *testing.T) {
-	page := filepath.Join("..", "docs", "configuration.md")
+	page := filepath.Join("..", "docs", "reference", "configuration.md")
 	got, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)
 	}
 	prose := settingsTable.Split(string(got), -1)
 	if len(prose) != 3 {
-		t.Fatalf("docs/configuration.md has %d tables of settings, want 2", len(prose)-1)
+		t.Fatalf("docs/reference/configuration.md has %d tables of settings, want 2", len(prose)-1)
 	}
 	var want strings.Builder
 	for i, rows := range [][]setting{nodeSettings(), badgerSettings()} {
@@ -36,7 +36,7 @@ func TestManual(t *testing.T) {
 			t.Fatal(err)
 		}
 	} else if string(got) != want.String() {
-		t.Error("docs/configuration.md is stale: run go test ./config -run TestManual -update")
+		t.Error("docs/reference/configuration.md is stale: run go test ./config -run TestManual -update")
 	}
 }
 

@@ -44,7 +44,7 @@ func TestTypedValuesMeanThePlainOnes(t *testing.T) {
 }
 
 func TestDefaultsOfTheManualMeanTheDefault(t *testing.T) {
-	page, err := os.ReadFile("../docs/configuration.md")
+	page, err := os.ReadFile("../docs/reference/configuration.md")
 	if err != nil {
 		t.Fatal(err)
 	}

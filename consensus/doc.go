@@ -6,7 +6,7 @@
 // cluster, and package node connects them. It does not forward requests: on a node that does
 // not lead, a call that needs the leader fails with kv.CodeNoLeader.
 //
-// Invariants (docs/invariants.md explains those with a name):
+// Invariants (docs/develop/invariants.md explains those with a name):
 //
 //   - No entry exceeds MaxEntryBytes. Proposals in flight are bounded in bytes
 //     (Config.MaxInflightBytes), and so is each AppendEntries message.

@@ -3,7 +3,7 @@
 #   docker compose -f docker-compose.yml -f deploy/backup.yml up -d
 #   docker compose exec node1 sett restore /backups
 #
-# `down --volumes` deletes the backups too if it gets this file, and keeps them otherwise. See docs/compose.md.
+# `down --volumes` deletes the backups too if it gets this file, and keeps them otherwise. See docs/run/compose.md.
 
 x-node: &node
   environment:

@@ -16,7 +16,7 @@
 //   - bounded apply: work and memory are bounded for each command and each delivery. Deleted keys do not count.
 //   - errors destroy nothing: an error in Apply stops the process and leaves the disk as it is.
 //
-// A new command needs its format in package command, and a row in appliers (docs/adding-an-operation.md).
+// A new command needs its format in package command, and a row in appliers (docs/develop/adding-an-operation.md).
 //
 // How a command is applied: FSM.ApplyBatch → batch.applyCommand → txn.run on a view → batch.settle → batch.commit.
 // How a key is read: FSM.Get → mvcc.Image.Record → mvcc.Image.Item.

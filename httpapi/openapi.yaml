@@ -1756,7 +1756,7 @@ paths:
       operationId: etcdSnapshot
       summary: A snapshot of the newest revision in etcd's format
       description: >-
-        The file has keys, leases, users and roles, and ends with its SHA-256; see docs/backup.md. The response begins once the node
+        The file has keys, leases, users and roles, and ends with its SHA-256; see docs/run/backup.md. The response begins once the node
         has read all data. It needs the permission snapshots, and auth too if a token has a password.
       responses:
         "200":
@@ -1779,13 +1779,13 @@ paths:
       operationId: backup
       summary: A backup of all keys at one revision, or of what changed since another
       description: >-
-        docs/backup.md describes the file. A truncated file lacks its end record, and a restore rejects it.
+        docs/run/backup.md describes the file. A truncated file lacks its end record, and a restore rejects it.
         A client that accepts zstd gets the file compressed.
       parameters:
         - name: format
           in: query
           description: >-
-            badger gives a file for Badger's DB.Load; see docs/badger.md. It takes no since and is not compressed.
+            badger gives a file for Badger's DB.Load; see docs/use/badger.md. It takes no since and is not compressed.
             The response begins once the node has read all data, and is complete if it has Content-Length bytes.
           schema: {type: string, enum: [sett, badger], default: sett}
         - {name: since, in: query, description: only what changed after this revision, schema: {type: integer, minimum: 1}}

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The tests of deploy/helm/sett; docs/kubernetes.md says what they cover. Arguments go to `go test`, such as -run TestLint.
+# The tests of deploy/helm/sett; docs/run/kubernetes.md says what they cover. Arguments go to `go test`, such as -run TestLint.
 #
 # Needs go, Docker, root and bin/sett. It compiles helm and kube-apiserver, which takes some 20 minutes of CPU the first
 # time. HELM and KUBE_APISERVER name programs to use instead.

@@ -2,7 +2,7 @@
 # The container test. It builds the image, runs the cluster of docker-compose.yml with TLS
 # and tokens, under its own project name and ports, and injects faults under load. At the end
 # it verifies that no acknowledged write was lost, and removes everything that it created.
-# Before that it runs the commands of docs/compose.md, and loses all volumes but the backup's.
+# Before that it runs the commands of docs/run/compose.md, and loses all volumes but the backup's.
 #
 # Needs docker, docker-compose (or docker compose) and go. LIMIT is its time limit in
 # seconds. COMPOSE="docker-compose" or "docker compose" selects one if both exist.

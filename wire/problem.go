@@ -130,7 +130,7 @@ const (
 )
 
 // NoSuchResource is the detail of the problem for a path that a node has no route for.
-const NoSuchResource = "there is no such resource; the API is described in docs/api.md"
+const NoSuchResource = "there is no such resource; the API is described in docs/reference/api.md"
 
 // AtLine returns the start of the detail of a problem with line n of a bulk load.
 func AtLine(n uint64) string { return "line " + strconv.FormatUint(n, 10) + ": " }

@@ -1,7 +1,7 @@
 // Package target stores backup files in a directory, or in a bucket on S3 or an S3-compatible server.
 //
 // minio-go transfers the files of a bucket. The AWS SDK parses the profiles and fetches the credentials. This
-// package chooses their source, in the order of the SDK; docs/dependencies.md says why.
+// package chooses their source, in the order of the SDK; docs/develop/dependencies.md says why.
 //
 // Invariants:
 //

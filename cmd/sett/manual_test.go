@@ -13,7 +13,7 @@ import (
 	"github.com/settkv/sett/config"
 )
 
-var updateManual = flag.Bool("update", false, "write docs/cli.md")
+var updateManual = flag.Bool("update", false, "write docs/reference/cli.md")
 
 const cliHead = `# Command line
 
@@ -38,7 +38,7 @@ The commands that talk to a cluster share these flags:
 `
 
 func TestCommandsPage(t *testing.T) {
-	const page = "../../docs/cli.md"
+	const page = "../../docs/reference/cli.md"
 	a := &app{}
 	client, settings := &cobra.Command{}, &cobra.Command{}
 	a.connectionFlags(client)
@@ -75,7 +75,7 @@ func TestCommandsPage(t *testing.T) {
 		}
 	}
 	if got, err := os.ReadFile(page); err != nil || string(got) != b.String() {
-		t.Errorf("docs/cli.md is stale (%v): run go test ./cmd/sett -run TestCommandsPage -update", err)
+		t.Errorf("docs/reference/cli.md is stale (%v): run go test ./cmd/sett -run TestCommandsPage -update", err)
 	}
 }
 

@@ -51,7 +51,7 @@ groups:
         expr: sett_digest_differences > 0
         annotations:
           summary: "{{ $labels.instance }} has other data than {{ $value }} other nodes at the same revision"
-          description: A node that differs from the majority stops and is rebuilt. docs/recovery.md says what to do if that does not end it.
+          description: A node that differs from the majority stops and is rebuilt. docs/run/recovery.md says what to do if that does not end it.
 
       # A node that restarts forgets when it last verified a backup.
       - alert: SettBackupOverdue

@@ -113,7 +113,7 @@ tests:
           - exp_labels: {instance: node1}
             exp_annotations:
               summary: node1 has other data than 1 other nodes at the same revision
-              description: A node that differs from the majority stops and is rebuilt. docs/recovery.md says what to do if that does not end it.
+              description: A node that differs from the majority stops and is rebuilt. docs/run/recovery.md says what to do if that does not end it.
 
   - name: backups every hour, and none after the second
     interval: 1m

@@ -1,4 +1,4 @@
-// Package badger_test has the Go examples of docs/badger.md. They run against a real node.
+// Package badger_test has the Go examples of docs/use/badger.md. They run against a real node.
 package badger_test
 
 import (
@@ -39,7 +39,7 @@ func must(err error) {
 }
 
 func TestPageShowsTheExamples(t *testing.T) {
-	page, badPage := os.ReadFile("../../docs/badger.md")
+	page, badPage := os.ReadFile("../../docs/use/badger.md")
 	source, badSource := os.ReadFile("example_test.go")
 	check.Must(t, badPage, badSource)
 	code := strings.ReplaceAll(string(source), "\n\t", "\n")

@@ -1,4 +1,4 @@
-# docs/kubernetes.md in Sett's repository is the manual of this chart.
+# docs/run/kubernetes.md in Sett's repository is the manual of this chart.
 
 # 1, 3, 5, 7 or 9. Change it here and not with kubectl scale, which would not remove members.
 replicaCount: 3

@@ -258,7 +258,7 @@ func Divergences(nodes []Node) (list []string) {
 			first[n.Digest.Revision] = n
 		} else if other.Digest.Hash != n.Digest.Hash {
 			list = append(list, fmt.Sprintf("%s and %s hold different data at revision %d: start all voters, so that a majority decides, "+
-				"and delete no data directory; see docs/recovery.md", other.ID, n.ID, n.Digest.Revision))
+				"and delete no data directory; see docs/run/recovery.md", other.ID, n.ID, n.Digest.Revision))
 		}
 	}
 	return list

@@ -2,7 +2,7 @@
 // memtable. A full memtable is flushed as a table of level 0, and a full level is compacted into the next one. A read
 // searches from the newest data to the oldest. Badger keeps the write-ahead log and the manifest.
 //
-// docs/tree.md describes the design, and ADR 0042 the reasons.
+// docs/develop/tree.md describes the design, and ADR 0042 the reasons.
 //
 // Invariants:
 //

@@ -2,8 +2,8 @@ package faulttest
 
 import "testing"
 
-// TestBadgerPage runs the commands of docs/badger.md. Those with Badger's own program run in scripts/badger.
+// TestBadgerPage runs the commands of docs/use/badger.md. Those with Badger's own program run in scripts/badger.
 func TestBadgerPage(t *testing.T) {
 	t.Parallel()
-	checkPage(t, "badger.md", 15, func() []string { return newClusterOf(t, mustBinary(t)).URLs() })
+	checkPage(t, "use/badger.md", 15, func() []string { return newClusterOf(t, mustBinary(t)).URLs() })
 }

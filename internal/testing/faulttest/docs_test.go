@@ -77,17 +77,17 @@ func pattern(output []string) *regexp.Regexp {
 	return regexp.MustCompile(b.String())
 }
 
-// TestAPIExamples runs the commands of docs/api.md on a new cluster, in order and in one shell. Each must print the
+// TestAPIExamples runs the commands of docs/reference/api.md on a new cluster, in order and in one shell. Each must print the
 // documented output.
 func TestAPIExamples(t *testing.T) {
 	t.Parallel()
-	checkPage(t, "api.md", 30, func() []string { return newClusterOf(t, mustBinary(t)).URLs() })
+	checkPage(t, "reference/api.md", 30, func() []string { return newClusterOf(t, mustBinary(t)).URLs() })
 }
 
-// TestTutorial does the same for docs/tutorial.md, on the cluster of sett dev.
+// TestTutorial does the same for docs/use/tutorial.md, on the cluster of sett dev.
 func TestTutorial(t *testing.T) {
 	t.Parallel()
-	checkPage(t, "tutorial.md", 23, func() []string { return startDev(t) })
+	checkPage(t, "use/tutorial.md", 23, func() []string { return startDev(t) })
 }
 
 // TestReadme does the same for README.md. scripts/compose-smoke.sh runs its commands for Docker Compose.

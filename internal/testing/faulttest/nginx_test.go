@@ -38,10 +38,10 @@ func program(t *testing.T, names ...string) string {
 	return ""
 }
 
-// manualBlocks returns the code blocks of docs/proxies.md that are in a language.
+// manualBlocks returns the code blocks of docs/run/proxies.md that are in a language.
 func manualBlocks(t *testing.T, language string) (blocks []string) {
 	t.Helper()
-	page, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "proxies.md"))
+	page, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", "run", "proxies.md"))
 	must(t, err)
 	for _, m := range regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
 		blocks = append(blocks, m[1])

@@ -20,7 +20,7 @@ func TestCheckSelectsThePackagesThatAChangeReaches(t *testing.T) {
 		{"fsm/fsm_test.go", "reached ./internal/testing/importrules", "./node"},
 		{"cmd/sett/main.go", "reached ./internal/testing/faulttest", "./internal/testing/testcluster"},
 		{"internal/front/console/static/index.html", "reached ./node", "./fsm"},
-		{"docs/configuration.md", "reached ./config", "./fsm"},
+		{"docs/reference/configuration.md", "reached ./config", "./fsm"},
 		{"go.mod", "changed ./engine", "./scripts/conformance/rig"},
 	} {
 		cmd := exec.Command("bash", "../../../scripts/reach.sh")

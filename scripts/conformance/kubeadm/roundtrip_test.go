@@ -18,7 +18,7 @@ import (
 	"github.com/settkv/sett/scripts/conformance/rig"
 )
 
-// TestRoundTrip runs the commands of docs/migrating.md. They replace three members of etcd by the server under test, and go back.
+// TestRoundTrip runs the commands of docs/etcd/migrating.md. They replace three members of etcd by the server under test, and go back.
 func TestRoundTrip(t *testing.T) {
 	s := isolate(t, "kubeadm", "kube-apiserver", "etcd", "etcdctl", "etcdutl")
 	if s == nil {
@@ -64,7 +64,7 @@ var stepPattern = regexp.MustCompile("(?ms)^\\d+\\. On (each|one) member, .*?```
 // follow runs the steps of a section of the page. Afterwards all members must be processes of program.
 func (m *migration) follow(heading, program string) {
 	t := m.t
-	page, err := os.ReadFile("../../../docs/migrating.md")
+	page, err := os.ReadFile("../../../docs/etcd/migrating.md")
 	rig.Must(t, err)
 	_, section, _ := strings.Cut(string(page), "\n## "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n#")

@@ -125,7 +125,7 @@ func startInformer(t *testing.T, api *kubernetes.Clientset) func(want map[types.
 	}
 }
 
-// TestUndoOfANamespace follows docs/undo.md after Kubernetes has deleted a namespace and compacted the history.
+// TestUndoOfANamespace follows docs/use/undo.md after Kubernetes has deleted a namespace and compacted the history.
 func TestUndoOfANamespace(t *testing.T) {
 	program, err := filepath.EvalSymlinks(rig.Program(t))
 	if rig.Must(t, err); filepath.Base(program) != "sett" {

@@ -38,7 +38,7 @@ func newBootstrapper(c *Cluster) *bootstrapper {
 		machine: &formation{
 			self:   founder{ID: cfg.ServerID, Name: cfg.Name, RaftAddr: cfg.RaftAddr, HTTPAddr: cfg.HTTPAddr},
 			expect: cfg.BootstrapExpect, listed: cfg.listedVoters(), eligible: cfg.BootstrapExpect > 0 && !cfg.Nonvoter,
-			takeover: c.takingOver(), ledger: c.state, newID: func() string { return newClusterID(cfg.founderToken()) },
+			takeover: c.takingOver(), ledger: c.state, newID: c.proposedID,
 			rng: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
 		},
 	}
@@ -88,7 +88,9 @@ func (f *bootstrapper) step(ctx context.Context) {
 	f.changed(before)
 }
 
-func (f *bootstrapper) view() view { return view{peers: f.c.gossip.alive()} }
+func (f *bootstrapper) view() view {
+	return view{peers: f.c.ownOrigin().possibleFounders(f.c.gossip.alive())}
+}
 
 func (f *bootstrapper) report(err error) {
 	if err != nil && f.c.warn.Allow("formation state") {
@@ -202,6 +204,8 @@ func (f *bootstrapper) adopt(in adoptRequest) error {
 			return kv.Errorf(kv.CodeConflict, "this node belongs to cluster %s", d.ClusterID)
 		case d.ClusterID == "" && differ(f.c.cfg.founderToken(), tokenOf(in.ClusterID)):
 			return kv.Errorf(kv.CodeConflict, "this node has another --initial-cluster-token than cluster %s", in.ClusterID)
+		case f.c.keepsApart(meta{ClusterID: in.ClusterID}):
+			return kv.Errorf(kv.CodeConflict, "%s", otherOrigin)
 		case d.Promise != nil && d.Promise.ClusterID != in.ClusterID:
 			// Invariant (one formation): only the proposer releases a promise.
 			return kv.Errorf(kv.CodeConflict, "this node %s", promiseAdvice(d.Promise))
@@ -260,6 +264,9 @@ func (f *bootstrapper) detail() string {
 	}
 	if m.yields(v) {
 		return m.heir + " has the data of etcd and this node has none, so it forms no cluster and waits to join; start that member, or ask it why it is not ready"
+	}
+	if own := f.c.ownOrigin(); own.known() && !slices.Contains(own.newest(f.c.gossip.alive()).voters, own.member) {
+		return "this node " + removedFromEtcd(own.member)
 	}
 	cand := m.candidates(v)
 	names := make([]string, len(cand))

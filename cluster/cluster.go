@@ -170,6 +170,10 @@ type Config struct {
 	TakingOver func() bool
 	// EtcdMember is the id of the member that wrote this node's data of etcd.
 	EtcdMember uint64
+	// Etcd describes that data. EtcdSnapshot is its revision if it is a restored snapshot on which etcd has not run,
+	// and otherwise 0.
+	Etcd         EtcdData
+	EtcdSnapshot uint64
 	// FeatureLevel returns the cluster's feature level; default State.FeatureLevel.
 	FeatureLevel func() uint64
 	// WallClock returns the wall clock time that this node reports to a leader; default time.Now.
@@ -207,6 +211,9 @@ type Cluster struct {
 	tokens     atomic.Bool                 // see AnnounceTokens
 	tokensSeen atomic.Bool                 // see TokensAnnounced
 
+	ignored         atomic.Pointer[rejection] // see noteApart
+	earlierRestores sync.Map                  // a set of cluster ids; see runRestoreCheck
+
 	report    atomic.Pointer[func() Report]          // see ReportWith
 	top       atomic.Pointer[func(depth int) kv.Top] // see TopWith
 	diagnosis atomic.Pointer[diagnosis]              // nil while a leader is known
@@ -241,7 +248,7 @@ func Open(ctx context.Context, cfg Config) (*Cluster, error) {
 	run, c.cancel = context.WithCancel(context.Background())
 	for _, loop := range []func(context.Context){
 		g.runJoin, g.runUpdates, g.runMoves, g.runOwnName, c.runHasten, c.form.run, c.recon.run, c.runRemovalCheck, c.runDiagnosis,
-		c.runReservations, c.runLone,
+		c.runReservations, c.runLone, c.runRestoreCheck,
 	} {
 		c.wg.Go(func() { loop(run) })
 	}

@@ -226,6 +226,10 @@ func (c *Cluster) whyNotAdded(p sighting) string {
 	if own, found := find([]string{c.cfg.RaftAddr, c.GossipAddr()}, isLoopback); found && !onThisMachine(p.GossipAddr) {
 		return text + ", but this node " + onlyLocal(own)
 	}
+	if c.takingOver() && p.Takeover {
+		return text + ifLeaderless + ". If it has none and has never served clients, stop " + p.Name +
+			", and start it with an empty data directory once the other members serve"
+	}
 	return text + ifLeaderless
 }
 
@@ -260,10 +264,10 @@ func (c *Cluster) readiness() (ok bool, detail string) {
 		return false, c.whyNotAdded(p)
 	}
 	if s := c.form.detail(); s != "" {
-		return false, s + c.joinFailures()
+		return false, s + c.joinFailures() + c.whyApart()
 	}
 	if len(c.cfg.Join) > 0 {
-		return false, c.whyNoCluster()
+		return false, c.whyNoCluster() + c.whyApart()
 	}
 	return false, "this node belongs to no cluster: start it with bootstrap-expect or join, or send to a member of a running cluster: " + c.joinCommand() +
 		". If this node had data before, its volume is missing: mount it, because bootstrap-expect would form a new, empty cluster"

@@ -33,11 +33,15 @@ func (c *Cluster) etcdMember() uint64 {
 }
 
 // outcast returns why a new node with etcd's files of a member may not join, or "". As in etcd, a removed member stays out.
-// While the leader itself takes over, the members may lack their numbers.
 func (w *world) outcast(member uint64) string {
-	if _, found := w.byNumber(member); found || member == 0 || w.peers[w.self].Takeover {
+	if member == 0 || w.hasEtcdMember(member) {
 		return ""
 	}
+	return removedFromEtcd(member)
+}
+
+// removedFromEtcd continues a sentence about a node with the files of a member that the cluster does not have.
+func removedFromEtcd(member uint64) string {
 	return fmt.Sprintf("has etcd's files of the member %x, which was removed or belongs to another cluster. Keep the files until you have checked that "+
 		"the running cluster has your data: members without files may have formed an empty one. To join it, move everything out of the data directory", member)
 }

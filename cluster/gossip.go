@@ -191,7 +191,7 @@ func (g *gossip) localMeta() meta {
 		Name: cfg.Name, ClusterID: d.ClusterID, RaftAddr: cfg.RaftAddr, HTTPAddr: cfg.HTTPAddr, EtcdURL: cfg.EtcdURL, Version: cfg.Version,
 		Expect: cfg.BootstrapExpect, Nonvoter: cfg.Nonvoter, Promised: d.Promise != nil, Removed: d.Removed,
 		Started: d.Started, Waits: d.ClusterID == "" && len(cfg.Join) == 0 && cfg.BootstrapExpect == 0, Tokens: g.c.tokens.Load(),
-		Takeover: g.c.takingOver(), Lone: d.Lone && !d.Restored,
+		Takeover: g.c.takingOver(), Lone: d.Lone && !d.Restored, Origin: g.c.ownOrigin().encode(),
 	}
 	if d.ClusterID == "" {
 		m.Token = cfg.founderToken()
@@ -326,15 +326,22 @@ func (g *gossip) vet(n *memberlist.Node) (meta, string) {
 		g.c.noteRival(m)
 		return m, "it belongs to cluster " + m.ClusterID + ", this node to " + own
 	}
+	if g.c.keepsApart(m) {
+		g.c.noteApart(m)
+		return m, "its data comes from another cluster or restore"
+	}
 	if g.foreign(m) {
 		return m, otherToken
 	}
 	return m, ""
 }
 
-// foreign reports whether a node has another cluster or another token than this one. The result can
+// foreign reports whether a node has another cluster, token or origin than this one. The result can
 // change from false to true when either node joins a cluster.
 func (g *gossip) foreign(m meta) bool {
+	if g.c.keepsApart(m) {
+		return true
+	}
 	own := g.c.ClusterID()
 	return differ(own, m.ClusterID) || differ(boundToken(own, g.c.cfg.founderToken()), boundToken(m.ClusterID, m.Token))
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -274,6 +275,9 @@ func (f *fakeConsensus) PutRecord(_ context.Context, rec kv.MemberRecord) error 
 		(*fn)(rec)
 	}
 	return f.change(map[bool]string{true: "mark", false: "record"}[rec.Removed], rec.ServerID, func() error {
+		maps.DeleteFunc(f.r.records, func(_ string, old kv.MemberRecord) bool { // as the state machine does
+			return rec.Number != 0 && old.Number == rec.Number && !old.Removed
+		})
 		f.r.records[rec.ServerID] = rec
 		return nil
 	})

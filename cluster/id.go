@@ -1,6 +1,10 @@
 package cluster
 
-import "github.com/google/uuid"
+import (
+	"strings"
+
+	"github.com/google/uuid"
+)
 
 // A cluster id is a UUID whose version says how the cluster began. Every member has the id, at any feature level and in
 // any version of Sett. The ids from before 0.1.0, of converted data and of recovered clusters have version 4.
@@ -18,6 +22,28 @@ func newClusterID(hash string) string {
 	id[6] = id[6]&0x0f | version<<4
 	text := id.String()
 	return text[:len(text)-len(hash)] + hash
+}
+
+// restoreMark precedes the hash of origin.restore at the end of the id of a cluster that restored members have formed.
+const restoreMark = "5e-e7cd"
+
+// proposedID returns a new id for a cluster that this node forms.
+func (c *Cluster) proposedID() string {
+	hash := c.ownOrigin().restore()
+	if hash == "" {
+		return newClusterID(c.cfg.founderToken())
+	}
+	id, end := newClusterID(""), restoreMark+hash
+	return id[:len(id)-len(end)] + end
+}
+
+// restoreOf returns the hash of origin.restore in a cluster id, or "" if the id has none.
+func restoreOf(clusterID string) string {
+	at := max(len(clusterID)-2*tokenHashBytes, 0)
+	if !strings.HasSuffix(clusterID[:at], restoreMark) {
+		return ""
+	}
+	return clusterID[at:]
 }
 
 // FormedWithUndo reports whether the cluster was formed by a version of Sett that has undo.

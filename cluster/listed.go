@@ -125,10 +125,18 @@ func (w *world) enrolment(list []kv.ListedMember, i int) (r kv.MemberRecord, ok 
 	return r, !w.hasNumber(r.Number)
 }
 
+// enrolling reports whether a founder still lacks its number.
+func (w *world) enrolling() bool {
+	return slices.ContainsFunc(w.founders, func(f founder) bool {
+		return w.records[f.ID].Number == 0 && !w.records[f.ID].Removed
+	})
+}
+
 // planListed returns the steps that enroll the list from which the cluster was formed. The founders come last, so their
 // numbers show that the work is done.
 func (w *world) planListed() []step {
-	if !w.numbers || !slices.ContainsFunc(w.founders, func(f founder) bool { return w.records[f.ID].Number == 0 }) {
+	outdated := !slices.Equal(w.peers[w.self].origin().voters, w.newestFiles().voters)
+	if !w.numbers || !w.enrolling() || outdated {
 		return nil
 	}
 	var others, founders []step
@@ -146,7 +154,7 @@ func (w *world) planListed() []step {
 
 // Enroll gives the member with the peer address or the name of each entry that entry's number, role and peer URLs; leader only.
 // Each other entry becomes an unstarted member. Enroll skips an entry whose number a member has or had, so a repetition
-// undoes no later change.
+// undoes no later change. While the leader takes over from etcd, Enroll first removes the members that list lacks.
 func (c *Cluster) Enroll(ctx context.Context, list []kv.ListedMember) error {
 	if len(list) > kv.MaxListedMembers {
 		return kv.NotApplied(kv.CodeInvalidArgument, "the list has %d members; at most %d are supported", len(list), kv.MaxListedMembers)
@@ -164,6 +172,13 @@ func (c *Cluster) Enroll(ctx context.Context, list []kv.ListedMember) error {
 	if err := w.checkNumbers(); err != nil {
 		return err
 	}
+	for _, r := range w.unlisted(list) {
+		if err := c.removeUnlisted(ctx, w, r); err != nil {
+			return err
+		}
+		r.Removed = true
+		w.records[r.ServerID], w.servers = r, c.cfg.Consensus.Configuration()
+	}
 	for i := range list {
 		r, ok := w.enrolment(list, i)
 		if !ok {
@@ -175,6 +190,21 @@ func (c *Cluster) Enroll(ctx context.Context, list []kv.ListedMember) error {
 		w.records[r.ServerID], w.servers = r, c.cfg.Consensus.Configuration()
 	}
 	return nil
+}
+
+// removeUnlisted removes a member that etcd had removed before the takeover.
+func (c *Cluster) removeUnlisted(ctx context.Context, w *world, r kv.MemberRecord) error {
+	s, started := w.server(r.ServerID)
+	if !started {
+		return c.removeAbsent(ctx, w, r.ServerID)
+	}
+	if err := w.checkQuorumWithout(s.ID, false); err != nil {
+		return err
+	}
+	if moved := c.prepareRemoval(ctx, w, s, false); moved {
+		return leadershipMoved()
+	}
+	return c.removeServer(ctx, w, s, "etcd had removed it")
 }
 
 // enroll stores r. It first demotes a voter that r makes a nonvoter, because a repetition skips the stored record.

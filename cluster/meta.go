@@ -26,6 +26,7 @@ const (
 	tagExpect    = 7
 	tagEtcdURL   = 8
 	tagToken     = 9
+	tagOrigin    = 10
 	flagNonvoter = 1 << 0
 	flagPromised = 1 << 1 // holds a formation promise
 	flagRemoved  = 1 << 2
@@ -47,6 +48,7 @@ type meta struct {
 	Version   string
 	Expect    int    // bootstrap-expect
 	Token     string // hash of the token of a founder that has no cluster yet
+	Origin    string // the encoded origin of a node that takes over from etcd
 
 	Nonvoter, Promised, Removed, Started, Waits, Tokens, Takeover, Lone bool
 }
@@ -55,7 +57,7 @@ type meta struct {
 func (m *meta) texts() map[byte]*string {
 	return map[byte]*string{
 		tagName: &m.Name, tagCluster: &m.ClusterID, tagRaftAddr: &m.RaftAddr, tagHTTPAddr: &m.HTTPAddr,
-		tagVersion: &m.Version, tagEtcdURL: &m.EtcdURL, tagToken: &m.Token,
+		tagVersion: &m.Version, tagEtcdURL: &m.EtcdURL, tagToken: &m.Token, tagOrigin: &m.Origin,
 	}
 }
 
@@ -69,6 +71,7 @@ func (m *meta) flags() map[byte]*bool {
 }
 
 // encode returns the encoded metadata, or an error if it does not fit maxMetaBytes. It leaves out empty fields.
+// It also leaves out an Origin that does not fit; the node then looks like one of a version without that field.
 func (m meta) encode() ([]byte, error) {
 	var flags byte
 	for bit, on := range m.flags() {
@@ -86,6 +89,10 @@ func (m meta) encode() ([]byte, error) {
 		case tag == tagExpect && m.Expect > 0:
 			b = append(b, tag, 1, byte(m.Expect))
 		}
+	}
+	if len(b) > maxMetaBytes && m.Origin != "" {
+		m.Origin = ""
+		return m.encode()
 	}
 	if len(b) > maxMetaBytes {
 		return nil, fmt.Errorf("the node's id, addresses and version take %d bytes of gossip metadata; at most %d fit: shorten the id or the addresses", len(b), maxMetaBytes)

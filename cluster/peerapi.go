@@ -53,6 +53,8 @@ type identity struct {
 	Application *application `json:"application,omitempty"`
 	// EtcdMember is the node's id in etcd while it waits for the data of etcd.
 	EtcdMember uint64 `json:"etcd_member,omitempty"`
+	// UsedNumbers has the members that have started or were removed, if the node serves a restored snapshot of etcd.
+	UsedNumbers []uint64 `json:"used_numbers,omitempty"`
 }
 
 type adoptRequest struct {
@@ -182,7 +184,7 @@ func (c *Cluster) identity() identity {
 	return identity{
 		ServerID: cfg.ServerID, ID: cfg.Name, ClusterID: d.ClusterID, Promise: d.Promise, ClusterName: cfg.ClusterName, RaftAddr: cfg.RaftAddr,
 		HTTPAddr: cfg.HTTPAddr, GossipAddr: c.GossipAddr(), Nonvoter: cfg.Nonvoter, Version: cfg.Version,
-		Application: c.application(), EtcdMember: c.etcdMember(),
+		Application: c.application(), EtcdMember: c.etcdMember(), UsedNumbers: c.usedNumbers(),
 	}
 }
 

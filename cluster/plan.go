@@ -260,6 +260,14 @@ func (w *world) newcomers() (changes, notes []step) {
 			notes = append(notes, step{kind: stepRefuse, peer: p, reason: "the cluster is taking over the data of etcd, and adds this node afterwards"})
 			continue
 		}
+		if w.hasOtherOrigin(p) {
+			notes = append(notes, step{kind: stepRefuse, peer: p, reason: otherOrigin})
+			continue
+		}
+		if why := w.outcast(p.origin().member); why != "" {
+			notes = append(notes, step{kind: stepRefuse, peer: p, reason: "this node " + why})
+			continue
+		}
 		if other, clash := taken[p.Name]; clash {
 			notes = append(notes, step{kind: stepRefuse, peer: p, clash: true,
 				reason: fmt.Sprintf("another new server (%s) is called %s too: give one of them another id", other, p.Name)})

@@ -115,7 +115,8 @@ func isVacant(err error) bool {
 
 func (c *Cluster) onReserve(_ context.Context, in reservation) (identity, error) {
 	ours := in.ServerID == c.cfg.ServerID || in.ClusterID == c.ClusterID()
-	unrelated := in.ClusterName != c.cfg.ClusterName ||
+	restored := c.cfg.EtcdSnapshot != 0 || restoreOf(c.ClusterID()) != "" // an operator has asked for a new cluster
+	unrelated := restored || in.ClusterName != c.cfg.ClusterName ||
 		differ(boundToken(c.ClusterID(), c.cfg.founderToken()), tokenOf(in.ClusterID))
 	if c.cfg.FixedAddr && c.cfg.BootstrapExpect == 1 && !ours && !unrelated {
 		in.arrived = time.Now()

@@ -11,6 +11,8 @@ import (
 type Takeover struct {
 	// Data is what the node reports to the others about etcd's files.
 	Data cluster.EtcdData
+	// Snapshot is the revision of the files if they are a restored snapshot on which etcd has not run, and otherwise 0.
+	Snapshot uint64
 	// Detail returns why clients must wait, or "" once they may be served.
 	Detail func() string
 }

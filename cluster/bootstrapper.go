@@ -263,7 +263,8 @@ func (f *bootstrapper) detail() string {
 		return ""
 	}
 	if m.yields(v) {
-		return m.heir + " has the data of etcd and this node has none, so it forms no cluster and waits to join; start that member, or ask it why it is not ready"
+		return m.etcdPeer + " has the data of etcd and this node has none, so it forms no cluster and waits to join; " +
+			"start that member, or ask it why it is not ready"
 	}
 	if own := f.c.ownOrigin(); own.known() && !slices.Contains(own.newest(f.c.gossip.alive()).voters, own.member) {
 		return "this node " + removedFromEtcd(own.member)
@@ -278,7 +279,7 @@ func (f *bootstrapper) detail() string {
 	if len(m.listed) > 0 {
 		s += fmt.Sprintf("; %d of the listed members suffice, if they advertise their listed addresses", quorum(m.expect))
 	}
-	if p, found := m.dissenter(v); found {
+	if p, found := m.peerWithOtherSize(v); found {
 		s += fmt.Sprintf("; %s expects %d members: give all the same list", p.Name, p.Expect)
 	}
 	for _, p := range v.peers {

@@ -181,8 +181,8 @@ type Config struct {
 	Logger    *slog.Logger
 	// Hasten, if not nil, is called when a quorum of voters has come together without a leader. Close waits for it.
 	Hasten func()
-	// Rejoin, if not nil, is called repeatedly while this node is displaced, has applied its whole log, and could
-	// replace the member of its name in a cluster with a leader. It must not block.
+	// Rejoin, if not nil, is called repeatedly while another cluster reserves this node's address, if this node has
+	// applied its whole log and could replace the member of its name in a cluster with a leader. It must not block.
 	Rejoin func(clusterID string)
 
 	lookup func(ctx context.Context, host string) ([]netip.Addr, error) // replaces DNS in tests
@@ -205,11 +205,11 @@ type Cluster struct {
 	wg        sync.WaitGroup
 	closed    sync.Once
 
-	rejection  atomic.Pointer[rejection]   // the last reason for which a leader refused this node
-	displaced  atomic.Pointer[reservation] // see Displaced
-	rival      atomic.Pointer[rejection]   // see noteRival
-	tokens     atomic.Bool                 // see AnnounceTokens
-	tokensSeen atomic.Bool                 // see TokensAnnounced
+	rejection       atomic.Pointer[rejection]   // the last reason for which a leader refused this node
+	lateReservation atomic.Pointer[reservation] // see Displaced
+	rival           atomic.Pointer[rejection]   // see noteRival
+	tokens          atomic.Bool                 // see AnnounceTokens
+	tokensSeen      atomic.Bool                 // see TokensAnnounced
 
 	ignored         atomic.Pointer[rejection] // see noteApart
 	earlierRestores sync.Map                  // a set of cluster ids; see runRestoreCheck

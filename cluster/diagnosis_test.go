@@ -16,7 +16,7 @@ func TestDiagnosisGivesSafeAdvice(t *testing.T) {
 		down      = finding{voter: true, cause: "n3 is down", remedy: startIt}
 		secret    = finding{voter: true, cause: "n2 has another secret", remedy: sameSecret}
 		recovered = finding{voter: true, cause: "n2 was recovered", cluster: "c2", recovered: true}
-		stranger  = finding{voter: true, cause: "n2 is in c2", cluster: "c2"}
+		foreign   = finding{voter: true, cause: "n2 is in c2", cluster: "c2"}
 	)
 	const startVoters, moveAway = "start or reconnect the missing voters", "move its data directory away"
 	for name, test := range map[string]struct {
@@ -30,7 +30,7 @@ func TestDiagnosisGivesSafeAdvice(t *testing.T) {
 		"other secret":       {[]finding{up, secret, down}, sameSecret, "sett node recover", false},
 		"other secret, few":  {[]finding{up, secret, down, down, down}, startVoters, moveAway, false},
 		"recovered":          {[]finding{up, recovered, down}, moveAway, startVoters, true},
-		"restored":           {[]finding{up, stranger, down}, "If that cluster was restored or recovered", startVoters, false},
+		"restored":           {[]finding{up, foreign, down}, "If that cluster was restored or recovered", startVoters, false},
 		"recovered by error": {[]finding{up, recovered, up}, "wait for the election", moveAway, false},
 	} {
 		if d := diagnose(test.findings); !strings.Contains(d.text, test.want) || strings.Contains(d.text, test.never) || d.replaced != test.replaced {

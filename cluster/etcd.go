@@ -32,8 +32,9 @@ func (c *Cluster) etcdMember() uint64 {
 	return c.cfg.EtcdMember
 }
 
-// outcast returns why a new node with etcd's files of a member may not join, or "". As in etcd, a removed member stays out.
-func (w *world) outcast(member uint64) string {
+// whyNoEtcdMember returns why a new node with etcd's files of a member may not join, or "".
+// As in etcd, a removed member stays out.
+func (w *world) whyNoEtcdMember(member uint64) string {
 	if member == 0 || w.hasEtcdMember(member) {
 		return ""
 	}

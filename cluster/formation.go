@@ -103,9 +103,9 @@ func (v view) formed() (sighting, bool) {
 // clients without their keys and logins, also while that peer restarts.
 func (f *formation) yields(v view) bool {
 	if p, found := find(v.peers, func(p sighting) bool { return p.Takeover && !f.takeover }); found {
-		f.heir = p.Name
+		f.etcdPeer = p.Name
 	}
-	return f.heir != ""
+	return f.etcdPeer != ""
 }
 
 // Intervals of formation. Safety does not depend on them.
@@ -142,7 +142,7 @@ type formation struct {
 
 	lastView  []founder // the candidates
 	viewSince time.Time
-	heir      string // see yields
+	etcdPeer  string // see yields
 }
 
 // tick makes the next step and returns the messages to send. Its errors come from the ledger.
@@ -186,7 +186,7 @@ func (f *formation) candidates(v view) []founder {
 
 // lists reports whether x may be a founder by this node's list. Without a list, any node may.
 func (f *formation) lists(x founder) bool {
-	return len(f.listed) == 0 || seatOf(f.listed, x.Name, x.RaftAddr) >= 0
+	return len(f.listed) == 0 || indexInList(f.listed, x.Name, x.RaftAddr) >= 0
 }
 
 // suffice reports whether founders may form a cluster: all that this node expects, or a majority of its list. The members of
@@ -195,19 +195,20 @@ func (f *formation) suffice(founders []founder) bool {
 	if len(f.listed) == 0 {
 		return len(founders) == f.expect
 	}
-	seats := map[int]bool{}
+	entries := map[int]bool{}
 	for _, x := range founders {
-		i := seatOf(f.listed, x.Name, x.RaftAddr)
-		if i < 0 || seats[i] || len(founders) < f.expect && !leadsTo(f.listed[i].PeerURLs, x.RaftAddr) {
+		i := indexInList(f.listed, x.Name, x.RaftAddr)
+		if i < 0 || entries[i] || len(founders) < f.expect && !leadsTo(f.listed[i].PeerURLs, x.RaftAddr) {
 			return false
 		}
-		seats[i] = true
+		entries[i] = true
 	}
-	return len(seats) >= quorum(f.expect)
+	return len(entries) >= quorum(f.expect)
 }
 
-// dissenter returns a listed node that would form a cluster of another size. It may be part of a majority of another list.
-func (f *formation) dissenter(v view) (sighting, bool) {
+// peerWithOtherSize returns a listed node that would form a cluster of another size.
+// That node may be part of a majority of another list.
+func (f *formation) peerWithOtherSize(v view) (sighting, bool) {
 	return find(v.peers, func(p sighting) bool {
 		return len(f.listed) > 0 && p.Expect != 0 && p.Expect != f.expect && f.lists(p.founder())
 	})
@@ -231,7 +232,7 @@ func (f *formation) propose(now time.Time, v view) error {
 		founders = slices.Clone(cand[:min(len(cand), f.expect)])
 		wait := settleFor
 		if len(founders) < f.expect {
-			if _, found := f.dissenter(v); found {
+			if _, found := f.peerWithOtherSize(v); found {
 				return nil
 			}
 			wait = listedGrace
@@ -391,7 +392,7 @@ func (f *formation) onPromise(m message, v view) (response, error) {
 		return refuse("it sees cluster " + x.ClusterID)
 	}
 	if f.yields(v) {
-		return refuse("it has seen " + f.heir + ", which has the data of etcd")
+		return refuse("it has seen " + f.etcdPeer + ", which has the data of etcd")
 	}
 	p := &promise{Proposer: m.From, ClusterID: m.ClusterID, Founders: slices.Clone(m.Founders)}
 	return response{Kind: ansGranted}, f.hold(p)

@@ -30,18 +30,18 @@ type fakeRaft struct {
 
 	net *testNet
 
-	mu      sync.Mutex
-	servers []kv.Server
-	leader  string
-	term    uint64
-	commit  uint64
-	records map[string]kv.MemberRecord
-	state   map[string]bool      // has Raft state on disk
-	silent  map[string]time.Time // last contact of servers that don't respond
-	behind  map[string]bool      // servers that have not caught up
-	boots   map[string]bool      // distinct configurations that were bootstrapped
-	changes []string
-	heir    string // if set, it leads after every transfer
+	mu         sync.Mutex
+	servers    []kv.Server
+	leader     string
+	term       uint64
+	commit     uint64
+	records    map[string]kv.MemberRecord
+	state      map[string]bool      // has Raft state on disk
+	silent     map[string]time.Time // last contact of servers that don't respond
+	behind     map[string]bool      // servers that have not caught up
+	boots      map[string]bool      // distinct configurations that were bootstrapped
+	changes    []string
+	nextLeader string // if set, it leads after every transfer
 }
 
 // testNet gives a node a new address at each start.
@@ -191,7 +191,7 @@ func (f *fakeConsensus) Transfer(_ context.Context, id string) error {
 		for _, s := range f.r.servers {
 			_, cut := f.r.silent[s.ID]
 			if s.Voter && !cut && s.ID != f.id && (id == "" || id == s.ID) {
-				f.r.leader = cmp.Or(f.r.heir, s.ID)
+				f.r.leader = cmp.Or(f.r.nextLeader, s.ID)
 				f.r.term++
 				return nil
 			}

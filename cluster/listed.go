@@ -30,8 +30,9 @@ func leadsTo(urls []string, addr string) bool {
 	})
 }
 
-// seatOf returns the index of the entry of list that has the address of a node, or else its name. It returns -1 if there is none.
-func seatOf(list []kv.ListedMember, name, addr string) int {
+// indexInList returns the index of the entry of list that has the address of a node, or else its name.
+// It returns -1 if there is none.
+func indexInList(list []kv.ListedMember, name, addr string) int {
 	if i := slices.IndexFunc(list, func(m kv.ListedMember) bool { return leadsTo(m.PeerURLs, addr) }); i >= 0 {
 		return i
 	}
@@ -66,7 +67,7 @@ func (c *Cluster) awaited(id identity) kv.MemberRecord {
 		}
 		list[i] = r.Listed()
 	}
-	if i := seatOf(list, id.ID, id.RaftAddr); i >= 0 {
+	if i := indexInList(list, id.ID, id.RaftAddr); i >= 0 {
 		return records[i]
 	}
 	return kv.MemberRecord{}
@@ -111,7 +112,7 @@ func (w *world) hasNumber(number uint64) bool {
 // enrolment returns the record that gives a member the number, role and URLs of list[i]. ok is false if that was done before.
 func (w *world) enrolment(list []kv.ListedMember, i int) (r kv.MemberRecord, ok bool) {
 	m := list[i]
-	r, found := find(w.members(), func(r kv.MemberRecord) bool { return seatOf(list, r.ID, w.addr(r)) == i })
+	r, found := find(w.members(), func(r kv.MemberRecord) bool { return indexInList(list, r.ID, w.addr(r)) == i })
 	if !found {
 		if m.Number == 0 && w.hasRecordOf(m.Name) && m.Name != "" {
 			return r, false // it was removed

@@ -224,7 +224,7 @@ func (w *world) unlisted(list []kv.ListedMember) []kv.MemberRecord {
 	return slices.DeleteFunc(w.members(), func(r kv.MemberRecord) bool {
 		number := cmp.Or(w.peers[r.ServerID].origin().member, r.Number)
 		if number == 0 {
-			return seatOf(list, r.ID, w.addr(r)) >= 0
+			return indexInList(list, r.ID, w.addr(r)) >= 0
 		}
 		return slices.ContainsFunc(list, func(m kv.ListedMember) bool { return m.Number == number })
 	})

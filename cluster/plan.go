@@ -264,7 +264,7 @@ func (w *world) newcomers() (changes, notes []step) {
 			notes = append(notes, step{kind: stepRefuse, peer: p, reason: otherOrigin})
 			continue
 		}
-		if why := w.outcast(p.origin().member); why != "" {
+		if why := w.whyNoEtcdMember(p.origin().member); why != "" {
 			notes = append(notes, step{kind: stepRefuse, peer: p, reason: "this node " + why})
 			continue
 		}

@@ -147,8 +147,8 @@ func (f *bootstrapper) yield(r *reservation) {
 		f.machine.eligible, f.reserved = false, r
 		c.gossip.addSeeds(r.Seeds)
 	case alone && (r.HasLeader && !older || young || c.isReserved()):
-		c.displaced.Store(r)
-		if c.warn.Allow("displaced") {
+		c.lateReservation.Store(r)
+		if c.warn.Allow("late reservation") {
 			c.log.Error("this node serves no clients", "why", c.Displaced())
 		}
 		_, applied := c.cfg.Consensus.Ready()
@@ -160,7 +160,7 @@ func (f *bootstrapper) yield(r *reservation) {
 
 // isReserved reports whether a late reservation holds.
 func (c *Cluster) isReserved() bool {
-	r := c.displaced.Load()
+	r := c.lateReservation.Load()
 	return r != nil && time.Since(r.arrived) <= reservedFor
 }
 
@@ -169,7 +169,7 @@ func (c *Cluster) Displaced() string {
 	if !c.isReserved() {
 		return c.whyNotAlone()
 	}
-	r := c.displaced.Load()
+	r := c.lateReservation.Load()
 	return r.String() + ", but this node has formed a cluster of its own. To join the other cluster, stop this node, move its data " +
 		"directory away (it holds any writes that this node has accepted) and start it again. To keep both clusters, remove " + r.Name +
 		" from the other one, or stop its nodes"

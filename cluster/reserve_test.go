@@ -101,7 +101,7 @@ func TestLateReservationStopsOnlyAClusterOfOne(t *testing.T) {
 	if displaces(old, reservationBy(old, false)) || !displaces(old, reservationBy(old, true)) {
 		t.Error("an older cluster must yield to one with a leader, and to no other")
 	}
-	old.displaced.Store(&reservation{arrived: time.Now().Add(-2 * reservedFor)})
+	old.lateReservation.Store(&reservation{arrived: time.Now().Add(-2 * reservedFor)})
 	awaitMember(t, startNode(t, old.fake.r, "n2", joining(old)))
 	if displaces(old, reservationBy(old, true)) || !old.Ready()[0].OK {
 		t.Errorf("a cluster of two does not serve: %+v", old.Ready())
@@ -120,7 +120,7 @@ func TestReservationOfAnotherTokenIsIgnored(t *testing.T) {
 	}
 }
 
-func TestClusterOlderThanTheAbsenceIsNotDisplaced(t *testing.T) {
+func TestClusterOlderThanTheAbsenceKeepsServing(t *testing.T) {
 	t.Parallel()
 	first := form(t, newFakeRaft(), 1, foundsAlone)[0]
 	first.stop(t)
@@ -128,7 +128,7 @@ func TestClusterOlderThanTheAbsenceIsNotDisplaced(t *testing.T) {
 	for absent, want := range map[time.Duration]bool{
 		time.Minute: false, time.Hour - time.Second: true, 2 * time.Hour: true, 0: true,
 	} {
-		n.displaced.Store(nil)
+		n.lateReservation.Store(nil)
 		r := reservationBy(n, true)
 		r.AbsentFor = absent
 		if _, err := n.onReserve(t.Context(), r); err != nil || (n.Displaced() != "") != want {
@@ -148,7 +148,7 @@ func TestMembersTellSinceWhenAServerIsAbsent(t *testing.T) {
 	eventually(t, "a reservation says how long the founder is absent", func() bool {
 		other.form.mu.Lock()
 		defer other.form.mu.Unlock()
-		r := cmp.Or(other.form.reserved, other.displaced.Load())
+		r := cmp.Or(other.form.reserved, other.lateReservation.Load())
 		return r != nil && r.AbsentFor > 0
 	})
 }
@@ -181,7 +181,7 @@ func TestAddressThatDropsPacketsIsDialedAgain(t *testing.T) {
 	})
 }
 
-func TestDisplacedNodeRejoinsOnlyAsTheMemberOfItsName(t *testing.T) {
+func TestNodeAtReservedAddressRejoinsOnlyAsTheMemberOfItsName(t *testing.T) {
 	t.Parallel()
 	var asked []string
 	n := form(t, newFakeRaft(), 1, foundsAlone, func(c *Config) {

@@ -79,7 +79,7 @@ func (r *reconciler) checkApplication(ctx context.Context, w *world, p sighting)
 	if err != nil {
 		return err
 	}
-	reason := cmp.Or(w.outcast(id.EtcdMember), r.stranger(w, p, id))
+	reason := cmp.Or(w.whyNoEtcdMember(id.EtcdMember), r.whyOtherCluster(w, p, id))
 	if reason == "" {
 		return nil
 	}
@@ -87,13 +87,13 @@ func (r *reconciler) checkApplication(ctx context.Context, w *world, p sighting)
 	return kv.NotApplied(kv.CodeConflict, "%s %s", id.ID, reason)
 }
 
-// stranger returns why the new node p looks for another cluster, or "".
+// whyOtherCluster returns why the new node p looks for another cluster, or "".
 //
 // Gossip has already refused founders whose token differs from the one in the cluster id. In two other cases the token
 // is no proof, and the node's addresses decide (see isListedBy). A different token proves nothing if the cluster id has
 // no token, or if the node only joins, because etcd ignores the token then. An equal token proves nothing for a founder
 // with a new name, because many clusters use the default token or a copied one.
-func (r *reconciler) stranger(w *world, p sighting, id identity) string {
+func (r *reconciler) whyOtherCluster(w *world, p sighting, id identity) string {
 	switch a := id.Application; {
 	case a == nil || w.isListedBy(id.RaftAddr, a.Join):
 		return ""

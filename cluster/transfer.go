@@ -1,0 +1,62 @@
+package cluster
+
+import (
+	"context"
+	"time"
+
+	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/kv"
+)
+
+// Transfer hands leadership to the voter named to, or to any voter if to is ""; leader only.
+// It returns the new leader's name once that node leads. If another server than to has become
+// the leader, it fails with kv.ErrNoLeader: that server must be asked.
+func (c *Cluster) Transfer(ctx context.Context, to string) (leader string, err error) {
+	w, err := c.lockChange(ctx)
+	if err != nil {
+		return "", err
+	}
+	defer c.unlockChange()
+	serverID := ""
+	if to != "" {
+		s, ok := w.byName(to)
+		switch {
+		case !ok:
+			return "", unknownMember(to)
+		case s.ID == w.self:
+			return c.cfg.Name, nil
+		case !s.Voter:
+			return "", kv.NotApplied(kv.CodeConflict, "%s is a nonvoter and can't lead; promote it first", to)
+		case !w.live(s.ID):
+			return "", kv.NotApplied(kv.CodeConflict, "%s does not respond, so it can't take over", to)
+		}
+		serverID = s.ID
+	} else if _, live := w.voters(w.self); live == 0 {
+		return "", kv.NotApplied(kv.CodeConflict, "there is no live voter that could take over")
+	}
+	if err := c.cfg.Consensus.Transfer(ctx, serverID); err != nil {
+		return "", err
+	}
+	next, err := c.nextLeader(ctx)
+	if err == nil && serverID != "" && next.ServerID != serverID {
+		return "", leadershipMoved() // another server has won the election
+	}
+	return next.ID, err
+}
+
+// leadershipMoved is the error of a request that this server's successor must execute. The caller retries it there.
+func leadershipMoved() error {
+	return kv.NotApplied(kv.CodeNoLeader, "this node has transferred leadership; retry on the new leader")
+}
+
+// nextLeader returns who leads after a transfer. It waits for an election. The result is this server if it was elected again.
+func (c *Cluster) nextLeader(ctx context.Context) (kv.LeaderInfo, error) {
+	for {
+		if v, ok := c.Leader(); ok {
+			return v, nil
+		}
+		if !sleep.For(ctx, 10*time.Millisecond) {
+			return kv.LeaderInfo{}, kv.Unknown(ctx.Err(), "leadership was handed over, and the new leader is not known yet")
+		}
+	}
+}

@@ -8,9 +8,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/fsm"
-	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
-	"github.com/settkv/sett/peer"
 )
 
 func anyCaller(*Session) error { return nil }
@@ -52,19 +50,6 @@ func (s *Session) Grant(ctx context.Context, id kv.LeaseID, ttl time.Duration, o
 		l.Remaining = renewed.Remaining
 	}
 	return l, res.Txn.Revision, res.Txn.Replayed, nil
-}
-
-// withKey adds an idempotency key to cmd, if once has one.
-func (s *Session) withKey(ctx context.Context, cmd []byte, once kv.Idempotency) ([]byte, error) {
-	if once.Key == "" {
-		return cmd, nil
-	}
-	received, err := s.r.receivedAt(once)
-	if err != nil {
-		return nil, err
-	}
-	named, err := s.once(ctx, once)
-	return s.alias(once.Key, fsm.EncodeOnce(named, received, cmd)), err
 }
 
 // Revoke ends a lease and deletes its keys in one revision. replayed has the same meaning as for Pin.
@@ -232,111 +217,4 @@ func (r *Replica) admitLease(c *command) error {
 		c.txn = l.Deletes
 	}
 	return nil
-}
-
-const (
-	// leaseBatch is the largest number of questions about leases that share a request to the leader.
-	leaseBatch = 1000
-	// busyBatch is the size of a batch from which the next one waits for leasePause. A round costs the leader as much
-	// as hundreds of renewals.
-	busyBatch  = 4
-	leasePause = 2 * time.Millisecond
-)
-
-// leaseCall is a question that waits for a batch.
-type leaseCall struct {
-	question fsm.LeaseQuestion
-	answer   chan fsm.LeaseAnswer // buffered
-}
-
-// joinLeaseBatch sends q to the leader with the next batch.
-func (r *Replica) joinLeaseBatch(ctx context.Context, q fsm.LeaseQuestion) fsm.LeaseAnswer {
-	c := leaseCall{q, make(chan fsm.LeaseAnswer, 1)}
-	for calls := r.leaseCalls; ; calls = nil {
-		select {
-		case calls <- c:
-		case a := <-c.answer:
-			return a
-		case <-ctx.Done():
-			return fsm.LeaseAnswer{Err: &kv.Error{Code: kv.CodeTimeout, Msg: "the leader has not confirmed the lease in time; retry", Err: ctx.Err()}}
-		}
-	}
-}
-
-// sendLeaseBatches sends the waiting questions to the leader, one batch at a time.
-func (r *Replica) sendLeaseBatches() {
-	for {
-		var calls []leaseCall
-		select {
-		case c := <-r.leaseCalls:
-			calls = append(calls, c)
-		case <-r.life.Done():
-			return
-		}
-		for range min(len(r.leaseCalls), leaseBatch-1) {
-			calls = append(calls, <-r.leaseCalls)
-		}
-		questions := make([]fsm.LeaseQuestion, len(calls))
-		for i, c := range calls {
-			questions[i] = c.question
-		}
-		answers, err := r.askLeases(r.life, questions)
-		for i, c := range calls {
-			if err != nil {
-				c.answer <- fsm.LeaseAnswer{Err: err}
-			} else {
-				c.answer <- answers[i]
-			}
-		}
-		if len(calls) >= busyBatch && len(r.leaseCalls) < leaseBatch {
-			sleep.For(r.life, leasePause)
-		}
-	}
-}
-
-// askLeases makes one attempt to get the leader's answers. Its error is always retryable.
-func (r *Replica) askLeases(ctx context.Context, questions []fsm.LeaseQuestion) (answers []fsm.LeaseAnswer, err error) {
-	leader, ok := r.Leader()
-	if !ok {
-		return nil, r.errNoLeader()
-	}
-	ctx, cancel := context.WithTimeout(ctx, indexTimeout)
-	defer cancel()
-	err = r.whileLeads(ctx, leader, func(ctx context.Context) (err error) {
-		var a peer.Answer
-		body := fsm.EncodeLeaseQuestions(questions)
-		if r.leads(leader) {
-			a.Result, err = r.answerLeases(ctx, body)
-		} else {
-			a, err = r.ask(ctx, leader, request{kind: askLeases, body: body, big: len(questions) > leaseBatch})
-		}
-		if err == nil {
-			answers, err = fsm.DecodeLeaseAnswers(a.Result, questions)
-		}
-		return err
-	})
-	if err != nil {
-		e := retryLater(kv.CodeNoLeader, "no leader has confirmed the lease; try again")
-		e.Err = err
-		return nil, e
-	}
-	return answers, nil
-}
-
-// answerLeases executes a request about leases, if this node leads.
-func (r *Replica) answerLeases(ctx context.Context, request []byte) ([]byte, error) {
-	if err := r.confirmLead(ctx); err != nil {
-		return nil, err
-	}
-	return r.fsm.AnswerLeases(request)
-}
-
-// confirmLead waits until a quorum has confirmed that this node led after the call began, and it has applied all entries
-// that were committed then.
-func (r *Replica) confirmLead(ctx context.Context) error {
-	index, err := r.consensus.ReadIndex(ctx)
-	if err != nil {
-		return err
-	}
-	return r.waitApplied(ctx, index)
 }

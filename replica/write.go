@@ -308,3 +308,16 @@ func (r *Replica) serveCommand(ctx context.Context, c command) (a peer.Answer, e
 	}
 	return a, err
 }
+
+// withKey adds an idempotency key to cmd, if once has one.
+func (s *Session) withKey(ctx context.Context, cmd []byte, once kv.Idempotency) ([]byte, error) {
+	if once.Key == "" {
+		return cmd, nil
+	}
+	received, err := s.r.receivedAt(once)
+	if err != nil {
+		return nil, err
+	}
+	named, err := s.once(ctx, once)
+	return s.alias(once.Key, fsm.EncodeOnce(named, received, cmd)), err
+}

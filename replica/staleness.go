@@ -1,0 +1,63 @@
+package replica
+
+import (
+	"context"
+	"time"
+
+	"github.com/settkv/sett/internal/base/sleep"
+)
+
+// noteCaughtUp records that this node has applied everything that was committed at the time asked.
+func (r *Replica) noteCaughtUp(asked time.Time) {
+	for {
+		old := r.caughtUp.Load()
+		if old != nil && !asked.After(*old) || r.caughtUp.CompareAndSwap(old, &asked) {
+			return
+		}
+	}
+}
+
+// checkAge rejects a stale read if this node may be behind the cluster by more than most. 0 means no limit.
+func (r *Replica) checkAge(ctx context.Context, most time.Duration) error {
+	at := r.caughtUp.Load()
+	if at == nil {
+		return notReady(notCaughtUp + "; retry on another node, or wait")
+	}
+	if most <= 0 || time.Since(*at) <= most {
+		return nil
+	}
+	// keepFresh may be due just now: catch up before rejecting the read.
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	if err := r.catchUp(ctx); err != nil || time.Since(*r.caughtUp.Load()) > most {
+		const param = "the maximum staleness"
+		e := notReady("this node may lag by more than "+param+"; retry on another node").MarkParam("max_staleness", param)
+		e.Err = err
+		return e
+	}
+	return nil
+}
+
+// freshPeriod is how often a node without linearizable reads checks how far it is behind the cluster.
+const freshPeriod = time.Second
+
+// keepFresh updates the time at which this node had caught up with the cluster. checkAge, Ready and
+// guardWatches use it. It also announces that requests need a token, for nodes that have not caught up.
+func (r *Replica) keepFresh() {
+	for {
+		if r.fsm.Access().Enabled() {
+			r.cluster.AnnounceTokens()
+		}
+		next := freshPeriod
+		if r.ClusterID() != "" {
+			ctx, cancel := context.WithTimeout(r.life, 5*time.Second)
+			if err := r.catchUp(ctx); err != nil {
+				next = freshPeriod / 4
+			}
+			cancel()
+		}
+		if !sleep.For(r.life, sleep.UntilTick(next)) {
+			return
+		}
+	}
+}

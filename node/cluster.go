@@ -20,6 +20,7 @@ func (n *Node) openCluster(ctx context.Context) (err error) {
 	cc.Listed, cc.SteadyFor = n.opts.Members, n.opts.SteadyFor
 	if t := n.opts.Takeover; t != nil {
 		cc.TakingOver, cc.EtcdMember = func() bool { return t.Detail() != "" }, t.Data.Member
+		cc.Etcd, cc.EtcdSnapshot = t.Data, t.Snapshot
 	}
 	n.keepStoredAddr(&cc)
 	n.cluster, err = cluster.Open(ctx, cc)

@@ -124,7 +124,11 @@ func (t *Takeover) read(ctx context.Context, logs []string) error {
 
 // Options returns the option for the node on which Run is called.
 func (t *Takeover) Options() *node.Takeover {
-	return &node.Takeover{Data: t.data, Detail: func() string { return *t.detail.Load() }}
+	o := &node.Takeover{Data: t.data, Detail: func() string { return *t.detail.Load() }}
+	if t.restored {
+		o.Snapshot = t.origin.Files.Revision
+	}
+	return o
 }
 
 func (t *Takeover) say(detail string) { t.detail.Store(&detail) }

@@ -76,38 +76,12 @@ func (c *Cluster) AddMember(ctx context.Context, spec kv.MemberSpec) (m kv.Membe
 	if err != nil {
 		return m, false, err
 	}
-	switch {
-	case id.ID != spec.ID:
-		return m, false, kv.NotApplied(kv.CodeConflict, "the node at %s is called %s, not %s", spec.RaftAddr, id.ID, spec.ID)
-	case id.RaftAddr != spec.RaftAddr:
-		return m, false, kv.NotApplied(kv.CodeConflict, "%s says that its raft address is %s, not %s", spec.ID, id.RaftAddr, spec.RaftAddr)
-	}
-	if s, ok := w.usesAddr(spec.RaftAddr, id.ServerID); ok && w.name(s.ID) != spec.ID {
-		return m, false, kv.NotApplied(kv.CodeConflict, "%s (server %s) has the raft address %s", w.name(s.ID), s.ID, spec.RaftAddr)
-	}
-	if s, ok := w.server(id.ServerID); ok {
-		if s.Addr != id.RaftAddr {
-			s.Addr = id.RaftAddr
-			if err := c.setAddress(ctx, s); err != nil {
-				return m, false, err
-			}
-		}
-		m, err = c.member(ctx, s.ID)
+	if err := c.admitNow(ctx, w, applicant{via: viaJoin, node: id.sighting(), id: id, spec: spec}); err != nil {
 		return m, false, err
 	}
-	if old, ok := w.byName(spec.ID); ok {
-		if why, _ := w.replaceable(old); why != "" {
-			return m, false, kv.NotApplied(kv.CodeConflict, "%s", why)
-		}
-		if err := c.replace(ctx, w, old, peer.Target{Server: id.ServerID, Addr: spec.RaftAddr}); err != nil {
-			return m, false, err
-		}
-	}
-	if err := c.addServer(ctx, id, admission{nonvoter: !spec.Voter || id.Nonvoter, rejoin: true}); err != nil {
-		return m, false, err
-	}
+	_, wasMember := w.server(id.ServerID)
 	m, err = c.member(ctx, id.ServerID)
-	return m, true, err
+	return m, !wasMember, err
 }
 
 // probe makes the leader contact all servers now. Otherwise an idle leader does that only with its next heartbeats.

@@ -32,15 +32,6 @@ func (c *Cluster) etcdMember() uint64 {
 	return c.cfg.EtcdMember
 }
 
-// whyNoEtcdMember returns why a new node with etcd's files of a member may not join, or "".
-// As in etcd, a removed member stays out.
-func (w *world) whyNoEtcdMember(member uint64) string {
-	if member == 0 || w.hasEtcdMember(member) {
-		return ""
-	}
-	return removedFromEtcd(member)
-}
-
 // removedFromEtcd continues a sentence about a node with the files of a member that the cluster does not have.
 func removedFromEtcd(member uint64) string {
 	return fmt.Sprintf("has etcd's files of the member %x, which was removed or belongs to another cluster. Keep the files until you have checked that "+

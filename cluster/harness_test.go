@@ -276,7 +276,7 @@ func (f *fakeConsensus) PutRecord(_ context.Context, rec kv.MemberRecord) error 
 	}
 	return f.change(map[bool]string{true: "mark", false: "record"}[rec.Removed], rec.ServerID, func() error {
 		maps.DeleteFunc(f.r.records, func(_ string, old kv.MemberRecord) bool { // as the state machine does
-			return rec.Number != 0 && old.Number == rec.Number && !old.Removed
+			return rec.Number != 0 && !rec.Removed && old.Number == rec.Number && !old.Removed
 		})
 		f.r.records[rec.ServerID] = rec
 		return nil

@@ -189,14 +189,6 @@ func (c *Cluster) usedNumbers() (used []uint64) {
 	return used
 }
 
-// hasOtherOrigin reports whether the files of the new node p keep it out of this cluster.
-func (w *world) hasOtherOrigin(p sighting) bool {
-	files, leader := p.origin(), w.peers[w.self]
-	r, _ := w.byNumber(files.member)
-	_, started := w.server(r.ServerID)
-	return p.ClusterID == "" && (files.excludes(leader.meta) || files.snapshot != 0 && started && !leader.Takeover)
-}
-
 // newestFiles returns the newest files that the leader knows while it takes over.
 func (w *world) newestFiles() origin {
 	return w.peers[w.self].origin().newest(slices.Collect(maps.Values(w.peers)))

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -73,6 +74,7 @@ func TestMemberThatEtcdRemovedStaysOut(t *testing.T) {
 }
 
 func TestMemberThatMissedARemovalJoins(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	m := &etcdMove{t: t, raft: newFakeRaft()}
 	removed, behind := m.start(1, 10, 1, 2, 3, 4, 5), m.start(2, 10, 1, 2, 3, 4, 5)
@@ -84,6 +86,7 @@ func TestMemberThatMissedARemovalJoins(t *testing.T) {
 }
 
 func TestFinalListRemovesMembersOfAnOutdatedOne(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	m := &etcdMove{t: t, raft: newFakeRaft()}
 	founders := []*testNode{m.start(1, 10, 1, 2, 3), m.start(2, 10, 1, 2, 3)}
@@ -103,6 +106,7 @@ func TestFinalListRemovesMembersOfAnOutdatedOne(t *testing.T) {
 }
 
 func TestRestoredMembersIgnoreTheOldCluster(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	for name, snapshot := range map[string]uint64{"never restored": 0, "another snapshot": 5, "the same snapshot": 7} {
 		t.Run(name, func(t *testing.T) {

@@ -57,6 +57,12 @@ type identity struct {
 	UsedNumbers []uint64 `json:"used_numbers,omitempty"`
 }
 
+// sighting returns the facts about a node that the rules of admission read.
+func (id identity) sighting() sighting {
+	m := meta{Name: id.ID, ClusterID: id.ClusterID, RaftAddr: id.RaftAddr, Nonvoter: id.Nonvoter}
+	return sighting{meta: m, ServerID: id.ServerID}
+}
+
 type adoptRequest struct {
 	ClusterID   string   `json:"cluster_id"`
 	ClusterName string   `json:"cluster_name"`
@@ -132,7 +138,7 @@ type peerMux struct {
 func handle[In, Out any](mux peerMux, pattern string, who access, fn func(context.Context, In) (Out, error)) {
 	c := mux.c
 	mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
-		if err := c.admit(r, who); err != nil {
+		if err := c.checkCaller(r, who); err != nil {
 			writePeerError(w, err)
 			return
 		}
@@ -156,11 +162,11 @@ func handle[In, Out any](mux peerMux, pattern string, who access, fn func(contex
 	})
 }
 
-// admit rejects callers of another cluster.
+// checkCaller rejects callers of another cluster.
 //
 // Invariant (one formation): nodes of another cluster are refused on every connection. The
 // handshake refuses most of them, but one side may have joined its cluster after the handshake.
-func (c *Cluster) admit(r *http.Request, who access) *kv.Error {
+func (c *Cluster) checkCaller(r *http.Request, who access) *kv.Error {
 	own, theirs := c.ClusterID(), peer.CallerCluster(r)
 	switch {
 	case own != "" && theirs != "" && own != theirs:

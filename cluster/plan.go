@@ -31,6 +31,10 @@ type world struct {
 	// askedAt, if set, is the time of an administrator's request. Only later contact counts as live.
 	askedAt time.Time
 
+	own       application              // the leader's token and join list
+	presence  map[string]time.Duration // how long gossip has seen each server
+	steadyFor time.Duration
+
 	replaceAfter, liveWithin, stabilize time.Duration
 	removeDeadAfter                     time.Duration // 0: never
 }
@@ -178,6 +182,10 @@ type step struct {
 	with   []kv.Server // stepPromote: other servers that must respond now too
 	reason string
 	clash  bool // stepRefuse: two live servers of one name
+
+	// stepInvite: the response of peer, and its role.
+	id  identity
+	how admission
 }
 
 func (s step) key() string { return fmt.Sprint(s.kind, " ", s.server.ID, " ", s.peer.ServerID) }
@@ -239,55 +247,24 @@ func (w *world) newcomers() (changes, notes []step) {
 	var invites []step
 	taken := map[string]string{} // name → server id of an earlier newcomer
 	for _, id := range slices.Sorted(maps.Keys(w.peers)) {
+		if _, member := w.server(id); member || id == w.self {
+			continue
+		}
 		p := w.peers[id]
-		if _, member := w.server(id); member || id == w.self || p.ClusterID != "" && p.ClusterID != w.clusterID {
-			continue
+		steps, no := w.admit(applicant{via: viaGossip, node: p, namesake: taken[p.Name]})
+		if no == nil || no.queued {
+			taken[p.Name] = id
 		}
-		if w.records[id].Removed || p.Removed {
-			// Invariant (gossip informs): a removed server comes back only if an administrator adds it.
-			if p.ClusterID == w.clusterID && !p.Removed {
-				notes = append(notes, step{kind: stepTell, peer: p})
-			}
-			continue
+		switch {
+		case no == nil && steps[0].kind == stepReplace:
+			changes = append(changes, steps[0])
+		case no == nil:
+			invites = append(invites, steps[0])
+		case no.removed:
+			notes = append(notes, step{kind: stepTell, peer: p})
+		case no.err != nil:
+			notes = append(notes, step{kind: stepRefuse, peer: p, reason: no.err.Msg, clash: no.clash})
 		}
-		if p.Waits {
-			continue // the node has no join setting; gossip found it by accident
-		}
-		if p.ClusterID == "" && p.Promised {
-			continue // promised to a formation; its own readiness check says so
-		}
-		if w.peers[w.self].Takeover && !p.Takeover { // it would serve clients from an empty store
-			notes = append(notes, step{kind: stepRefuse, peer: p, reason: "the cluster is taking over the data of etcd, and adds this node afterwards"})
-			continue
-		}
-		if w.hasOtherOrigin(p) {
-			notes = append(notes, step{kind: stepRefuse, peer: p, reason: otherOrigin})
-			continue
-		}
-		if why := w.whyNoEtcdMember(p.origin().member); why != "" {
-			notes = append(notes, step{kind: stepRefuse, peer: p, reason: "this node " + why})
-			continue
-		}
-		if other, clash := taken[p.Name]; clash {
-			notes = append(notes, step{kind: stepRefuse, peer: p, clash: true,
-				reason: fmt.Sprintf("another new server (%s) is called %s too: give one of them another id", other, p.Name)})
-			continue
-		}
-		taken[p.Name] = id
-		if old, clash := w.byName(p.Name); clash {
-			if why, both := w.replaceable(old); why != "" {
-				notes = append(notes, step{kind: stepRefuse, peer: p, reason: why, clash: both})
-			} else {
-				changes = append(changes, step{kind: stepReplace, server: old, peer: p})
-			}
-			continue
-		}
-		if s, used := w.usesAddr(p.RaftAddr, id); used {
-			notes = append(notes, step{kind: stepRefuse, peer: p, clash: true,
-				reason: fmt.Sprintf("server %s (%s) has the raft address %s: give this node another, or remove the other", s.ID, w.name(s.ID), p.RaftAddr)})
-			continue
-		}
-		invites = append(invites, step{kind: stepInvite, peer: p})
 	}
 	return append(changes, invites...), notes
 }

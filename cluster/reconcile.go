@@ -114,6 +114,8 @@ func (r *reconciler) world() (*world, error) {
 		failed: recent(r.failed, now, retrySteps*c.cfg.Timing.Reconcile), replaceAfter: c.cfg.ReplaceAfter,
 		leaving: recent(r.removing, now, 2*changeTimeout), removeDeadAfter: c.cfg.RemoveDeadAfter,
 		liveWithin: c.cfg.Timing.LiveWithin, stabilize: c.cfg.Timing.Stabilize, numbers: c.cfg.FeatureLevel() >= numbersLevel,
+		own:      application{Token: hashToken(c.cfg.Token), Join: c.cfg.Join},
+		presence: map[string]time.Duration{}, steadyFor: c.cfg.SteadyFor,
 	}
 	if c.form.startedEmpty { // at a later start, the list may be outdated
 		w.listed = c.cfg.Listed
@@ -126,6 +128,7 @@ func (r *reconciler) world() (*world, error) {
 		w.records[rec.ServerID] = rec
 	}
 	for _, s := range w.servers {
+		w.presence[s.ID] = c.gossip.presence(s.ID)
 		if t, ok := cons.LastContact(s.ID); ok {
 			w.contact[s.ID] = t
 		}
@@ -155,14 +158,7 @@ func (r *reconciler) exec(ctx context.Context, w *world, s step) error {
 	c := r.c
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
-	if s.kind == stepInvite || s.kind == stepReplace {
-		if err := r.checkApplication(ctx, w, s.peer); err != nil {
-			return err
-		}
-	}
 	switch s.kind {
-	case stepRecord:
-		return c.putRecord(ctx, s.record)
 	case stepTell:
 		r.tell(ctx, s.peer, pathRemoved, removedRequest{From: w.self})
 	case stepRefuse:
@@ -179,6 +175,31 @@ func (r *reconciler) exec(ctx context.Context, w *world, s step) error {
 		if id.RaftAddr != s.peer.RaftAddr {
 			return fmt.Errorf("it says its raft address is %s", id.RaftAddr)
 		}
+		return c.apply(ctx, w, s)
+	case stepInvite, stepReplace:
+		// Gossip carries only a part of what the rules need, so they run again with the node's own response.
+		id, err := c.askIdentity(ctx, s.peer.target())
+		if err != nil {
+			return err
+		}
+		steps, no := w.admit(applicant{via: viaGossip, node: s.peer, id: id})
+		if no != nil {
+			r.tell(ctx, s.peer, pathRefused, refusedRequest{Reason: no.err.Msg})
+			return fmt.Errorf("%s was told: %w", id.ID, no.err)
+		}
+		return c.apply(ctx, w, steps[0]) // one change at a time
+	default:
+		return c.apply(ctx, w, s)
+	}
+	return nil
+}
+
+// apply executes a step that changes a record or the servers. The caller holds c.change.
+func (c *Cluster) apply(ctx context.Context, w *world, s step) error {
+	switch s.kind {
+	case stepRecord:
+		return c.putRecord(ctx, s.record)
+	case stepAddress:
 		return c.setAddress(ctx, s.server)
 	case stepPromote:
 		return c.makeVoter(ctx, s.server, "it has caught up", s.with...)
@@ -187,11 +208,22 @@ func (r *reconciler) exec(ctx context.Context, w *world, s step) error {
 	case stepRemove:
 		return c.removeServer(ctx, w, s.server, fmt.Sprintf("it was gone for %v", w.silence(s.server.ID).Round(time.Second)))
 	case stepInvite:
-		id, err := c.askIdentity(ctx, s.peer.target())
-		if err != nil {
+		return c.addServer(ctx, s.id, s.how)
+	default:
+		return fmt.Errorf("the step %q changes nothing", s)
+	}
+}
+
+// admitNow admits the applicant of an administrator, or returns the refusal. The caller holds c.change.
+func (c *Cluster) admitNow(ctx context.Context, w *world, a applicant) error {
+	steps, no := w.admit(a)
+	if no != nil {
+		return no.err
+	}
+	for _, s := range steps {
+		if err := c.apply(ctx, w, s); err != nil {
 			return err
 		}
-		return c.addServer(ctx, id, admission{nonvoter: s.peer.Nonvoter})
 	}
 	return nil
 }

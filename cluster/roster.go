@@ -67,7 +67,7 @@ func (c *Cluster) ChangeRoster(ctx context.Context, change kv.RosterChange) erro
 		return kv.NotApplied(kv.CodeNotFound, "no member has the id %x", change.Member.Number).Because(kv.ReasonNoMember)
 	case change.Action == kv.RosterUpdate:
 		r.PeerURLs = strings.Join(change.Member.PeerURLs, ",")
-		return c.putPeerURLs(ctx, w, r)
+		return c.admitNow(ctx, w, applicant{via: viaRosterUpdate, record: r})
 	case change.Action == kv.RosterPromote:
 		return c.promoteLearner(ctx, w, r)
 	}
@@ -75,33 +75,12 @@ func (c *Cluster) ChangeRoster(ctx context.Context, change kv.RosterChange) erro
 }
 
 func (c *Cluster) addUnstarted(ctx context.Context, w *world, m kv.ListedMember) error {
-	if len(w.members()) >= kv.MaxListedMembers {
-		return kv.NotApplied(kv.CodeConflict, "the cluster has %d members, which is the limit: remove those that never started", kv.MaxListedMembers)
-	}
-	if err := c.checkSteady(w, ""); err != nil {
-		return err
-	}
 	r := unstartedRecord(m)
-	if err := c.putPeerURLs(ctx, w, r); err != nil {
+	if err := c.admitNow(ctx, w, applicant{via: viaRosterAdd, record: r}); err != nil {
 		return err
 	}
 	c.log.Info("a member was added, and waits for its node", "server", r.ServerID, "peer_urls", r.PeerURLs, "learner", r.Learner)
 	return nil
-}
-
-// putPeerURLs stores r, unless another member has one of its peer addresses.
-func (c *Cluster) putPeerURLs(ctx context.Context, w *world, r kv.MemberRecord) error {
-	urls := r.Listed().PeerURLs
-	for _, other := range w.members() {
-		taken := append(other.Listed().PeerURLs, w.addr(other))
-		if other.ServerID != r.ServerID && slices.ContainsFunc(taken, func(url string) bool { return leadsTo(urls, addrOf(url)) }) {
-			return kv.NotApplied(kv.CodeConflict, "member %x has a peer address of %s", other.Listed().Number, r.PeerURLs).Because(kv.ReasonPeerURLExists)
-		}
-	}
-	if err := w.checkNumbers(); err != nil {
-		return err
-	}
-	return c.putRecord(ctx, r)
 }
 
 func (c *Cluster) promoteLearner(ctx context.Context, w *world, r kv.MemberRecord) error {
@@ -123,7 +102,7 @@ func (c *Cluster) removeNumber(ctx context.Context, w *world, r kv.MemberRecord)
 		return kv.NotApplied(kv.CodeConflict, "%s is the last voter; there would be no cluster left", r.ID).Because(kv.ReasonLastVoter)
 	}
 	if s.Voter && w.live(s.ID) {
-		if err := c.checkSteady(w, s.ID); err != nil {
+		if err := w.checkSteady(s.ID); err != nil {
 			return err
 		}
 	}
@@ -138,16 +117,16 @@ func (c *Cluster) removeNumber(ctx context.Context, w *world, r kv.MemberRecord)
 }
 
 // checkSteady returns an error unless gossip has seen a quorum of the voters for Config.SteadyFor. It does not count the server except.
-func (c *Cluster) checkSteady(w *world, except string) error {
+func (w *world) checkSteady(except string) error {
 	steady := 0
 	for _, s := range w.servers {
-		if s.Voter && s.ID != except && (s.ID == w.self || c.gossip.presence(s.ID) >= c.cfg.SteadyFor) {
+		if s.Voter && s.ID != except && (s.ID == w.self || w.presence[s.ID] >= w.steadyFor) {
 			steady++
 		}
 	}
 	if total, _ := w.voters(except); steady < quorum(total) {
-		return kv.NotApplied(kv.CodeConflict, "only %d of %d voters have been connected for %s; try again", steady, total, c.cfg.SteadyFor).
-			Because(kv.ReasonUnsteady)
+		return kv.NotApplied(kv.CodeConflict, "only %d of %d voters have been connected for %s; try again",
+			steady, total, w.steadyFor).Because(kv.ReasonUnsteady)
 	}
 	return nil
 }

@@ -1,8 +1,6 @@
 package cluster
 
 import (
-	"cmp"
-	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"slices"
@@ -73,33 +71,19 @@ func (c *Cluster) application() *application {
 	return &application{Token: hashToken(c.cfg.Token), Join: c.cfg.Join}
 }
 
-// checkApplication returns an error if the new node p belongs elsewhere, and tells p so.
-func (r *reconciler) checkApplication(ctx context.Context, w *world, p sighting) error {
-	id, err := r.c.askIdentity(ctx, p.target())
-	if err != nil {
-		return err
-	}
-	reason := cmp.Or(w.whyNoEtcdMember(id.EtcdMember), r.whyOtherCluster(w, p, id))
-	if reason == "" {
-		return nil
-	}
-	r.tell(ctx, p, pathRefused, refusedRequest{Reason: "this node " + reason})
-	return kv.NotApplied(kv.CodeConflict, "%s %s", id.ID, reason)
-}
-
 // whyOtherCluster returns why the new node p looks for another cluster, or "".
 //
 // Gossip has already refused founders whose token differs from the one in the cluster id. In two other cases the token
 // is no proof, and the node's addresses decide (see isListedBy). A different token proves nothing if the cluster id has
 // no token, or if the node only joins, because etcd ignores the token then. An equal token proves nothing for a founder
 // with a new name, because many clusters use the default token or a copied one.
-func (r *reconciler) whyOtherCluster(w *world, p sighting, id identity) string {
+func (w *world) whyOtherCluster(p sighting, id identity) string {
 	switch a := id.Application; {
 	case a == nil || w.isListedBy(id.RaftAddr, a.Join):
 		return ""
-	case tokenOf(w.clusterID) == "" && r.c.cfg.sharesList(id): // a restored or recovered cluster
+	case tokenOf(w.clusterID) == "" && w.sharesList(id): // a restored or recovered cluster
 		return ""
-	case a.Token != tokenOf(w.clusterID) && a.Token != hashToken(r.c.cfg.Token):
+	case a.Token != tokenOf(w.clusterID) && a.Token != w.own.Token:
 		return "has another --initial-cluster-token than the cluster, and its --initial-cluster does not list " +
 			"the cluster's members: correct the addresses in the list or the token, or add the member with etcdctl member add"
 	case p.Expect == 0 || w.hasRecordOf(id.ID):
@@ -109,10 +93,10 @@ func (r *reconciler) whyOtherCluster(w *world, p sighting, id identity) string {
 		"correct the addresses in the list, or set --initial-cluster-state=existing to join"
 }
 
-// sharesList reports whether a new node has this node's token, and each of the two lists the other.
-func (cfg *Config) sharesList(id identity) bool {
+// sharesList reports whether a new node has the leader's token, and each of the two lists the other.
+func (w *world) sharesList(id identity) bool {
 	a := id.Application
-	return a.Token == hashToken(cfg.Token) && leadsTo(cfg.Join, id.RaftAddr) && leadsTo(a.Join, cfg.RaftAddr)
+	return a.Token == w.own.Token && leadsTo(w.own.Join, id.RaftAddr) && leadsTo(a.Join, w.peers[w.self].RaftAddr)
 }
 
 // hasRecordOf reports whether a member has or had a name. An administrator may have removed the lost server.

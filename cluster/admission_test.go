@@ -1,0 +1,65 @@
+package cluster
+
+import (
+	"cmp"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/kv"
+)
+
+func TestEachWayInAsksTheSameRules(t *testing.T) {
+	node := func(via way, serverID, name, addr string) applicant {
+		id := identity{ServerID: serverID, ID: name, RaftAddr: addr}
+		return applicant{via: via, id: id, node: id.sighting(), spec: kv.MemberSpec{ID: name, RaftAddr: addr}}
+	}
+	named := func(via way, serverID, url string) applicant {
+		return applicant{via: via, record: kv.MemberRecord{ServerID: serverID, Number: 9, PeerURLs: url}}
+	}
+	build := func() *world {
+		w := testWorld("a", "b", "c")
+		w.lose("c", time.Hour)
+		w.numbers, w.records["out"] = true, kv.MemberRecord{ServerID: "out", Removed: true}
+		return w
+	}
+	for _, tt := range []struct {
+		a    applicant
+		want string
+	}{
+		{node(viaGossip, "d", "d", "d:7000"), "invite d"},
+		{node(viaJoin, "d", "d", "d:7000"), "invite d"},
+		{named(viaRosterAdd, "d", "http://d:7000"), "record d"},
+		{node(viaGossip, "d", "d", "b:7000"), "server b (name-b) has the raft address"},
+		{node(viaJoin, "d", "d", "b:7000"), "name-b (server b) has the raft address"},
+		{named(viaRosterAdd, "d", "http://b:7000"), "has a peer address"},
+		{named(viaRosterUpdate, "a", "http://b:7000"), "has a peer address"},
+		{named(viaRosterUpdate, "b", "http://b:7000"), "record b"},
+		{node(viaGossip, "d", "name-b", "d:7000"), "a live server"},
+		{node(viaJoin, "d", "name-b", "d:7000"), "a live server"},
+		{node(viaGossip, "d", "name-c", "c:7000"), "replace c by d, invite d"},
+		{node(viaJoin, "d", "name-c", "c:7000"), "replace c by d, invite d"},
+		{node(viaGossip, "out", "out", "d:7000"), "ignored"},
+		{node(viaJoin, "out", "out", "d:7000"), "invite out"},
+		{node(viaJoin, "b", "name-b", "d:7000"), "move b to d:7000"},
+		{node(viaJoin, "b", "name-b", "b:7000"), "nothing"},
+	} {
+		w := build()
+		steps, no := w.admit(tt.a)
+		got := cmp.Or(show(steps), "nothing")
+		switch {
+		case no == nil:
+		case no.err == nil:
+			got = "ignored"
+		default:
+			got = no.err.Msg
+		}
+		if got != tt.want && (no == nil || !strings.Contains(got, tt.want)) {
+			t.Errorf("%+v: got %q, want %q", tt.a, got, tt.want)
+		}
+		if !reflect.DeepEqual(w, build()) {
+			t.Errorf("%+v: admit has changed the world", tt.a)
+		}
+	}
+}

@@ -222,9 +222,9 @@ func (e *Engine) supervision() supervisor.Config {
 }
 
 // openDB makes the first encryption key the current one, checks the table files, does the recovery open, and opens the
-// database. fail is called if Badger fails later, in the background. If fail is nil, the database has no compactors
+// database. sup fails if Badger fails later, in the background. If sup is nil, the database has no compactors
 // and is only good for Tree.Load.
-func openDB(c Config, fail func(error)) (db *badger.DB, lsm *tree.Tree, err error) {
+func openDB(c Config, sup *supervisor.Supervisor) (db *badger.DB, lsm *tree.Tree, err error) {
 	if err := dbdir.Rekey(c.Dir, c.EncryptionKeys); err != nil {
 		return nil, nil, err
 	}
@@ -239,8 +239,9 @@ func openDB(c Config, fail func(error)) (db *badger.DB, lsm *tree.Tree, err erro
 		return nil, nil, err
 	}
 	lsm = &tree.Tree{CacheBytes: max(0, c.BlockCacheBytes), FilterBytes: c.IndexCacheBytes, PlainUpperLevels: c.Compression == "auto"}
-	if fail != nil {
-		o = lsm.Options(o, fail)
+	if sup != nil {
+		lsm.Affords = sup.Affords
+		o = lsm.Options(o, func(err error) { _ = sup.Fail(err) })
 	} else {
 		o.NumCompactors = 0
 	}

@@ -107,7 +107,8 @@ func (e *Engine) open() (err error) {
 	if e.supervisor, err = supervisor.New(e.supervision()); err != nil {
 		return err
 	}
-	if e.db, e.tree, err = openDB(e.cfg, func(err error) { _ = e.supervisor.Fail(err) }); err != nil {
+	e.db, e.tree, err = openDB(e.cfg, e.supervisor)
+	if err != nil {
 		return err
 	}
 	e.data = e.supervisor.Add(supervisor.DatabaseConfig{

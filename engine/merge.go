@@ -153,8 +153,8 @@ func (e *Engine) hasSpace(s tree.MergeStep, flush uint64) bool {
 	defer g.mu.Unlock()
 	kept := uint64(g.keptLocked()+g.overheadLocked())*3/2 + mergeMinBytes // an estimate, with a margin
 	meanwhile := uint64(e.cfg.MemTableBytes)                              // concurrent commits
-	if s.Level > 0 {
-		meanwhile += e.upperBytes() // and their compaction
+	if s.Level > 1 {
+		meanwhile += e.upperBytes() // and their compaction, which can't run beside a step that holds level 1
 	}
 	return e.supervisor.FitsCleanup(flush, min(s.Bytes, kept)+meanwhile)
 }

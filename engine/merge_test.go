@@ -3,9 +3,13 @@ package engine
 import (
 	"crypto/rand"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	badger "github.com/dgraph-io/badger/v2"
+
+	"github.com/settkv/sett/internal/base/files"
 	"github.com/settkv/sett/internal/storage/tree"
 	"github.com/settkv/sett/internal/testing/long"
 )
@@ -89,5 +93,47 @@ func TestGarbageThatAMergeMissesIsNoOverhead(t *testing.T) {
 	}))
 	if left := e.tree.DataBytes(); left >= mergeMinBytes && !mergeIsDue(e, 0) {
 		t.Errorf("%d MiB of garbage are left, and no merge is due", left>>20)
+	}
+}
+
+// Deletes have used up all space but the reserve. Their one table overlaps more data than the reserve could hold.
+func TestReserveIsEnoughForAnyMerge(t *testing.T) {
+	long.Test(t)
+	const keys = 900
+	var disk atomic.Int64
+	disk.Store(1 << 40)
+	e := open(t, freshDir(t), func(c *Config) {
+		c.MemTableBytes = 16 << 20
+		c.pollInterval = time.Hour // only the test merges
+		c.freeBytes = func(dir string) (uint64, error) {
+			used, err := files.DirBytes(dir)
+			return uint64(max(0, disk.Load()-int64(used))), err
+		}
+		c.tune = func(o badger.Options) badger.Options {
+			return hook(o, func(format string) {
+				if format != tree.CommitMessage {
+					return
+				}
+				if free, err := c.freeBytes(o.Dir); free == 0 && err == nil {
+					t.Error("new tables have filled the disk")
+				}
+			})
+		}
+	})
+	value := string(noise(MaxValueBytes))
+	for i := range keys {
+		commitAll(t, e, "", put(fmt.Sprintf("d%04d", i), value))
+	}
+	must(t, e.Compact(t.Context()))
+	for i := 0; i < keys; i += 10 {
+		commitAll(t, e, "", del(fmt.Sprintf("d%04d", i)))
+	}
+	const needed = keys * MaxValueBytes * 9 / 10
+	e.SetNeeded(needed)
+	must(t, e.supervisor.AwaitSpace(0)) // measures the reserve
+	disk.Add(-e.Available())
+	done, err := e.merge(t.Context(), e.hasSpace)
+	if left := e.tree.DataBytes(); !done || err != nil || left > needed+1<<20 {
+		t.Errorf("done %v, %v; the tables have %d MiB, and %d are needed", done, err, left>>20, needed>>20)
 	}
 }

@@ -163,11 +163,22 @@ func (s *Supervisor) Full() bool {
 // negative if less is free already.
 func (s *Supervisor) Available() int64 {
 	s.Full() // updates ReserveBytes if it is older than fullPeriod
+	return int64(s.freeNow()) - int64(s.cfg.StopBytes+s.reserve.Load())
+}
+
+// Affords reports whether so many bytes can be written without making the disk nearly full.
+func (s *Supervisor) Affords(bytes uint64) bool { return s.freeNow() >= s.floor()+bytes }
+
+// floor returns the free space below which the disk is nearly full.
+func (s *Supervisor) floor() uint64 { return max(s.cfg.MinFreeBytes, 3*s.reserve.Load()) }
+
+// freeNow returns the free space, or 0 if it can't be measured.
+func (s *Supervisor) freeNow() uint64 {
 	free, err := s.cfg.FreeBytes(s.cfg.Dir)
 	if err != nil {
-		free = 0
+		return 0
 	}
-	return int64(free) - int64(s.cfg.StopBytes+s.reserve.Load())
+	return free
 }
 
 // FitsCleanup reports whether there is enough free space for work that will itself free space. The work writes lasting
@@ -175,7 +186,7 @@ func (s *Supervisor) Available() int64 {
 // free space down to half of StopBytes, because otherwise a nearly full disk could never be cleaned up. The lasting
 // bytes must leave StopBytes free, or the Supervisor would fail.
 func (s *Supervisor) FitsCleanup(lasting, temporary uint64) bool {
-	free, stop := s.FreeBytes(), s.cfg.StopBytes
+	free, stop := s.freeNow(), s.cfg.StopBytes
 	return free >= stop/2+lasting+temporary && (lasting == 0 || free >= stop+lasting)
 }
 
@@ -238,7 +249,7 @@ func (s *Supervisor) measure() error {
 		s.reserve.Store(s.cfg.ReserveBytes())
 	}
 	s.measured.Store(time.Now().UnixNano())
-	floor := max(s.cfg.MinFreeBytes, 3*s.reserve.Load())
+	floor := s.floor()
 	switch {
 	case free < floor:
 		if !s.full.Swap(true) {

@@ -32,11 +32,10 @@ func (t *Tree) startCompactors(in *opened) {
 				case <-in.wake[n]:
 				}
 				t.Burst.Wait()
-				level, full := in.fullest(levels[0], levels[1])
-				if !full {
+				j, due := t.due(in, levels[0], levels[1])
+				if !due {
 					continue
 				}
-				j := job{level: level, newest: anyTable, mayMove: level >= deepLevel, mayYield: level < deepLevel}
 				if err := t.compact(j, &b); err != nil {
 					return err
 				}
@@ -44,6 +43,18 @@ func (t *Tree) startCompactors(in *opened) {
 		})
 	}
 	in.wakeCompactors()
+}
+
+// due returns the compaction of the fullest level in [first, end), if it should run. No write waits for a deep level,
+// so on a nearly full disk those levels leave the space to merges.
+func (t *Tree) due(in *opened, first, end int) (j job, due bool) {
+	level, full := in.fullest(first, end)
+	j = job{level: level, newest: anyTable, mayMove: level >= deepLevel, mayYield: level < deepLevel}
+	if level < deepLevel {
+		return j, full
+	}
+	j.proceed = func(MergeStep) bool { return t.affords(0) }
+	return j, full && t.affords(0)
 }
 
 func (in *opened) wakeCompactors() {
@@ -87,10 +98,15 @@ type job struct {
 	mayYield bool
 	// inPlace makes the job rewrite a table of the next level that is not tidy, and take nothing from its own level.
 	inPlace bool
+	// proceed, if not nil, is asked between two slices, and may end the job.
+	proceed func(MergeStep) bool
 }
 
 // compaction merges the upper tables with the lower ones, which are those of the next level with the same keys.
-type compaction struct{ upper, lower []*sst.Table }
+type compaction struct {
+	upper, lower []*sst.Table
+	keys         span // of a slice
+}
 
 // choose returns the compaction for j: all of level 0, or the table that overlaps the fewest of the next level. It has no
 // tables if there is nothing to do. It stays valid while the caller holds the levels.
@@ -103,12 +119,12 @@ func (in *opened) choose(j job) (c compaction) {
 		return c
 	}
 	if j.level == 0 {
-		return compaction{upper, overlapping(lower, upper)}
+		return compaction{upper: upper, lower: overlapping(lower, upper)}
 	}
 	for i, t := range upper {
 		below := overlapping(lower, upper[i:i+1])
 		if t.ID() <= j.newest && (c.upper == nil || len(below) < len(c.lower) || len(below) == len(c.lower) && t.ID() < c.upper[0].ID()) {
-			c = compaction{upper[i : i+1], below}
+			c = compaction{upper: upper[i : i+1], lower: below}
 		}
 	}
 	return c
@@ -162,11 +178,30 @@ func (t *Tree) compact(j job, b *table.Builder) (err error) {
 	in := t.open.Load()
 	j.level = in.hold(j)
 	defer in.release(j.level)
-	c, out := in.choose(j), output{tree: t, in: in, level: j.level + 1}
-	if len(c.upper)+len(c.lower) == 0 {
+	c := in.choose(j)
+	if len(c.tables()) == 0 {
 		return nil
 	}
 	in.options.Logger.Debugf(CompactionMessage, len(c.upper), j.level, len(c.lower))
+	for {
+		c, err = t.compactSlice(in, j, c, b)
+		if err != nil {
+			return t.failed(fmt.Errorf("a compaction was stopped: %w", err))
+		}
+		if len(c.lower) == 0 || j.proceed != nil && !j.proceed(in.step(j.level, c)) {
+			in.wakeCompactors()
+			return nil
+		}
+	}
+}
+
+// compactSlice runs the first slice of c, and returns the rest.
+func (t *Tree) compactSlice(in *opened, j job, c compaction, b *table.Builder) (rest compaction, err error) {
+	out := output{tree: t, in: in, level: j.level + 1}
+	c, rest, err = out.nextSlice(c)
+	if err != nil {
+		return rest, err
+	}
 	if len(c.lower) == 0 && (j.mayMove || in.isTidy(c.upper[0])) && c.upper[0].CompressionType() == out.compression() {
 		out.tables, out.tidy = c.upper, []bool{in.isTidy(c.upper[0])}
 		c.upper[0].IncrRef()
@@ -179,11 +214,7 @@ func (t *Tree) compact(j job, b *table.Builder) (err error) {
 	if err == nil {
 		err = out.replace(c)
 	}
-	if err != nil {
-		return t.failed(fmt.Errorf("a compaction was stopped: %w", err))
-	}
-	in.wakeCompactors()
-	return nil
+	return rest, err
 }
 
 // merge writes the entries of c, except those of the tables that it spares and removes from c.
@@ -192,21 +223,26 @@ func (o *output) merge(c *compaction, b *table.Builder) (err error) {
 	// Check whether a deeper level has keys in the range of c. It can't gain any later, because keys only move down and
 	// the levels of c are held. Checking from the top down also finds keys that another compaction is moving.
 	o.lowest = !slices.ContainsFunc(o.in.levels[o.level+1:], func(l *treeLevel) bool {
-		return len(overlapping(l.List(), slices.Concat(c.upper, c.lower))) > 0
+		return len(overlapping(l.List(), c.tables())) > 0
 	})
 	// The scan doesn't report its error to the Tree. compact does that, after the files are no longer written.
 	scan := &table.Scan{Reader: o.in.reader}
 	o.spared = o.in.spare(c, scan)
 	from := c.entries(scan)
 	defer from.Close()
-	from.Seek(y.KeyWithTs([]byte{0}, math.MaxUint64))
-	err = o.write(from, b)
+	err = o.write(c.keys.of(from), b)
 	return cmp.Or(scan.Err, err)
 }
 
 // replace puts the tables in place of those of c.
 func (o *output) replace(c compaction) error {
-	if err := o.commit(slices.Concat(c.upper, c.lower)); err != nil {
+	if c.keys.to != nil { // later slices need the upper tables
+		c.upper = nil
+	}
+	if len(o.tables)+len(c.tables()) == 0 {
+		return nil
+	}
+	if err := o.commit(c.tables()); err != nil {
 		return err
 	}
 	// Reads go from the top down, so the lower level must have the keys before the upper one loses them.
@@ -219,7 +255,7 @@ func (o *output) replace(c compaction) error {
 
 // entries returns an iterator that merges the tables of c, and verifies each block as it reads it.
 func (c compaction) entries(scan *table.Scan) y.Iterator {
-	for _, pinned := range slices.Concat(c.upper, c.lower) {
+	for _, pinned := range c.tables() {
 		pinned.IncrRef()
 	}
 	var sources []y.Iterator // newest first

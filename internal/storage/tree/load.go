@@ -36,7 +36,7 @@ const (
 func (t *Tree) Load(backup io.ReadCloser) error {
 	defer backup.Close()
 	in := t.open.Load()
-	// The upper levels may be plain. A compaction would unpack compressed tables there, beyond the space that it reserves.
+	// The upper levels may be plain, so the first compaction would unpack compressed tables there.
 	l := &loader{out: output{tree: t, in: in, level: deepLevel}}
 	defer l.builder.Abandon()
 	if err := l.out.prepare(&l.builder, in.options.Compression); err != nil {

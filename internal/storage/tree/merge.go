@@ -9,11 +9,11 @@ import (
 	"github.com/settkv/sett/internal/storage/table"
 )
 
-// MergeStep describes a step of Merge. The step rewrites level 0, or one table of another level, together with the
-// overlapping tables of the next level. The last steps rewrite single tables of the last level.
+// MergeStep describes a step of Merge. The step rewrites level 0, or one table of another level, together with
+// a slice of the overlapping tables below. The last steps rewrite single tables of the last level.
 type MergeStep struct {
 	Level int    // of the tree, 0 is the newest
-	Bytes uint64 // read, and at most written
+	Bytes uint64 // the free space that it needs
 }
 
 // Merge merges the tables that the database has at the beginning down to the last level, which drops replaced and deleted
@@ -50,7 +50,12 @@ func (t *Tree) Compactions() uint64 { return t.compactions.Load() }
 func (t *Tree) steps(j job, next func(MergeStep) bool) (done bool, err error) {
 	in := t.open.Load()
 	var b table.Builder
-	for {
+	stopped := false
+	j.proceed = func(s MergeStep) bool {
+		stopped = !next(s)
+		return !stopped
+	}
+	for !stopped {
 		c := in.choose(j)
 		own := c.upper
 		if j.inPlace {
@@ -59,17 +64,14 @@ func (t *Tree) steps(j job, next func(MergeStep) bool) (done bool, err error) {
 		if !slices.ContainsFunc(own, func(tb *sst.Table) bool { return tb.ID() <= j.newest }) {
 			return true, nil
 		}
-		step := MergeStep{Level: j.level}
-		for _, tb := range slices.Concat(c.upper, c.lower) {
-			step.Bytes += tb.EstimatedSize()
-		}
-		if !next(step) {
+		if !next(in.step(j.level, c)) {
 			return false, nil
 		}
 		if err := t.compact(j, &b); err != nil {
 			return false, err
 		}
 	}
+	return false, nil
 }
 
 // newestID returns the highest id of a table in the levels, or 0 if they are empty.

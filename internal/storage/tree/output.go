@@ -23,6 +23,8 @@ type output struct {
 	lowest bool
 	// spared has the tables of the level that stay, and that the output has not passed yet.
 	spared []*sst.Table
+	// packed is the weakest compression that the tables may have.
+	packed options.CompressionType
 
 	tables []*sst.Table
 	tidy   []bool // for each table
@@ -84,9 +86,9 @@ func (o *output) prepare(b *table.Builder, compression options.CompressionType) 
 
 func (o *output) compression() options.CompressionType {
 	if o.tree.PlainUpperLevels && o.level < deepLevel {
-		return options.None
+		return o.packed
 	}
-	return o.in.options.Compression
+	return max(o.packed, o.in.options.Compression)
 }
 
 func (o *output) add(b *table.Builder, key []byte, v y.ValueStruct) (err error) {

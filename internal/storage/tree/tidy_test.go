@@ -25,9 +25,23 @@ type growing struct {
 
 func newGrowing(t *testing.T) *growing {
 	t.Helper()
-	db, tree, _ := openManaged(t, badgertest.Options(t.TempDir()).WithMaxTableSize(16<<10).WithValueThreshold(1<<10).WithBlockSize(1<<10).WithNumMemtables(20))
-	t.Cleanup(func() { _ = db.Close() })
-	return &growing{t: t, db: db, tree: tree}
+	return growingWith(t, tinyTables(t))
+}
+
+func growingWith(t *testing.T, opt badger.Options) *growing {
+	t.Helper()
+	g := &growing{t: t}
+	g.open(opt)
+	t.Cleanup(func() { _ = g.db.Close() })
+	return g
+}
+
+func (g *growing) open(opt badger.Options) { g.db, g.tree, _ = openManaged(g.t, opt) }
+
+func (g *growing) flush() {
+	awaitFlushes(g.t, g.tree)
+	g.tree.Flush()
+	awaitFlushes(g.t, g.tree)
 }
 
 func (g *growing) set(k int, v []byte) {
@@ -47,8 +61,7 @@ func (g *growing) grow(n int) {
 func (g *growing) merge() {
 	g.set(0, badgertest.Value(int(g.ts)))
 	g.grow(1)
-	g.tree.Flush()
-	awaitFlushes(g.t, g.tree)
+	g.flush()
 	_, err := g.tree.Merge(func(MergeStep) bool { return true })
 	check.Must(g.t, err)
 }

@@ -30,6 +30,10 @@ const (
 	MaxMemTableBytes = 128 << 20
 )
 
+// AscendingSpace is the first byte of keys for big values. Such a value is written to a table only once if its key
+// comes after all stored keys with the same first two bytes. In any other order the keys work like all others.
+const AscendingSpace = 'p'
+
 // Config configures an Engine. A zero value means the default given here. The defaults fit a container of 512 MiB.
 // Sizes are in bytes.
 type Config struct {
@@ -240,7 +244,7 @@ func openDB(c Config, sup *supervisor.Supervisor) (db *badger.DB, lsm *tree.Tree
 	}
 	lsm = &tree.Tree{CacheBytes: max(0, c.BlockCacheBytes), FilterBytes: c.IndexCacheBytes, PlainUpperLevels: c.Compression == "auto"}
 	if sup != nil {
-		lsm.Affords = sup.Affords
+		lsm.Affords, lsm.SeriesSpace = sup.Affords, AscendingSpace
 		o = lsm.Options(o, func(err error) { _ = sup.Fail(err) })
 	} else {
 		o.NumCompactors = 0

@@ -37,7 +37,7 @@ const (
 	SpaceLeases       = 'l'
 	spaceAttached     = 'm'
 	SpaceResults      = 'o'
-	SpacePieces       = 'p'
+	SpacePieces       = engine.AscendingSpace
 	SpaceMetadata     = 's'
 	SpaceResultTimes  = 't'
 	SpaceResultShares = 'u'

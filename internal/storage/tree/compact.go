@@ -220,8 +220,9 @@ func (t *Tree) compactSlice(in *opened, j job, c compaction, b *table.Builder) (
 // merge writes the entries of c, except those of the tables that it spares and removes from c.
 func (o *output) merge(c *compaction, b *table.Builder) (err error) {
 	defer dbdir.CatchPanic(&err)
-	// Check whether a deeper level has keys in the range of c. It can't gain any later, because keys only move down and
-	// the levels of c are held. Checking from the top down also finds keys that another compaction is moving.
+	// Check whether a deeper level has keys in the range of c. It can't gain a key of c later, because keys only move
+	// down, the levels of c are held, and no table has the keys of a tail. Checking from the top down also finds keys
+	// that another compaction is moving.
 	o.lowest = !slices.ContainsFunc(o.in.levels[o.level+1:], func(l *treeLevel) bool {
 		return len(overlapping(l.List(), c.tables())) > 0
 	})
@@ -242,7 +243,7 @@ func (o *output) replace(c compaction) error {
 	if len(o.tables)+len(c.tables()) == 0 {
 		return nil
 	}
-	if err := o.commit(c.tables()); err != nil {
+	if err := o.in.commit(c.tables(), o); err != nil {
 		return err
 	}
 	// Reads go from the top down, so the lower level must have the keys before the upper one loses them.

@@ -40,18 +40,27 @@ func (t *Tree) NewCursor(ts uint64, reverse bool) *Cursor {
 		add(m.NewUniIterator(reverse))
 		m.DecrRef()
 	}
-	for i, l := range in.levels {
-		tables := l.Pin(nil, allTables)
-		if i > 0 && len(tables) > 0 {
-			add(c.scan.Iterator(tables))
-			continue
-		}
-		for n := range slices.Backward(tables) {
-			add(c.scan.Iterator(tables[n : n+1]))
-		}
+	for _, it := range in.runs(&c.scan) {
+		add(it)
 	}
 	c.queue = make([]*source, 0, len(c.sources))
 	return c
+}
+
+// runs returns an iterator for each table of level 0 and for each other level, newest first. Each must be closed.
+func (in *opened) runs(scan *table.Scan) []y.Iterator {
+	runs := make([]y.Iterator, 0, len(in.levels))
+	for i, l := range in.levels {
+		tables := l.Pin(nil, allTables)
+		if i > 0 && len(tables) > 0 {
+			runs = append(runs, scan.Iterator(tables))
+			continue
+		}
+		for n := range slices.Backward(tables) {
+			runs = append(runs, scan.Iterator(tables[n:n+1]))
+		}
+	}
+	return runs
 }
 
 // order compares two keys with timestamps in the order of the scan.

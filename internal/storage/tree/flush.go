@@ -49,13 +49,13 @@ func (t *Tree) takeOverFlushes(in *opened) {
 	in.db.TakeOverFlushes(func(task badgerhook.FlushTask) error {
 		err := t.flush(in, task, &b)
 		if err != nil {
-			t.fail(fmt.Errorf("write a memtable: %w", err))
+			_ = t.failed(fmt.Errorf("write a memtable: %w", err))
 		}
 		return err
 	}, in.wakeCompactors)
 }
 
-// flush writes a memtable as a table of level 0.
+// flush writes a memtable as a table of level 0, and its tails as tables of deepLevel.
 func (t *Tree) flush(in *opened, task badgerhook.FlushTask, b *table.Builder) error {
 	if task.Memtable.Empty() {
 		return nil
@@ -71,15 +71,29 @@ func (t *Tree) flush(in *opened, task badgerhook.FlushTask, b *table.Builder) er
 	if err := in.db.StoreHead(task); err != nil {
 		return err
 	}
-	from, out := task.Memtable.NewUniIterator(false), output{tree: t, in: in}
+	tails, err := t.tails(in, task.Memtable)
+	if err != nil {
+		return err
+	}
+	from := task.Memtable.NewUniIterator(false)
 	defer from.Close()
-	from.Rewind()
-	if err := out.write(from, b); err != nil {
+	out := &output{tree: t, in: in, flushes: true}
+	deep := &output{tree: t, in: in, flushes: true, level: deepLevel, lowest: true}
+	for _, tail := range tails {
+		if err := deep.write(tail.of(from), b); err != nil {
+			return err
+		}
+	}
+	if err := out.write(without(from, tails), b); err != nil {
 		return err
 	}
-	if err := out.commit(nil); err != nil {
+	if err := in.commit(nil, out, deep); err != nil { // in one change, so that no transaction is divided
 		return err
 	}
+	if err := in.levels[deepLevel].Replace(nil, deep.tables); err != nil {
+		return err
+	}
+	table.Unpin(deep.tables)
 	for !in.levels[0].TryAdd(out.tables[0]) { // only with Badger's limit on level 0, which BaseOptions turns off
 		<-time.After(10 * time.Millisecond)
 	}

@@ -124,7 +124,7 @@ func (l *loader) endLevel() error {
 	if err := files.Sync(full.in.options.Dir); err != nil {
 		return err
 	}
-	return full.commit(nil)
+	return full.in.commit(nil, &full)
 }
 
 func (l *loader) finish() error {

@@ -19,6 +19,8 @@ type output struct {
 	tree  *Tree
 	in    *opened
 	level int // that gets the tables
+	// flushes says that the entries come from a memtable. Each call of write then makes one table.
+	flushes bool
 	// lowest says that no deeper level has these keys, so that deletions can be left out too.
 	lowest bool
 	// spared has the tables of the level that stay, and that the output has not passed yet.
@@ -34,8 +36,8 @@ type output struct {
 	garbage bool
 }
 
-// write copies the entries of from, which is at its first one, and makes the tables durable. Level 0 gets one table, so
-// that a transaction is never divided. On other levels all versions of a key are in one table.
+// write copies the entries of from, which is at its first one, and makes the tables durable. All versions of a key
+// are in one table.
 func (o *output) write(from y.Iterator, b *table.Builder) (err error) {
 	if err := o.prepare(b, o.compression()); err != nil {
 		return err
@@ -48,12 +50,12 @@ func (o *output) write(from y.Iterator, b *table.Builder) (err error) {
 		key, v := from.Key(), from.Value()
 		older := y.SameKey(key, last)
 		if !older {
-			last, hidden = append(last[:0], key...), false
-			if (o.passes(key) || o.level > 0 && b.Size() >= o.in.options.MaxTableSize) && b.Begun() {
+			if o.divides(last, key, b.Size()) && b.Begun() {
 				if err := o.endTable(b); err != nil {
 					return err
 				}
 			}
+			last, hidden = append(last[:0], key...), false
 		}
 		drop := hidden
 		if y.ParseTs(key) <= unseen {
@@ -72,6 +74,15 @@ func (o *output) write(from y.Iterator, b *table.Builder) (err error) {
 		err = o.endTable(b)
 	}
 	return errors.Join(err, files.Sync(o.in.options.Dir))
+}
+
+// divides reports whether a table of the given size must end between two neighbouring keys.
+func (o *output) divides(last, key []byte, size int64) bool {
+	if o.flushes {
+		return false
+	}
+	crosses := o.tree.region(y.ParseKey(last)) != o.tree.region(y.ParseKey(key))
+	return o.passes(key) || crosses || size >= o.in.options.MaxTableSize
 }
 
 // prepare sets the options of the next tables of b.
@@ -121,7 +132,7 @@ func (o *output) endTable(b *table.Builder) error {
 // pace is called after each chunk. It syncs the chunk, because a sync of the Raft log would otherwise wait behind a
 // whole table. While level 0 is filling up, it skips the sync.
 func (o *output) pace(file *os.File) error {
-	if o.level > 0 {
+	if !o.flushes {
 		o.tree.Burst.Wait()
 	}
 	if o.in.levels[0].Count() > o.in.options.NumLevelZeroTables+1 {
@@ -130,34 +141,32 @@ func (o *output) pace(file *os.File) error {
 	return file.Sync()
 }
 
-// commit puts the tables into the manifest, in place of the replaced ones. A moved table is both.
+// commit puts the tables of the outputs into the manifest, in place of the replaced ones. A moved table is both.
 //
 // Invariant (first error is final): after an error the last change of the manifest may be incomplete. The next start
 // ignores an incomplete change only at the end of the manifest, so nothing is appended to it.
-func (o *output) commit(replaced []*sst.Table) error {
+func (in *opened) commit(replaced []*sst.Table, outputs ...*output) error {
+	in.changing.Lock()
+	defer in.changing.Unlock()
 	var changes []*pb.ManifestChange
 	for _, t := range replaced {
 		changes = append(changes, &pb.ManifestChange{Op: pb.ManifestChange_DELETE, Id: t.ID()})
+		delete(in.tidy, t.ID())
 	}
-	for _, t := range o.tables {
-		changes = append(changes, &pb.ManifestChange{
-			Op: pb.ManifestChange_CREATE, Id: t.ID(), Level: uint32(o.level),
-			KeyId: t.KeyID(), EncryptionAlgo: pb.EncryptionAlgo_aes, Compression: uint32(t.CompressionType()),
-		})
+	for _, o := range outputs {
+		for i, t := range o.tables {
+			changes = append(changes, &pb.ManifestChange{
+				Op: pb.ManifestChange_CREATE, Id: t.ID(), Level: uint32(o.level),
+				KeyId: t.KeyID(), EncryptionAlgo: pb.EncryptionAlgo_aes, Compression: uint32(t.CompressionType()),
+			})
+			in.tidy[t.ID()] = o.tidy[i]
+		}
 	}
-	o.in.changing.Lock()
-	defer o.in.changing.Unlock()
-	for _, t := range replaced {
-		delete(o.in.tidy, t.ID())
+	if in.manifestErr == nil {
+		in.options.Logger.Debugf(CommitMessage, len(outputs[0].tables), outputs[0].level, len(replaced))
+		in.manifestErr = in.db.ChangeManifest(changes)
 	}
-	for i, t := range o.tables {
-		o.in.tidy[t.ID()] = o.tidy[i]
-	}
-	if o.in.manifestErr == nil {
-		o.in.options.Logger.Debugf(CommitMessage, len(o.tables), o.level, len(replaced))
-		o.in.manifestErr = o.in.db.ChangeManifest(changes)
-	}
-	return o.in.manifestErr
+	return in.manifestErr
 }
 
 // The debug messages of flushes and compactions. Tests inject faults at them.

@@ -34,3 +34,29 @@ type bounded struct {
 func (b *bounded) Valid() bool {
 	return b.Iterator.Valid() && bytes.Compare(y.ParseKey(b.Key()), b.to) < 0
 }
+
+// without moves it to its first entry outside the spans, and returns an iterator that skips them. The spans must be in
+// order, and have both bounds.
+func without(it y.Iterator, spans []span) y.Iterator {
+	s := &skipping{it, spans}
+	it.Rewind()
+	s.skip()
+	return s
+}
+
+type skipping struct {
+	y.Iterator
+	ahead []span
+}
+
+func (s *skipping) Next() {
+	s.Iterator.Next()
+	s.skip()
+}
+
+func (s *skipping) skip() {
+	for len(s.ahead) > 0 && s.Valid() && bytes.Compare(y.ParseKey(s.Key()), s.ahead[0].from) >= 0 {
+		s.Seek(newestOf(s.ahead[0].to))
+		s.ahead = s.ahead[1:]
+	}
+}

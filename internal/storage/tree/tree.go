@@ -42,6 +42,9 @@ type Tree struct {
 	// PlainUpperLevels turns compression off for the tables of levels 0 and 1. They are few, but are written and read
 	// most.
 	PlainUpperLevels bool
+	// SeriesSpace, if not 0, is the first byte of keys that mostly ascend, and are then written once (see series.go).
+	// It must be below 0xff, and be set before the first write.
+	SeriesSpace byte
 	// Affords reports whether so many bytes can be written without making the disk nearly full. nil means yes. It must
 	// be set before Attach.
 	Affords func(bytes uint64) bool

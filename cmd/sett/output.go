@@ -3,17 +3,11 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"io"
-	"os"
 	"slices"
 	"strings"
 	"text/tabwriter"
-	"time"
-	"unicode/utf8"
 
-	"github.com/schollz/progressbar/v3"
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"github.com/settkv/sett/backup/target"
 	"github.com/settkv/sett/client"
@@ -141,116 +135,6 @@ func (c *printer) warn(warnings []string) {
 	for _, w := range warnings {
 		fmt.Fprintln(c.app.err, c.fit("sett: warning: "+advice.OneLine(w)))
 	}
-}
-
-// terminalWidth is the number of characters in a line for a terminal.
-const terminalWidth = 100
-
-// width returns the number of characters in a line of output, or 0 if the output is not fitted to a terminal.
-func (c *printer) width() int {
-	if !isTerminal(c.app.out) || c.wide || c.output == outputRaw {
-		return 0
-	}
-	return terminalWidth
-}
-
-// fit wraps a line if the output is for a terminal.
-func (c *printer) fit(line string) string {
-	if c.width() == 0 {
-		return line
-	}
-	return wrap(line, terminalWidth)
-}
-
-// wrap breaks text at blanks into lines of at most width characters, and indents all but the first. It does not break words.
-func wrap(text string, width int) string {
-	var b strings.Builder
-	column := 0
-	for _, word := range strings.Fields(text) {
-		size := utf8.RuneCountInString(word)
-		switch {
-		case column == 0:
-		case column+1+size > width:
-			b.WriteString("\n  ")
-			column = 2
-		default:
-			b.WriteByte(' ')
-			column++
-		}
-		b.WriteString(word)
-		column += size
-	}
-	return b.String()
-}
-
-// progress returns a writer that counts its bytes and shows them in a progress bar on standard
-// error, if that is a terminal. size is the expected number of bytes, or -1 if unknown. done
-// removes the bar.
-func (a *app) progress(what string, size int64) (w io.Writer, done func()) {
-	if !isTerminal(a.err) {
-		return io.Discard, func() {}
-	}
-	bar := a.bytesBar(what, size)
-	return bar, func() { _ = bar.Finish() } // an error affects only the display
-}
-
-// bytesBar returns a bar that counts bytes. size is -1 if it is unknown.
-func (a *app) bytesBar(what string, size int64) *progressbar.ProgressBar {
-	return a.progressBar(what, size, progressbar.OptionShowBytes(true))
-}
-
-// keysBar returns a bar that counts keys. total is -1 if it is unknown.
-func (a *app) keysBar(total int64) *progressbar.ProgressBar {
-	return a.progressBar("keys", total, progressbar.OptionShowBytes(false))
-}
-
-// progressBar returns a bar on standard error, or an invisible one if that is no terminal. unit says how it shows its number.
-func (a *app) progressBar(what string, size int64, unit progressbar.Option) *progressbar.ProgressBar {
-	w := io.Discard
-	if isTerminal(a.err) {
-		w = a.err
-	}
-	return progressbar.NewOptions64(size, unit,
-		progressbar.OptionSetWriter(w),
-		progressbar.OptionShowCount(),
-		progressbar.OptionShowTotalBytes(size >= 0),
-		progressbar.OptionSetDescription(what),
-		progressbar.OptionThrottle(100*time.Millisecond),
-		progressbar.OptionSetSpinnerChangeInterval(0), // the library's timer reads the bar without its lock
-		progressbar.OptionClearOnFinish(),
-	)
-}
-
-// isTerminal reports whether a reader or a writer is a terminal.
-func isTerminal(stream any) bool {
-	f, ok := stream.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd()))
-}
-
-// readHidden reads a line from a terminal without showing it. In raw mode Ctrl+C is input, so the echo always returns.
-func readHidden(in io.Reader) (string, error) {
-	f, _ := in.(*os.File)
-	state, err := term.MakeRaw(int(f.Fd()))
-	if err != nil {
-		return "", err
-	}
-	defer func() { _ = term.Restore(int(f.Fd()), state) }() // it fails only if the terminal is gone
-	line, err := term.NewTerminal(struct {
-		io.Reader
-		io.Writer
-	}{f, io.Discard}, "").ReadPassword("")
-	if err != nil {
-		return "", fmt.Errorf("no password was typed: %w", err)
-	}
-	return line, nil
-}
-
-// screenLines returns the height of a terminal, or 0 if w is none.
-func screenLines(w io.Writer) (lines int) {
-	if f, ok := w.(*os.File); ok {
-		_, lines, _ = term.GetSize(int(f.Fd()))
-	}
-	return lines
 }
 
 // warnOf prints each warning that is not empty to standard error.

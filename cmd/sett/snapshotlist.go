@@ -1,0 +1,82 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/cli/backups"
+	"github.com/settkv/sett/internal/storage/archive"
+)
+
+func (a *app) snapshotListCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "list [DIR]",
+		Aliases: []string{"ls"},
+		Short:   "List the backups in a directory or bucket, and their chains",
+		Long: `List the backups in DIR, oldest first. DIR may be an address s3://BUCKET/PREFIX. The
+default is SETT_BACKUP_TARGET, or else the current directory.
+
+CONTINUES names the file that a restore needs before an incremental backup. The command
+reads only the first header of each file; sett snapshot verify checks the content. For a
+backup-target it also says which moments can be restored.`,
+		Args: cobra.MaximumNArgs(1),
+	}
+	out := a.outputFlag(cmd)
+	secrets := addSecretFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		address := cmp.Or(strings.Join(args, ""), strings.TrimSpace(a.getenv("SETT_BACKUP_TARGET")), ".")
+		address, err := input.Path(address)
+		if err != nil {
+			return err
+		}
+		if info := backups.Stat(address); address == input.Stdin && info == nil || info != nil && !info.IsDir() {
+			return usagef("%s is not a directory; sett snapshot inspect describes one backup", backups.Printable(address))
+		}
+		secret, err := secrets.secret()
+		if err != nil {
+			return err
+		}
+		list, err := backups.List(cmd.Context(), address, secret)
+		if err != nil {
+			return err
+		}
+		spans, err := backups.Spans(cmd.Context(), address, secret)
+		if err != nil {
+			a.warnOf("not all chains could be followed: " + err.Error())
+		}
+		return out.printBackups(list, spans)
+	}
+	return cmd
+}
+
+func (c *printer) printBackups(list []*backups.Listed, spans []archive.Span) error {
+	table := [][]string{{"NAME", "KIND", "CREATED", "REVISION", "BYTES", "CLUSTER", "CONTINUES"}}
+	for _, b := range list {
+		var created, revision string
+		if b.Revision != 0 {
+			created, revision = b.CreatedAt.Format(time.RFC3339), fmt.Sprint(b.Revision)
+		}
+		continues := backups.Printable(b.Continues)
+		switch {
+		case b.Kind == backups.KindEncrypted:
+			continues = "(needs its --pass-file or --key-file)"
+		case b.Kind == backups.KindUnreadable:
+			continues = "(" + backups.Printable(b.Error) + ")"
+		case !b.Restorable:
+			continues = fmt.Sprintf("(missing: a chain up to revision %d)", b.BaseRevision)
+		}
+		table = append(table, []string{backups.Printable(b.Name), b.Kind, created, revision, fmt.Sprint(b.FileBytes), backups.Printable(b.ClusterID), continues})
+	}
+	if c.output != outputJSON {
+		defer c.app.printSpans(spans)
+	}
+	return c.printTable(struct {
+		Backups []*backups.Listed `json:"backups"`
+		Spans   []archive.Span    `json:"spans,omitzero"`
+	}{list, spans}, table)
+}

@@ -26,25 +26,28 @@ func unknownMember(id string) error {
 	return kv.NotApplied(kv.CodeNotFound, "unknown member %q; `sett members` lists them", id)
 }
 
-type conditionKey struct{}
-
-// WithCondition returns a context that attaches check to a membership change. If check returns an error, the change
-// fails with it. check runs just before the change starts, which can be minutes after the request.
-func WithCondition(ctx context.Context, check func(context.Context) error) context.Context {
-	return context.WithValue(ctx, conditionKey{}, check)
+// Admin changes the members for one caller.
+type Admin struct {
+	c       *Cluster
+	allowed func(context.Context) error
 }
+
+// Admin returns the changes of a caller whose permission allowed checks. If allowed returns an error, the change fails
+// with that error. allowed runs just before the change starts, which can be minutes after the request.
+func (c *Cluster) Admin(allowed func(context.Context) error) Admin { return Admin{c, allowed} }
 
 // lockChange waits until no other membership change runs on this node, and then returns
 // committedWorld. The caller must call unlockChange if err is nil.
-func (c *Cluster) lockChange(ctx context.Context) (w *world, err error) {
+func (a Admin) lockChange(ctx context.Context) (w *world, err error) {
+	c := a.c
 	select {
 	case c.change <- struct{}{}:
 	case <-ctx.Done():
 		return nil, kv.NotApplied(kv.CodeTimeout, "another membership change is in progress; try again")
 	}
 	w, err = c.committedWorld(ctx)
-	if check, ok := ctx.Value(conditionKey{}).(func(context.Context) error); ok && err == nil {
-		err = check(ctx)
+	if err == nil {
+		err = a.allowed(ctx)
 	}
 	if err != nil {
 		<-c.change
@@ -63,11 +66,12 @@ func (c *Cluster) unlockChange() {
 // or the node's own configuration makes it a permanent nonvoter. If the node is already a
 // member, added is false and at most its address changes. AddMember also adds a node again
 // that was removed.
-func (c *Cluster) AddMember(ctx context.Context, spec kv.MemberSpec) (m kv.Member, added bool, err error) {
+func (a Admin) AddMember(ctx context.Context, spec kv.MemberSpec) (m kv.Member, added bool, err error) {
+	c := a.c
 	if spec.ID == "" || spec.RaftAddr == "" || spec.HTTPAddr == "" {
 		return m, false, kv.NotApplied(kv.CodeInvalidArgument, "id, raft_addr and http_addr are required")
 	}
-	w, err := c.lockChange(ctx)
+	w, err := a.lockChange(ctx)
 	if err != nil {
 		return m, false, err
 	}
@@ -84,13 +88,6 @@ func (c *Cluster) AddMember(ctx context.Context, spec kv.MemberSpec) (m kv.Membe
 	return m, !wasMember, err
 }
 
-// probe makes the leader contact all servers now. Otherwise an idle leader does that only with its next heartbeats.
-func (c *Cluster) probe() {
-	if p, ok := c.cfg.Consensus.(interface{ Probe() }); ok {
-		p.Probe()
-	}
-}
-
 // lockRemoval is lockChange for a removal or a demotion of the server with the name or server id id.
 //
 // Invariant (quorum guard): the change must leave a quorum of live voters. Here a voter
@@ -98,11 +95,12 @@ func (c *Cluster) probe() {
 // Otherwise a voter that died a second ago would count, and the change could cost the
 // quorum. lockRemoval retries the check until every voter had time to respond. A new leader
 // waits longer, because it may have to connect to the voters first.
-func (c *Cluster) lockRemoval(ctx context.Context, id string, force bool) (*world, error) {
+func (a Admin) lockRemoval(ctx context.Context, id string, force bool) (*world, error) {
+	c := a.c
 	asked := time.Now()
-	c.probe()
+	c.consensus.Probe()
 	for {
-		w, err := c.lockChange(ctx)
+		w, err := a.lockChange(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -125,8 +123,9 @@ func (c *Cluster) lockRemoval(ctx context.Context, id string, force bool) (*worl
 // retried. It fails with kv.ErrNotFound if no member ever had that id. A leader that
 // removes itself transfers leadership first, and fails with kv.ErrNoLeader: the new leader must be asked.
 // Without force RemoveMember refuses a removal that would leave no quorum of live voters.
-func (c *Cluster) RemoveMember(ctx context.Context, id string, force bool) error {
-	w, err := c.lockRemoval(ctx, id, force)
+func (a Admin) RemoveMember(ctx context.Context, id string, force bool) error {
+	c := a.c
+	w, err := a.lockRemoval(ctx, id, force)
 	if err != nil {
 		return err
 	}
@@ -189,9 +188,10 @@ func (c *Cluster) prepareRemoval(ctx context.Context, w *world, s kv.Server, for
 
 // Promote makes a nonvoter a voter; leader only. It waits until the server has caught up,
 // or until ctx ends.
-func (c *Cluster) Promote(ctx context.Context, id string) (kv.Member, error) {
+func (a Admin) Promote(ctx context.Context, id string) (kv.Member, error) {
+	c := a.c
 	for {
-		serverID, done, err := c.promote(ctx, id)
+		serverID, done, err := a.promote(ctx, id)
 		if err != nil {
 			return kv.Member{}, err
 		}
@@ -205,8 +205,9 @@ func (c *Cluster) Promote(ctx context.Context, id string) (kv.Member, error) {
 }
 
 // promote makes the server with the name or server id id a voter, if it has caught up.
-func (c *Cluster) promote(ctx context.Context, id string) (serverID string, done bool, err error) {
-	w, err := c.lockChange(ctx)
+func (a Admin) promote(ctx context.Context, id string) (serverID string, done bool, err error) {
+	c := a.c
+	w, err := a.lockChange(ctx)
 	if err != nil {
 		return "", false, err
 	}
@@ -251,8 +252,9 @@ func (c *Cluster) recordNonvoter(ctx context.Context, w *world, serverID string,
 
 // Demote makes a voter a permanent nonvoter; leader only. As with RemoveMember, the quorum
 // guard may reject it. To demote itself, the leader transfers leadership; the caller retries on the new leader.
-func (c *Cluster) Demote(ctx context.Context, id string, force bool) (kv.Member, error) {
-	w, err := c.lockRemoval(ctx, id, force)
+func (a Admin) Demote(ctx context.Context, id string, force bool) (kv.Member, error) {
+	c := a.c
+	w, err := a.lockRemoval(ctx, id, force)
 	if err != nil {
 		return kv.Member{}, err
 	}

@@ -250,3 +250,32 @@ func TestFreshlyDeadVoterIsNotLive(t *testing.T) {
 		t.Errorf("with all of them live: %v", err)
 	}
 }
+
+func TestEveryChangeNeedsPermissionAndCommittedMembers(t *testing.T) {
+	t.Parallel()
+	r, ctx := newFakeRaft(), t.Context()
+	n := form(t, r, 1)[0]
+	expect := func(a Admin, want error) {
+		t.Helper()
+		_, _, add := a.AddMember(ctx, kv.MemberSpec{ID: "n1", RaftAddr: n.cfg.RaftAddr, HTTPAddr: n.cfg.HTTPAddr})
+		_, promote := a.Promote(ctx, "n1")
+		_, demote := a.Demote(ctx, "n1", false)
+		_, transfer := a.Transfer(ctx, "n1")
+		for i, err := range []error{
+			add, promote, demote, transfer, a.RemoveMember(ctx, "n1", false), a.Enroll(ctx, etcdList(2)),
+			a.ChangeRoster(ctx, kv.RosterChange{Action: kv.RosterAdd, Member: etcdList(2)[0]}),
+		} {
+			if !errors.Is(err, want) {
+				t.Errorf("change %d: got %v, want %v", i, err, want)
+			}
+		}
+	}
+	denied := errors.New("denied")
+	deny := func(context.Context) error { return denied }
+	expect(n.Admin(deny), denied)
+	if _, err := n.Promote(WithCondition(ctx, deny), "n1"); !errors.Is(err, denied) {
+		t.Errorf("with a condition in the context: %v", err)
+	}
+	r.uncommitted.Store(true)
+	expect(n.Admin(func(context.Context) error { return nil }), kv.ErrTimeout)
+}

@@ -53,6 +53,24 @@ type Consensus interface {
 	LastIndex() uint64
 }
 
+// FullConsensus is the Consensus of a node. The node converts its consensus layer to this type, so that a missing
+// method fails to compile.
+type FullConsensus interface {
+	Consensus
+	prober
+	memberReader
+}
+
+type prober interface {
+	// Probe makes the leader contact all servers now, and not only with its next heartbeats.
+	Probe()
+}
+
+type memberReader interface {
+	// ReadMembers repeats read until every Configuration that read has seen is committed, or until read fails.
+	ReadMembers(ctx context.Context, read func(context.Context) error) error
+}
+
 // Directory is the replicated table of member records.
 type Directory interface {
 	Record(serverID string) (kv.MemberRecord, bool)
@@ -190,13 +208,14 @@ type Config struct {
 
 // Cluster is one node's part in membership. Its methods are safe for concurrent use.
 type Cluster struct {
-	cfg    Config
-	log    *slog.Logger
-	state  *State
-	warn   *seldom.Limiter
-	gossip *gossip
-	form   *bootstrapper
-	recon  *reconciler
+	cfg       Config
+	consensus FullConsensus // cfg.Consensus
+	log       *slog.Logger
+	state     *State
+	warn      *seldom.Limiter
+	gossip    *gossip
+	form      *bootstrapper
+	recon     *reconciler
 
 	change    chan struct{}   // a semaphore: one membership change at a time on this node
 	abandoned abandonedRecord // guarded by change
@@ -234,7 +253,7 @@ func Open(ctx context.Context, cfg Config) (*Cluster, error) {
 	cfg.defaults()
 	c := &Cluster{
 		cfg: cfg, log: cfg.Logger, state: cfg.State, warn: &seldom.Limiter{Every: cfg.Timing.WarnEvery},
-		change: make(chan struct{}, 1), poke: make(chan struct{}, 1),
+		change: make(chan struct{}, 1), poke: make(chan struct{}, 1), consensus: complete(cfg.Consensus),
 	}
 	c.form = newBootstrapper(c)
 	c.recon = newReconciler(c)

@@ -36,20 +36,13 @@ func (c *Cluster) settleRecords(ctx context.Context) error {
 }
 
 // readMembers calls read on a leader that a quorum has confirmed, until read has seen a committed configuration.
-// A Consensus without the method ReadMembers must show no other one.
 func (c *Cluster) readMembers(ctx context.Context, read func() error) error {
-	confirmed := func(ctx context.Context) error {
+	return c.consensus.ReadMembers(ctx, func(ctx context.Context) error {
 		if _, err := c.cfg.Consensus.ReadIndex(ctx); err != nil {
 			return err
 		}
 		return read()
-	}
-	if r, ok := c.cfg.Consensus.(interface {
-		ReadMembers(context.Context, func(context.Context) error) error
-	}); ok {
-		return r.ReadMembers(ctx, confirmed)
-	}
-	return confirmed(ctx)
+	})
 }
 
 // committedWorld returns the leader's knowledge once it is current and committed. A request that finds its work done

@@ -24,7 +24,8 @@ import (
 // fakeRaft is one consensus group with its replicated records. All its servers share it in
 // memory and see each change at once. Calls between nodes go over net.
 type fakeRaft struct {
-	noQuorum atomic.Bool // ReadIndex fails
+	noQuorum    atomic.Bool // ReadIndex fails
+	uncommitted atomic.Bool // ReadMembers times out
 	// recording, if not nil, is called before a record is stored.
 	recording atomic.Pointer[func(kv.MemberRecord)]
 
@@ -113,6 +114,16 @@ func (f *fakeConsensus) ReadIndex(context.Context) (uint64, error) {
 		return 0, kv.Errorf(kv.CodeNoLeader, "not the leader, or not confirmed")
 	}
 	return f.CommitIndex(), nil
+}
+
+// Probe has nothing to do, because LastContact is always current.
+func (*fakeConsensus) Probe() {}
+
+func (f *fakeConsensus) ReadMembers(ctx context.Context, read func(context.Context) error) error {
+	if f.r.uncommitted.Load() {
+		return context.DeadlineExceeded
+	}
+	return read(ctx)
 }
 
 func (f *fakeConsensus) Ready() (uint64, bool) {
@@ -344,7 +355,7 @@ func startNodeIn(t *testing.T, dir string, r *fakeRaft, name string, change func
 		change(&cfg)
 	}
 	n.fake = &fakeConsensus{r: r, id: cfg.ServerID}
-	cfg.Consensus, cfg.Directory = n.fake, n.fake
+	cfg.Consensus, cfg.Directory = FullConsensus(n.fake), n.fake
 	cfg.Port = r.net.open(t, name, peer.Config{ServerID: cfg.ServerID, ClusterID: state.ClusterID, Addr: cfg.RaftAddr, Logger: cfg.Logger})
 	n.cfg = cfg
 	if n.Cluster, err = Open(t.Context(), cfg); err != nil {

@@ -156,7 +156,8 @@ func (w *world) planListed() []step {
 // Enroll gives the member with the peer address or the name of each entry that entry's number, role and peer URLs; leader only.
 // Each other entry becomes an unstarted member. Enroll skips an entry whose number a member has or had, so a repetition
 // undoes no later change. While the leader takes over from etcd, Enroll first removes the members that list lacks.
-func (c *Cluster) Enroll(ctx context.Context, list []kv.ListedMember) error {
+func (a Admin) Enroll(ctx context.Context, list []kv.ListedMember) error {
+	c := a.c
 	if len(list) > kv.MaxListedMembers {
 		return kv.NotApplied(kv.CodeInvalidArgument, "the list has %d members; at most %d are supported", len(list), kv.MaxListedMembers)
 	}
@@ -165,7 +166,7 @@ func (c *Cluster) Enroll(ctx context.Context, list []kv.ListedMember) error {
 			return err
 		}
 	}
-	w, err := c.lockChange(ctx)
+	w, err := a.lockChange(ctx)
 	if err != nil {
 		return err
 	}

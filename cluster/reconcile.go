@@ -232,7 +232,7 @@ func (c *Cluster) admitNow(ctx context.Context, w *world, a applicant) error {
 // call. Otherwise a server that has just died could become a voter and raise the quorum.
 func (c *Cluster) makeVoter(ctx context.Context, s kv.Server, why string, with ...kv.Server) error {
 	decided := time.Now()
-	c.probe()
+	c.consensus.Probe()
 	wait, cancel := context.WithTimeout(ctx, c.cfg.Timing.LiveWithin)
 	defer cancel()
 	for _, must := range append(with, s) {

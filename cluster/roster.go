@@ -44,18 +44,19 @@ func (c *Cluster) Unstarted() []kv.Member {
 
 // ChangeRoster changes the member with a number; leader only. A repeated addition succeeds. The Reason of an error names
 // the rule that refused the change. A leader that removes itself behaves as in RemoveMember.
-func (c *Cluster) ChangeRoster(ctx context.Context, change kv.RosterChange) error {
+func (a Admin) ChangeRoster(ctx context.Context, change kv.RosterChange) error {
+	c := a.c
 	if err := change.Check(); err != nil {
 		return err
 	}
-	w, err := c.lockChange(ctx)
+	w, err := a.lockChange(ctx)
 	if err != nil {
 		return err
 	}
 	r, found := w.byNumber(change.Member.Number)
 	if found && change.Action == kv.RosterRemove {
 		c.unlockChange() // RemoveMember takes the lock, and waits for the voters without it
-		return c.removeNumber(ctx, w, r)
+		return a.removeNumber(ctx, w, r)
 	}
 	defer c.unlockChange()
 	switch {
@@ -96,7 +97,7 @@ func (c *Cluster) promoteLearner(ctx context.Context, w *world, r kv.MemberRecor
 	return kv.NotApplied(kv.CodeConflict, "member %x has not caught up yet; try again", r.Listed().Number).Because(kv.ReasonLearnerBehind)
 }
 
-func (c *Cluster) removeNumber(ctx context.Context, w *world, r kv.MemberRecord) error {
+func (a Admin) removeNumber(ctx context.Context, w *world, r kv.MemberRecord) error {
 	s, _ := w.server(r.ServerID)
 	if others, _ := w.voters(s.ID); s.Voter && others == 0 {
 		return kv.NotApplied(kv.CodeConflict, "%s is the last voter; there would be no cluster left", r.ID).Because(kv.ReasonLastVoter)
@@ -106,7 +107,7 @@ func (c *Cluster) removeNumber(ctx context.Context, w *world, r kv.MemberRecord)
 			return err
 		}
 	}
-	err := c.RemoveMember(ctx, r.ServerID, false)
+	err := a.RemoveMember(ctx, r.ServerID, false)
 	if e, ok := errors.AsType[*kv.Error](err); ok && e.Hint == kv.HintForce {
 		return e.Because(kv.ReasonUnsteady)
 	}

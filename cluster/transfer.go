@@ -11,8 +11,9 @@ import (
 // Transfer hands leadership to the voter named to, or to any voter if to is ""; leader only.
 // It returns the new leader's name once that node leads. If another server than to has become
 // the leader, it fails with kv.ErrNoLeader: that server must be asked.
-func (c *Cluster) Transfer(ctx context.Context, to string) (leader string, err error) {
-	w, err := c.lockChange(ctx)
+func (a Admin) Transfer(ctx context.Context, to string) (leader string, err error) {
+	c := a.c
+	w, err := a.lockChange(ctx)
 	if err != nil {
 		return "", err
 	}

@@ -13,7 +13,8 @@ import (
 func (n *Node) openCluster(ctx context.Context) (err error) {
 	cc := n.clusterConfig()
 	cc.ServerID, cc.RaftAddr, cc.HTTPAddr, cc.Port = n.identity.ServerID, n.raftAddr, n.httpAddr, n.port
-	cc.State, cc.Consensus, cc.Directory = n.state, n.consensus, directory{n.fsm, n.consensus}
+	cc.State, cc.Directory = n.state, directory{n.fsm, n.consensus}
+	cc.Consensus = cluster.FullConsensus(n.consensus)
 	cc.Status, cc.Hasten, cc.EtcdURL = n.peerStatus, n.consensus.Hasten, n.etcdURL()
 	cc.FixedAddr, cc.Created = !strings.HasSuffix(n.cfg.RaftAddr, ":0"), n.identity.Created
 	cc.Rejoin, cc.FeatureLevel = n.askForRestart, func() uint64 { return n.fsm.Info().Level }
@@ -37,9 +38,6 @@ func (n *Node) clusterConfig() cluster.Config {
 		RemoveDeadAfter: n.cfg.RemoveDeadAfter, Timing: n.opts.Timing, WallClock: n.opts.WallClock, Logger: n.log.With("component", "cluster"),
 	}
 }
-
-// Package cluster finds Probe by a type assertion, because its interface Consensus can't grow.
-var _ interface{ Probe() } = (*consensus.Consensus)(nil)
 
 // directory implements cluster.Directory. The state machine holds the member records, and commands change them.
 type directory struct {

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/kv"
 )
@@ -124,22 +123,22 @@ func (r *Replica) showChange(ctx context.Context) {
 
 // changeMembers makes a membership change if p still holds when its turn comes. This node must lead.
 func (r *Replica) changeMembers(ctx context.Context, p fsm.Permit, c change) (res changed, err error) {
-	ctx = cluster.WithCondition(ctx, func(ctx context.Context) error { return r.checkPermit(ctx, p) })
+	admin := r.cluster.Admin(func(ctx context.Context) error { return r.checkPermit(ctx, p) })
 	switch {
 	case c.Add != nil:
-		res.Member, res.Added, err = r.cluster.AddMember(ctx, *c.Add)
+		res.Member, res.Added, err = admin.AddMember(ctx, *c.Add)
 	case c.Remove != "":
-		err = r.cluster.RemoveMember(ctx, c.Remove, c.Force)
+		err = admin.RemoveMember(ctx, c.Remove, c.Force)
 	case c.Promote != "":
-		res.Member, err = r.cluster.Promote(ctx, c.Promote)
+		res.Member, err = admin.Promote(ctx, c.Promote)
 	case c.Demote != "":
-		res.Member, err = r.cluster.Demote(ctx, c.Demote, c.Force)
+		res.Member, err = admin.Demote(ctx, c.Demote, c.Force)
 	case c.Transfer != nil:
-		res.Leader, err = r.cluster.Transfer(ctx, *c.Transfer)
+		res.Leader, err = admin.Transfer(ctx, *c.Transfer)
 	case c.Enroll != nil:
-		err = r.cluster.Enroll(ctx, c.Enroll)
+		err = admin.Enroll(ctx, c.Enroll)
 	case c.Roster != nil:
-		err = r.cluster.ChangeRoster(ctx, *c.Roster)
+		err = admin.ChangeRoster(ctx, *c.Roster)
 		res.Roster = r.cluster.Roster()
 	default:
 		err = kv.NotApplied(kv.CodeInvalidArgument, "another node asked for an unknown change of the membership; run the same version of sett on all nodes")

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/settkv/sett/internal/base/etcdadvice"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
@@ -203,7 +204,7 @@ func (f *bootstrapper) adopt(in adoptRequest) error {
 		case d.ClusterID != "" && d.ClusterID != in.ClusterID:
 			return kv.Errorf(kv.CodeConflict, "this node belongs to cluster %s", d.ClusterID)
 		case d.ClusterID == "" && differ(f.c.cfg.founderToken(), tokenOf(in.ClusterID)):
-			return kv.Errorf(kv.CodeConflict, "this node has another --initial-cluster-token than cluster %s", in.ClusterID)
+			return kv.Errorf(kv.CodeConflict, "this node has another %s than cluster %s", etcdadvice.Token, in.ClusterID)
 		case f.c.keepsApart(meta{ClusterID: in.ClusterID}):
 			return kv.Errorf(kv.CodeConflict, "%s", otherOrigin)
 		case d.Promise != nil && d.Promise.ClusterID != in.ClusterID:

@@ -135,8 +135,7 @@ type Config struct {
 	// ClusterName is the gossip label, at most 255 bytes. Gossip refuses nodes with
 	// another label.
 	ClusterName string
-	// Token is etcd's --initial-cluster-token. It keeps a node without a cluster out of clusters with another token. It may
-	// be empty.
+	// Token keeps a node without a cluster out of clusters with another token. It may be empty.
 	Token string
 	// Other nodes reach this one at RaftAddr, clients at HTTPAddr.
 	RaftAddr, HTTPAddr string

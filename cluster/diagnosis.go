@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -243,7 +244,26 @@ func (c *Cluster) Ready() []kv.Check {
 	return []kv.Check{{Name: "membership", OK: ok, Detail: detail}}
 }
 
+// WhyNoCluster returns the sentence with which a node without a cluster rejects a request.
+func (c *Cluster) WhyNoCluster() string {
+	member, reason := c.membership()
+	if member { // it has just joined
+		reason, _ = c.WhyNoLeader()
+	}
+	return "this node belongs to no cluster yet: " + cmp.Or(reason, c.howToStart())
+}
+
 func (c *Cluster) readiness() (ok bool, detail string) {
+	ok, detail = c.membership()
+	if !ok && detail == "" {
+		detail = "this node belongs to no cluster: " + c.howToStart()
+	}
+	return ok, detail
+}
+
+// membership reports whether this node is a member, and otherwise what it waits for. The detail is "" if the node's
+// settings lead to no cluster.
+func (c *Cluster) membership() (ok bool, detail string) {
 	d := c.state.load()
 	if d.Removed {
 		return false, "this node was removed from cluster " + d.ClusterID + "; it comes back when an administrator adds it: " + c.joinCommand()
@@ -269,7 +289,12 @@ func (c *Cluster) readiness() (ok bool, detail string) {
 	if len(c.cfg.Join) > 0 {
 		return false, c.whyNoCluster() + c.whyApart()
 	}
-	return false, "this node belongs to no cluster: start it with bootstrap-expect or join, or send to a member of a running cluster: " + c.joinCommand() +
+	return false, ""
+}
+
+// howToStart returns the remedy for a node whose settings lead to no cluster.
+func (c *Cluster) howToStart() string {
+	return "start it with bootstrap-expect or join, or send to a member of a running cluster: " + c.joinCommand() +
 		". If this node had data before, its volume is missing: mount it, because bootstrap-expect would form a new, empty cluster"
 }
 

@@ -1,10 +1,13 @@
 package cluster
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/settkv/sett/internal/base/etcdadvice"
+)
 
 // IfMajorityIsLost is the remedy for a takeover that lacks the data of a majority of etcd's members.
-const IfMajorityIsLost = "if a majority has lost its data, start the member with the newest data with --force-new-cluster " +
-	"and add the others with etcdctl member add, or restore a snapshot on all"
+const IfMajorityIsLost = etcdadvice.IfMajorityIsLost
 
 // EtcdData says how far the data reaches that etcd has left in a node's data directory. Indexes and terms are those of etcd's log.
 type EtcdData struct {

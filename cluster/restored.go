@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/settkv/sett/internal/base/etcdadvice"
 	"github.com/settkv/sett/internal/base/sleep"
 )
 
@@ -65,7 +66,7 @@ func (c *Cluster) whyNotAlone() string {
 	if d.Restored && c.missingMembers() > 0 {
 		return fmt.Sprintf("this node was restored alone, and serves once %d more of its members have joined it. "+
 			"If several were restored, %s. To run it alone, start it with bootstrap-expect 1, "+
-			"or the stand-in with --force-new-cluster", c.missingMembers(), keepOne)
+			"or %s", c.missingMembers(), keepOne, etcdadvice.RunAlone)
 	}
 	if r := c.rival.Load(); d.Lone && r != nil && time.Since(r.at) < rivalRounds*c.cfg.Timing.JoinMax {
 		return r.reason

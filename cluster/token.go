@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/settkv/sett/internal/base/etcdadvice"
 	"github.com/settkv/sett/kv"
 )
 
@@ -17,7 +18,7 @@ import (
 const (
 	tokenHashBytes = 4
 
-	otherToken = "it has another --initial-cluster-token than this node"
+	otherToken = "it has another " + etcdadvice.Token + " than this node"
 )
 
 // hashToken returns the hash of a token in hexadecimal, or "" for no token.
@@ -84,13 +85,11 @@ func (w *world) whyOtherCluster(p sighting, id identity) string {
 	case tokenOf(w.clusterID) == "" && w.sharesList(id): // a restored or recovered cluster
 		return ""
 	case a.Token != tokenOf(w.clusterID) && a.Token != w.own.Token:
-		return "has another --initial-cluster-token than the cluster, and its --initial-cluster does not list " +
-			"the cluster's members: correct the addresses in the list or the token, or add the member with etcdctl member add"
+		return etcdadvice.OtherTokenAndList
 	case p.Expect == 0 || w.hasRecordOf(id.ID):
 		return ""
 	}
-	return "would form a new cluster, and its --initial-cluster does not list the cluster's members: " +
-		"correct the addresses in the list, or set --initial-cluster-state=existing to join"
+	return etcdadvice.OtherList
 }
 
 // sharesList reports whether a new node has the leader's token, and each of the two lists the other.

@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"errors"
-	"strings"
 	"time"
 
 	"github.com/settkv/sett/kv"
@@ -128,7 +127,10 @@ func (r *Replica) errNoLeader() *kv.Error {
 		reason, replaced = r.cluster.WhyNoLeader()
 	}
 	if r.leadership.ClusterID() == "" {
-		return retryLater(kv.CodeNotReady, "this node belongs to no cluster yet: %s", strings.TrimPrefix(reason, "this node belongs to no cluster: "))
+		if r.cluster == nil {
+			return retryLater(kv.CodeNotReady, "this node belongs to no cluster yet: %s", reason)
+		}
+		return retryLater(kv.CodeNotReady, "%s", r.cluster.WhyNoCluster())
 	}
 	e := retryLater(kv.CodeNoLeader, "%s", reason)
 	e.Final = replaced // the client had better try its next endpoint at once

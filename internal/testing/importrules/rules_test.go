@@ -147,7 +147,7 @@ var ours = map[string][]string{
 
 	// Connections between nodes, and the packages that use them.
 	"peer":      {"kv", "internal/base/seldom"},
-	"cluster":   {"kv", "peer", "internal/base/files", "internal/base/seldom", "internal/base/sleep"},
+	"cluster":   {"kv", "peer", "internal/base/etcdadvice", "internal/base/files", "internal/base/seldom", "internal/base/sleep"},
 	"consensus": {"kv", "peer", "internal/base/seldom", "internal/base/sleep"},
 
 	"fsm": {
@@ -245,6 +245,7 @@ var ours = map[string][]string{
 	"internal/base/author":        {"kv"},
 	"internal/base/undo":          {"kv"},
 	"internal/base/numbered":      {},
+	"internal/base/etcdadvice":    {},
 	"internal/base/seldom":        {},
 	"internal/base/sleep":         {},
 	"kv":                          {},

@@ -1,0 +1,21 @@
+package etcdadvice
+
+const (
+	// Token names the setting that keeps clusters apart.
+	Token = "--initial-cluster-token"
+
+	// RunAlone continues "start ..." with the way to run a member without the others.
+	RunAlone = "the stand-in with --force-new-cluster"
+
+	// IfMajorityIsLost is the remedy for a takeover that lacks the data of a majority of etcd's members.
+	IfMajorityIsLost = "if a majority has lost its data, start the member with the newest data with --force-new-cluster " +
+		"and add the others with etcdctl member add, or restore a snapshot on all"
+
+	// OtherTokenAndList continues a sentence about a new node whose token and list both describe another cluster.
+	OtherTokenAndList = "has another " + Token + " than the cluster, and its --initial-cluster does not list " +
+		"the cluster's members: correct the addresses in the list or the token, or add the member with etcdctl member add"
+
+	// OtherList continues a sentence about a founder whose list describes another cluster.
+	OtherList = "would form a new cluster, and its --initial-cluster does not list the cluster's members: " +
+		"correct the addresses in the list, or set --initial-cluster-state=existing to join"
+)

@@ -224,7 +224,7 @@ func (c *Cluster) whyNoCluster() string {
 // whyNotAdded returns why this node is no member of the cluster of p yet.
 func (c *Cluster) whyNotAdded(p sighting) string {
 	text := "this node sees cluster " + p.ClusterID + " (" + p.Name + ") and waits for its leader to add it"
-	if own, found := find([]string{c.cfg.RaftAddr, c.GossipAddr()}, isLoopback); found && !onThisMachine(p.GossipAddr) {
+	if own, found := find([]string{c.cfg.RaftAddr, c.GossipAddr()}, isLocal); found && !onThisMachine(p.GossipAddr) {
 		return text + ", but this node " + onlyLocal(own)
 	}
 	if c.takingOver() && p.Takeover {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -86,7 +85,7 @@ func (g *gossip) meetWithoutSign(ctx context.Context, to string, noSign error) (
 
 // follow starts gossip with the node whose port at to has sent sign.
 func (g *gossip) follow(ctx context.Context, to string, sign signpost.Sign) (gossipAddr string, err error) {
-	if isLoopback(sign.RaftAddr) && !onThisMachine(to) {
+	if isLocal(sign.RaftAddr) && !onThisMachine(to) {
 		return "", errors.New("it " + onlyLocal(sign.RaftAddr))
 	}
 	id, err := g.c.identify(ctx, sign.RaftAddr)
@@ -123,7 +122,7 @@ func (g *gossip) exchangeWith(id identity) error {
 	if own := g.c.cfg.ClusterName; id.ClusterName != own {
 		return fmt.Errorf("it has the cluster-name %q, and this node has %q", id.ClusterName, own)
 	}
-	if isLoopback(id.GossipAddr) && id.GossipAddr == g.address() && id.ServerID != g.c.cfg.ServerID {
+	if isLocal(id.GossipAddr) && id.GossipAddr == g.address() && id.ServerID != g.c.cfg.ServerID {
 		return errors.New("it " + onlyLocal(id.GossipAddr))
 	}
 	err := g.exchange(id.GossipAddr)
@@ -176,10 +175,8 @@ func onlyLocal(addr string) string {
 
 func portOf(addr string) string { return addr[strings.LastIndexByte(addr, ':')+1:] }
 
-func isLoopback(addr string) bool {
-	host, _, _ := net.SplitHostPort(spelling.Replace(addr)) // a bad address has no host
-	return net.ParseIP(host).IsLoopback()
-}
+// isLocal reports whether an advertised address leads each caller to its own machine, as a wildcard does too.
+func isLocal(addr string) bool { return signpost.IsLoopback(spelling.Replace(addr)) }
 
 // onThisMachine reports whether an IP:PORT has one of this machine's addresses.
 func onThisMachine(addr string) bool {

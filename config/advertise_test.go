@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/netip"
 	"os"
+	"strings"
 	"testing"
 )
 
@@ -64,6 +65,17 @@ func TestIsLoopback(t *testing.T) {
 	for addr, want := range map[string]bool{"localhost": true, "LOCALHOST:7000": true, "[::1]:1": true, "localhost.example:1": false, ":1": false} {
 		if IsLoopback(addr) != want {
 			t.Errorf("IsLoopback(%q) is not %t", addr, want)
+		}
+	}
+}
+
+func TestRejectedAddressHidesItsPassword(t *testing.T) {
+	for _, text := range []string{
+		"http://me:hidden@a:1", "me:hidden@a:1", "b:1,https://me:x,/@hidden@a:1", "me:hidden@b,http://you:hidden@a:1",
+	} {
+		_, err := Load(Sources{Environ: []string{"SETT_JOIN=" + text}})
+		if err == nil || strings.Contains(err.Error(), "hidden") || !strings.Contains(err.Error(), "xxxxx@a:1") {
+			t.Errorf("%s: %v", text, err)
 		}
 	}
 }

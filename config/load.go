@@ -16,6 +16,7 @@ import (
 
 	"github.com/settkv/sett/internal/base/files"
 	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/base/signpost"
 	"github.com/settkv/sett/kv"
 )
 
@@ -129,7 +130,11 @@ func badValue(s *setting, g given, err error) error {
 	if s.secret {
 		return fmt.Errorf("bad value for %s (%s): %w", s.name, g.source, err)
 	}
-	return fmt.Errorf("bad value %q for %s (%s): %w", strings.Join(g.texts, ","), s.name, g.source, err)
+	text := strings.Join(g.texts, ",")
+	if strings.Contains(text, ":") { // an address may have a password
+		text = signpost.WithoutLogin(text)
+	}
+	return fmt.Errorf("bad value %q for %s (%s): %w", text, s.name, g.source, err)
 }
 
 // configFile returns the path of the YAML file, "" if there is none.

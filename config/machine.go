@@ -6,11 +6,10 @@ import (
 	"math"
 	"net"
 	"net/netip"
-	"net/url"
 	"os"
 	"slices"
-	"strings"
 
+	"github.com/settkv/sett/internal/base/signpost"
 	"github.com/settkv/sett/kv"
 )
 
@@ -21,9 +20,7 @@ func isWildcard(host string) bool {
 
 // IsLoopback reports whether only this machine can reach an address. The port is optional.
 func IsLoopback(addr string) bool {
-	host := (&url.URL{Host: addr}).Hostname()
-	ip, err := netip.ParseAddr(host)
-	return strings.EqualFold(host, "localhost") || err == nil && ip.Unmap().IsLoopback()
+	return signpost.IsLoopback(addr)
 }
 
 // KeepID replaces the default id, the host name, by the id that is stored in the data directory, because a container gets

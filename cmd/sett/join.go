@@ -47,7 +47,14 @@ If only the leader reaches the node, give --id, --raft-addr and --http-addr inst
 				return err
 			}
 			if sign.ID == "" {
-				return conn.confirmMember(ctx, cl, args[0], sign)
+				m, err := confirmMember(ctx, cl, args[0], sign)
+				if err != nil {
+					return err
+				}
+				if nonvoter && m.Voter {
+					return staysVoter(m)
+				}
+				return conn.printDone(m, "%s is a member already", m.ID)
 			}
 			spec.ID = cmp.Or(spec.ID, sign.ID)
 			spec.RaftAddr = cmp.Or(spec.RaftAddr, sign.RaftAddr)
@@ -62,11 +69,20 @@ If only the leader reaches the node, give --id, --raft-addr and --http-addr inst
 		if err != nil {
 			return adviseOfLoopback(err, spec)
 		}
+		if nonvoter && m.Voter {
+			return staysVoter(m)
+		}
 		if m.Voter || nonvoter {
 			return conn.printDone(m, "%s is a member", spec.ID)
 		}
 		return conn.printDone(m, "%s is a member; it becomes a voter once it has caught up", spec.ID)
 	})
+}
+
+// staysVoter is the error of --nonvoter for a member that votes.
+func staysVoter(m kv.Member) error {
+	return kv.NotApplied(kv.CodeConflict, "%s is a voter already, and join changes no role: "+
+		"to make it a read replica, run sett demote %s", m.ID, m.ID)
 }
 
 // adviseOfLoopback explains a failure to add a node that has only its HTTP API in the network.
@@ -91,7 +107,7 @@ func hostAndPort(addr string) string {
 func (c *connection) askSign(ctx context.Context, addr string) (sign signpost.Sign, err error) {
 	at, err := signpost.Parse(addr)
 	if err != nil {
-		return sign, usagef("bad address %q: %w", addr, err)
+		return sign, usagef("bad address %q: %w", signpost.WithoutLogin(addr), err)
 	}
 	patience := c.limit / 2
 	for began := time.Now(); ; {
@@ -115,22 +131,19 @@ func (c *connection) askSign(ctx context.Context, addr string) (sign signpost.Si
 }
 
 // confirmMember handles a node at addr that has a cluster already. It succeeds if that is the cluster of cl.
-func (c *connection) confirmMember(ctx context.Context, cl *client.Client, addr string, sign signpost.Sign) error {
+func confirmMember(ctx context.Context, cl *client.Client, addr string, sign signpost.Sign) (kv.Member, error) {
 	info, err := cl.Cluster(ctx)
 	if err != nil {
-		return err
+		return kv.Member{}, err
 	}
 	i := slices.IndexFunc(info.Members, func(m kv.Member) bool { return m.RaftAddr == sign.RaftAddr })
 	if i < 0 {
-		return kv.NotApplied(kv.CodeConflict, "the node at %s belongs to a cluster, and is no member at --endpoints: "+
-			"name the new node in the argument, and a member in --endpoints", addr)
+		return kv.Member{}, kv.NotApplied(kv.CodeConflict,
+			"the node at %s belongs to a cluster, and is no member at --endpoints: "+
+				"name the new node in the argument, and a member in --endpoints", addr)
 	}
 	m := info.Members[i]
 	spec := kv.MemberSpec{ID: m.ID, RaftAddr: m.RaftAddr, HTTPAddr: hostAndPort(m.HTTPAddr), Voter: m.Voter}
 	// The leader checks that no node of another cluster has taken the member's address.
-	m, err = cl.AddMember(ctx, spec)
-	if err != nil {
-		return err
-	}
-	return c.printDone(m, "%s is a member already", m.ID)
+	return cl.AddMember(ctx, spec)
 }

@@ -131,6 +131,9 @@ func TestJoinAddsTheNodeAtAnAddress(t *testing.T) {
 		}
 	}
 	awaitPhrase(t, isMember, checksOf(member))
+	join(member.HTTPAddr(), "sett demote member", false)
+	join("--id member --http-addr "+member.HTTPAddr()+" --raft-addr "+portsOf(t, member)[2], "sett demote member", false)
+	join("http://me:hidden@"+member.HTTPAddr(), `"http://xxxxx@127.`, false)
 	for i := range portsOf(t, member) {
 		id := fmt.Sprint("n", i)
 		n := startNewNode(t, id, func(*config.Config) {})

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -94,4 +95,25 @@ func rank(err error) int {
 		return 1
 	}
 	return 2
+}
+
+// IsLoopback reports whether only this machine can reach an address. The port is optional.
+func IsLoopback(addr string) bool {
+	host := (&url.URL{Host: addr}).Hostname()
+	ip, err := netip.ParseAddr(host)
+	return strings.EqualFold(host, "localhost") || err == nil && ip.Unmap().IsLoopback()
+}
+
+// WithoutLogin returns a rejected address, or a list of addresses, in a form for messages. It hides everything between
+// the first scheme and the last @, because a password may contain any character.
+func WithoutLogin(text string) string {
+	end := strings.LastIndexByte(text, '@')
+	if end < 0 {
+		return text
+	}
+	scheme, _, isURL := strings.Cut(text[:end], "://")
+	if !isURL || strings.ContainsAny(scheme, ":@") {
+		return "xxxxx" + text[end:]
+	}
+	return scheme + "://xxxxx" + text[end:]
 }

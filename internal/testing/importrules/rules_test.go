@@ -146,8 +146,10 @@ var ours = map[string][]string{
 	"internal/front/dump": {"kv", "wire"},
 
 	// Connections between nodes, and the packages that use them.
-	"peer":      {"kv", "internal/base/seldom"},
-	"cluster":   {"kv", "peer", "internal/base/etcdadvice", "internal/base/files", "internal/base/seldom", "internal/base/sleep"},
+	"peer": {"kv", "internal/base/seldom"},
+	"cluster": {
+		"kv", "peer", "internal/base/etcdadvice", "internal/base/files", "internal/base/seldom", "internal/base/sleep",
+	},
 	"consensus": {"kv", "peer", "internal/base/seldom", "internal/base/sleep"},
 
 	"fsm": {

@@ -1,0 +1,36 @@
+//go:build linux
+
+package takeover
+
+import (
+	"testing"
+
+	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/testing/long"
+)
+
+func TestRestoredMembersServeBesideASurvivor(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	s := newStandIns(t, 3)
+	for i := range 3 {
+		s.write(i, member{applied: 10})
+	}
+	s.start(0, 1, 2)
+	for i := range 3 {
+		s.expect(i, 10)
+	}
+	restore := func(i int) {
+		s.running[i].Kill()
+		s.dirs[i] = t.TempDir()
+		s.write(i, member{applied: 5, restored: true})
+		s.start(i)
+	}
+	restore(0)
+	s.expectUnready(0, "restore the same snapshot")
+	restore(1)
+	s.expect(0, 5)
+	restore(2)
+	s.expect(2, 5)
+	check.Must(t, s.running[2].Stop())
+}

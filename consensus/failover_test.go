@@ -51,10 +51,17 @@ func TestDeadLeaderOfFiveIsReplaced(t *testing.T) {
 		tc := newCluster(t, 5, production)
 		for dead := []*testNode{}; len(dead) < 2; {
 			leader := tc.leader(dead...)
+			for _, n := range tc.followers(leader) {
+				tc.until(n.id+" follows", func() bool { return slices.Contains(dead, n) || n.c.Leader() == leader.id })
+			}
 			began := time.Now()
 			_ = leader.port.Close()
 			dead = append(dead, leader)
-			t.Logf("%s replaced %s after %v", tc.leader(dead...).id, leader.id, time.Since(began))
+			next := tc.leader(dead...)
+			// The clock is simulated. raft alone waits a whole timeout from the last heartbeat.
+			if took, limit := time.Since(began), next.c.cfg.HeartbeatTimeout/2; took > limit {
+				t.Errorf("%s replaced %s after %v, want at most %v", next.id, leader.id, took, limit)
+			}
 		}
 	})
 }

@@ -358,6 +358,7 @@ func (tc *testCluster) config(n *testNode) Config {
 	if tc.tune != nil {
 		tc.tune(n.id, &cfg)
 	}
+	cfg.Logs = monotonicLogs{cfg.Logs} // as a node's log, which raft clears when it installs a snapshot
 	return cfg
 }
 

@@ -265,7 +265,7 @@ func TestDeposedLeaderSendsNothingAhead(t *testing.T) {
 		// A server that seems to lack the last entry, and that raft doesn't know.
 		l.c.acks.record("absent", ack{term: term, match: l.c.LastIndex() - 1, matchTerm: term})
 		synctest.Wait()
-		l.c.cfg.Logs.(*hookedLogs).read.Store(new(func() {
+		l.c.cfg.Logs.(monotonicLogs).LogStore.(*hookedLogs).read.Store(new(func() {
 			tc.net.Isolate(l.id, tc.ids()...)
 			tc.until("the leader is deposed", func() bool { return !l.c.IsLeader() })
 		}))

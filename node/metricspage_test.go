@@ -11,12 +11,12 @@ import (
 	"testing"
 )
 
-var updatePage = flag.Bool("update", false, "write the table of docs/run/monitoring.md")
+var updatePage = flag.Bool("update", false, "write the table of docs/reference/metrics.md")
 
-// TestMetricsPage compares the table at the end of docs/run/monitoring.md with the metrics of a running node.
+// TestMetricsPage compares the table at the end of docs/reference/metrics.md with the metrics of a running node.
 func TestMetricsPage(t *testing.T) {
 	t.Parallel()
-	const page, head = "../docs/run/monitoring.md", "\n| metric | type | meaning |\n|---|---|---|\n"
+	const page, head = "../docs/reference/metrics.md", "\n| metric | type | meaning |\n|---|---|---|\n"
 	cfg := aloneConfig(t)
 	freeAddrs(&cfg)
 	cfg.BackupTarget = t.TempDir()
@@ -49,6 +49,6 @@ func TestMetricsPage(t *testing.T) {
 			t.Fatal(err)
 		}
 	} else if string(text) != want {
-		t.Errorf("docs/run/monitoring.md is stale: run go test ./node -run TestMetricsPage -update. It should read:\n%s", want)
+		t.Errorf("%s is stale: run go test ./node -run TestMetricsPage -update. It should read:\n%s", page, want)
 	}
 }

@@ -82,7 +82,8 @@ as_owner() {
     "$AWS_ENDPOINT_URL/backups$2"
 }
 
-# make_bucket makes a locked bucket. The node has the permissions of docs/run/backup.md, and must encrypt sett/small.
+# make_bucket makes a locked bucket. The node has the permissions of docs/reference/buckets.md, and must
+# encrypt sett/small.
 make_bucket() {
   local node='"Principal": {"AWS": ["arn:aws:iam:::user/node"]}'
   await as_owner PUT '' '' -H 'x-amz-bucket-object-lock-enabled: true'

@@ -84,6 +84,12 @@ func TestAPIExamples(t *testing.T) {
 	checkPage(t, "reference/api.md", 30, func() []string { return newClusterOf(t, mustBinary(t)).URLs() })
 }
 
+// TestRESTGuide does the same for docs/use/rest.md.
+func TestRESTGuide(t *testing.T) {
+	t.Parallel()
+	checkPage(t, "use/rest.md", 10, func() []string { return startDev(t) })
+}
+
 // TestTutorial does the same for docs/use/tutorial.md, on the cluster of sett dev.
 func TestTutorial(t *testing.T) {
 	t.Parallel()

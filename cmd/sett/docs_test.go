@@ -14,7 +14,7 @@ import (
 // code blocks of the documents.
 func TestDocsNameCommandsThatExist(t *testing.T) {
 	t.Parallel()
-	files, err := filepath.Glob("../../docs/[^a]*/*.md")
+	files, err := filepath.Glob("../../docs/*/*.md")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("%v, %v", files, err)
 	}

@@ -291,6 +291,7 @@ var ours = map[string][]string{
 	},
 	"scripts/soak":                 {"internal/testing/soak"},
 	"internal/testing/importrules": {},
+	"internal/testing/manual":      {},
 	"scripts/bench": {
 		"client", "internal/base/sleep", "internal/cli/bench", "internal/cli/kubebench",
 		"internal/testing/blackbox", "internal/testing/nocloud", "internal/testing/procs", "kv",

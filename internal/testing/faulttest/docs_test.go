@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/internal/testing/procs"
 )
 
@@ -86,6 +87,7 @@ func TestAPIExamples(t *testing.T) {
 
 // TestRESTGuide does the same for docs/use/rest.md.
 func TestRESTGuide(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	checkPage(t, "use/rest.md", 10, func() []string { return startDev(t) })
 }

@@ -17,7 +17,6 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/kv"
-	"github.com/settkv/sett/wire"
 )
 
 // byHost is a network without sockets. The host of an endpoint names the state of its node.
@@ -40,8 +39,8 @@ func (byHost) RoundTrip(r *http.Request) (*http.Response, error) {
 		fail(503, kv.CodeNotReady, "it was removed")
 	case "corrupt":
 		fail(500, kv.CodeCorruption, "a block is corrupt")
-	case "old":
-		fail(404, kv.CodeNotFound, wire.NoSuchResource)
+	case "old": // the exact response of versions 0.0.2 and 0.0.3
+		fail(404, kv.CodeNotFound, "there is no such resource; the API is described in docs/api.md")
 	default:
 		respondWith(200, `{"id":"good"}`)(w, r)
 	}

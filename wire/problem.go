@@ -129,8 +129,9 @@ const (
 	AdvicePages      = "DELETE /v1/kv with atomic=0 deletes a range in pages"
 )
 
-// NoSuchResource is the detail of the problem for a path that a node has no route for.
-const NoSuchResource = "there is no such resource; the API is described in docs/reference/api.md"
+// NoSuchResource is the detail of the problem for a path that a node has no route for. The text must not change:
+// older nodes send no hint, and clients recognise the problem by this text.
+const NoSuchResource = "there is no such resource; the API is described in docs/api.md"
 
 // AtLine returns the start of the detail of a problem with line n of a bulk load.
 func AtLine(n uint64) string { return "line " + strconv.FormatUint(n, 10) + ": " }

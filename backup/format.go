@@ -9,7 +9,7 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// FormatVersion is the version of the format of backup files. docs/run/backup.md describes the format.
+// FormatVersion is the version of the format of backup files. docs/reference/backup-format.md describes the format.
 const FormatVersion = 1
 
 // maxCount bounds revisions and key versions. It is far above kv.MaxRestoredCount, the highest count that a restored store

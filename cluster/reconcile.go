@@ -264,7 +264,7 @@ func (c *Cluster) setAddress(ctx context.Context, s kv.Server) error {
 	return c.logChange(memberMoved, s, "it has a new address", set(ctx, s.ID, s.Addr))
 }
 
-// The events that logChange logs. Operators rely on these names, which docs/run/monitoring.md lists.
+// The events that logChange logs. Operators rely on these names, which docs/reference/diagnostics.md lists.
 const (
 	memberAdded    = "member-added"
 	memberPromoted = "member-promoted"

@@ -301,7 +301,8 @@ func openLayered(t *testing.T, dir string, change func(*Config)) *Engine {
 }
 
 // TestDeletesLeaveOnlyTheReserve: with a node's defaults, deletes leave 85 MiB for the supervisor, and for a merge 48 MiB and the
-// size of levels 0 and 1. The figures in docs/run/operations.md and in TestFaultDeletesBesideAFiller follow from these.
+// size of levels 0 and 1. The figures in docs/reference/guards.md and in TestFaultDeletesBesideAFiller
+// follow from these.
 func TestDeletesLeaveOnlyTheReserve(t *testing.T) {
 	long.Test(t)
 	var free atomic.Uint64

@@ -1756,8 +1756,9 @@ paths:
       operationId: etcdSnapshot
       summary: A snapshot of the newest revision in etcd's format
       description: >-
-        The file has keys, leases, users and roles, and ends with its SHA-256; see docs/run/backup.md. The response begins once the node
-        has read all data. It needs the permission snapshots, and auth too if a token has a password.
+        The file has keys, leases, users and roles, and ends with its SHA-256; see docs/etcd/snapshots.md.
+        The response begins once the node has read all data.
+        It needs the permission snapshots, and auth too if a token has a password.
       responses:
         "200":
           description: The file
@@ -1779,7 +1780,8 @@ paths:
       operationId: backup
       summary: A backup of all keys at one revision, or of what changed since another
       description: >-
-        docs/run/backup.md describes the file. A truncated file lacks its end record, and a restore rejects it.
+        docs/reference/backup-format.md describes the file.
+        A truncated file lacks its end record, and a restore rejects it.
         A client that accepts zstd gets the file compressed.
       parameters:
         - name: format

@@ -2,8 +2,8 @@
 // operations, consistency levels, members and errors. Packages exchange these types and so
 // don't need to import each other.
 //
-// It holds types and small pure functions on them. It does no I/O, starts no goroutine and
-// imports the standard library only.
+// It holds types and small pure functions on them. It does no I/O and starts no goroutine. It
+// imports only the standard library and internal/base/input, which parses values.
 //
 // Words: a revision is the store's logical clock; an index is a position in the Raft log; a
 // server is a row of the Raft configuration, with a UUID as its id; a member is a server as

@@ -23,7 +23,7 @@ const scheme = "s3://"
 
 // Open returns the target at address: a directory, which must exist when it is used, or s3://BUCKET/PREFIX. Open does not
 // connect to it. getenv looks up environment variables. A bucket finds its endpoint, region and credentials as the AWS
-// tools do, and refreshes the credentials; docs/run/backup.md lists the variables and files.
+// tools do, and refreshes the credentials; docs/reference/buckets.md lists the variables and files.
 func Open(address string, getenv func(string) string) (Target, error) {
 	if Remote(address) {
 		bucket, prefix, _ := strings.Cut(address[len(scheme):], "/")

@@ -19,7 +19,7 @@ const (
 	// (ADR 0044). It also adds users, several policies for a token, ranges in policies, numbered writes (ADR 0046),
 	// authors and the undo window (ADR 0049), and quotas of deep directories (ADR 0035).
 	ThirdLevel = 3
-	// FourthLevel adds the commands and the state of version 0.2.0. docs/run/upgrading.md lists them.
+	// FourthLevel adds the commands and the state of version 0.2.0. docs/reference/versions.md lists them.
 	FourthLevel = 4
 	// MaxLevel is the highest level that this version knows.
 	MaxLevel = FourthLevel

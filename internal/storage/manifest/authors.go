@@ -49,7 +49,7 @@ func (as Authors) Of(rev kv.Revision) (a Author, ok bool) {
 	return as[i-1].Author, true
 }
 
-// write writes the frame, unless the list is empty. docs/run/backup.md describes the format.
+// write writes the frame, unless the list is empty. docs/reference/backup-format.md describes the format.
 func (as Authors) write(w io.Writer) error {
 	if len(as) == 0 {
 		return nil

@@ -96,7 +96,7 @@ func (m *Manifest) Continues(rev kv.Revision, t time.Time) bool {
 	return !ok || later > rev
 }
 
-// Write writes the manifest's frame to w. docs/run/backup.md describes the format.
+// Write writes the manifest's frame to w. docs/reference/backup-format.md describes the format.
 func (m *Manifest) Write(w io.Writer) error {
 	b := format.Begin()
 	for _, n := range []uint64{uint64(m.Time.UnixMilli()), m.Applied, m.SetupSum, uint64(len(m.Ticks))} {

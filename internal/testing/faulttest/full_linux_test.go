@@ -193,8 +193,8 @@ func (f *fullNode) crowd(path string, left uint64) {
 	f.must(file.Close())
 }
 
-// Another program leaves only the space that deletes need according to docs/run/operations.md. It also takes the space that the
-// node frees, before each delete.
+// Another program leaves only the space that deletes need according to docs/reference/guards.md. It also takes the
+// space that the node frees, before each delete.
 func TestFaultDeletesBesideAFiller(t *testing.T) {
 	long.Test(t)
 	t.Parallel()

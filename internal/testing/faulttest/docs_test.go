@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/internal/testing/procs"
 )
 
@@ -82,6 +83,13 @@ func pattern(output []string) *regexp.Regexp {
 func TestAPIExamples(t *testing.T) {
 	t.Parallel()
 	checkPage(t, "reference/api.md", 30, func() []string { return newClusterOf(t, mustBinary(t)).URLs() })
+}
+
+// TestRESTGuide does the same for docs/use/rest.md.
+func TestRESTGuide(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	checkPage(t, "use/rest.md", 10, func() []string { return startDev(t) })
 }
 
 // TestTutorial does the same for docs/use/tutorial.md, on the cluster of sett dev.

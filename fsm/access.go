@@ -262,7 +262,7 @@ func (a Access) Permit(t kv.Token) Permit { return Permit(string(t.Hash[:]) + a.
 // CheckPermit returns an error if p doesn't hold at the cluster time now. The node that allowed the command must then
 // decide again.
 func (a Access) CheckPermit(p Permit, now time.Time) *kv.Error {
-	if p == PermitAlways || !a.Enabled() {
+	if p == PermitAlways || p == permitTakeover || !a.Enabled() {
 		return nil
 	}
 	var hash [sha256.Size]byte

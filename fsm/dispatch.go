@@ -74,6 +74,12 @@ func (b *batch) applyCommand(cmd []byte, wanted bool) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+	if Permit(c.Permit) == permitTakeover {
+		if b.f.metadata.etcdID != 0 {
+			return rejected(kv.CodeConflict, "another member has completed the takeover"), nil
+		}
+		c.Permit = string(PermitAlways)
+	}
 	if c.Permitted {
 		now := b.f.metadata.tokenTime(b.f.state.Clock)
 		if e := (Access{b.f.metadata.access}).CheckPermit(Permit(c.Permit), now); e != nil {

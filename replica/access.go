@@ -99,6 +99,7 @@ func (s *Session) now() (*Session, error) {
 	next := &Session{r: s.r, hash: s.hash, own: s.own, policy: everything, permit: fsm.PermitAlways, access: a}
 	switch {
 	case s.own:
+		next.permit = s.permit
 	case !a.Enabled():
 		next.permit = fsm.PermitOpen
 	case slices.Contains(s.r.cfg.RecoveryTokens, s.hash):

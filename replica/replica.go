@@ -126,6 +126,7 @@ func Open(cfg Config) *Replica {
 	r.jobs = maintenance.Start(r.life, jobStore{r}, maintenance.Config{
 		ServerID: cfg.ServerID, ClusterName: cfg.ClusterName, Settings: cfg.Settings, ScrubInterval: cfg.ScrubInterval,
 		FSM: cfg.FSM, Cluster: cfg.Cluster, OnFatal: cfg.OnFatal, WallClock: cfg.WallClock, Logger: cfg.Logger,
+		TakingOver: r.takingOver,
 	})
 	cfg.Cluster.ReportWith(func() cluster.Report { return cluster.Report{Status: r.Status(), Checks: r.Ready()} })
 	for _, run := range []func(){r.followLeader, r.keepFresh, r.guardWatches, r.sendLeaseBatches, r.setUpRoot} {

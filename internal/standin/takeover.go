@@ -23,6 +23,7 @@ func serveInPlace(ctx context.Context, plan *etcdflags.Plan, loaded *config.Load
 		return err
 	}
 	if t != nil {
+		t.Advertise(peerURL(plan))
 		o.Takeover, o.ClusterToken, m.Listed, m.ForceNew = t.Options(), "", t.Members, false
 		useStoredMembers(c, t)
 	}

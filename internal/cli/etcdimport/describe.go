@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/settkv/sett/internal/front/etcdfile"
-	"github.com/settkv/sett/kv"
 )
 
 // ErrInUse is the error for the database of a running etcd.
@@ -18,8 +17,8 @@ var ErrInUse = errors.New("a running etcd uses the file; stop it, or use etcdctl
 type Description struct {
 	// ConsistentIndex and Term are those of the last entry of the Raft log that the file contains. They are 0 if it names none.
 	ConsistentIndex, Term uint64
-	Revision              kv.Revision
 	Members               []Member
+	State
 }
 
 // Member is a member of etcd. Name is empty until the member has started.
@@ -38,7 +37,11 @@ func Describe(ctx context.Context, path string) (d Description, err error) {
 		if err := f.open(ctx); err != nil {
 			return err
 		}
-		d = Description{ConsistentIndex: f.number(etcdfile.ConsistentIndex), Term: f.number(etcdfile.Term), Revision: f.rev}
+		d = Description{ConsistentIndex: f.number(etcdfile.ConsistentIndex), Term: f.number(etcdfile.Term)}
+		d.State, err = f.readState()
+		if err != nil {
+			return err
+		}
 		var raft struct{ Voters []uint64 }
 		if v := f.tx.Bucket([]byte(etcdfile.MetaBucket)).Get([]byte(etcdfile.ConfState)); v != nil && (len(v) > maxMessageBytes || json.Unmarshal(v, &raft) != nil) {
 			return corrupt("the list of voters can't be decoded")

@@ -42,6 +42,7 @@ type file struct {
 	tx      *bbolt.Tx
 	changes *bbolt.Bucket
 	rev     kv.Revision
+	state   State // load reads it from the file unless it is set
 
 	// The file has the keys in the order of their changes. index maps each to the revision of its last change.
 	index  *tempindex.Index
@@ -52,12 +53,17 @@ type file struct {
 // Open returns the data in a snapshot of etcdctl snapshot save, or in the file member/snap/db of a stopped member. Keys and
 // values must fit limits. Open reads the whole file, and sorts the keys, without their values, in a temporary directory.
 func Open(ctx context.Context, path string, limits kv.ClusterSettings) (*Source, error) {
-	return OpenWith(ctx, path, "", limits)
+	return (&file{path: path}).source(ctx, limits)
 }
 
-// OpenWith is Open, but its temporary directory lies in tempDir, unless that is "".
-func OpenWith(ctx context.Context, path, tempDir string, limits kv.ClusterSettings) (*Source, error) {
-	f := &file{path: path, tempDir: tempDir}
+// OpenAt is like Open, but returns the file's data in a state that is the file's or a later one. It accepts all keys
+// and values that any cluster can hold. Its temporary directory lies in tempDir, unless that is "".
+func OpenAt(ctx context.Context, path, tempDir string, state State) (*Source, error) {
+	bounds := kv.ClusterSettings{MaxKeyBytes: kv.MaxKeyBytesBound, MaxValueBytes: kv.MaxValueBytesBound}
+	return (&file{path: path, tempDir: tempDir, state: state}).source(ctx, bounds)
+}
+
+func (f *file) source(ctx context.Context, limits kv.ClusterSettings) (*Source, error) {
 	s := newSource(f, limits)
 	if err := f.guard(func() error { return f.load(ctx, s) }); err != nil {
 		f.close()
@@ -90,12 +96,15 @@ func (f *file) load(ctx context.Context, s *Source) (err error) {
 	if err := f.open(ctx); err != nil {
 		return err
 	}
-	s.header.Revision = f.rev
-	if s.auth, err = f.readAuth(); err != nil {
-		return err
+	if f.state.Revision == 0 {
+		f.state, err = f.readState()
+		if err != nil {
+			return err
+		}
 	}
-	if err := f.readLeases(s.leases); err != nil {
-		return err
+	s.header.Revision, s.auth = f.state.Revision, f.state.Auth
+	for id, seconds := range f.state.Leases {
+		s.leases[id] = lease{seconds: seconds}
 	}
 	return f.sortKeys(ctx)
 }
@@ -133,13 +142,17 @@ func (f *file) open(ctx context.Context) (err error) {
 		return errors.New(`it is a bbolt database, but not one of etcd 3: it lacks the bucket "key" or "meta"`)
 	}
 	// A compaction may have removed the newest changes, if they were deletions.
-	f.rev = kv.Revision(max(1, f.number(etcdfile.FinishedCompaction), f.number(etcdfile.ScheduledCompaction)))
+	f.rev = max(1, f.compacted())
 	if last, _ := f.changes.Cursor().Last(); last != nil {
 		rev, _, err := parseChangeKey(last)
 		f.rev = max(f.rev, rev)
 		return err
 	}
 	return nil
+}
+
+func (f *file) compacted() kv.Revision {
+	return kv.Revision(max(f.number(etcdfile.FinishedCompaction), f.number(etcdfile.ScheduledCompaction)))
 }
 
 func parseChangeKey(k []byte) (rev kv.Revision, deleted bool, err error) {
@@ -157,6 +170,7 @@ func (f *file) checkPages() error {
 	err := p.checkTree(uint64(f.tx.Cursor().Bucket().Root()), 0)
 	for _, name := range []string{
 		etcdfile.KeyBucket, etcdfile.LeaseBucket, etcdfile.MetaBucket, etcdfile.MembersBucket, etcdfile.AuthBucket, etcdfile.UsersBucket, etcdfile.RolesBucket,
+		alarmBucket,
 	} {
 		if err != nil {
 			return err
@@ -230,7 +244,7 @@ func (f *file) each(bucket string, do func(k, v []byte) error) error {
 	})
 }
 
-func (f *file) readLeases(leases map[kv.LeaseID]lease) error {
+func (f *file) readLeases(leases map[kv.LeaseID]int64) error {
 	return f.each(etcdfile.LeaseBucket, func(_, v []byte) error {
 		// The message of a stored lease is part of etcd's server. This one has the same first two fields, of which the second
 		// is the granted time there.
@@ -238,7 +252,7 @@ func (f *file) readLeases(leases map[kv.LeaseID]lease) error {
 		if err := decode(v, &l); err != nil || l.ID == 0 {
 			return corrupt("a lease can't be decoded")
 		}
-		leases[kv.LeaseID(l.ID)] = lease{seconds: l.Remaining_TTL}
+		leases[kv.LeaseID(l.ID)] = l.Remaining_TTL
 		return nil
 	})
 }
@@ -278,12 +292,9 @@ func decode(v []byte, m proto.Message) error {
 	return proto.Unmarshal(v, m)
 }
 
-// sortKeys fills the index.
-func (f *file) sortKeys(ctx context.Context) (err error) {
-	if f.index, err = tempindex.OpenIn(f.tempDir, "sett-import-"); err != nil {
-		return err
-	}
-	err = f.each(etcdfile.KeyBucket, func(k, v []byte) error {
+// eachChange calls do with each change and its key in the file, oldest first.
+func (f *file) eachChange(do func(k []byte, c Change) error) error {
+	return f.each(etcdfile.KeyBucket, func(k, v []byte) error {
 		rev, deleted, err := parseChangeKey(k)
 		// An empty entry only marks a revision, as after etcdutl snapshot restore --bump-revision. No compaction removes it.
 		if err != nil || len(v) == 0 {
@@ -294,17 +305,41 @@ func (f *file) sortKeys(ctx context.Context) (err error) {
 			return corrupt("a change of revision %d can't be decoded", rev)
 		}
 		if deleted {
-			k = nil
+			return do(k, Change{rev, string(item.Key), nil})
 		}
-		key := string(item.Key)
-		if len(key) > kv.MaxKeyBytesBound { // such a key ends the import, unless it is deleted later
-			sum := sha256.Sum256(item.Key)
-			key = key[:kv.MaxKeyBytesBound] + string(sum[:])
-		}
-		return errors.Join(f.index.Set("k"+key, bytes.Clone(k)), ctx.Err())
+		return do(k, Change{rev, string(item.Key), &item})
 	})
+}
+
+// inMemory begins a value of the index that names a key of state.Changed. No revision begins with this byte.
+const inMemory = "\xff"
+
+// enter records in the index where the item of a change is.
+func (f *file) enter(c Change, where []byte) error {
+	if c.Item == nil {
+		where = nil
+	}
+	key := c.Key
+	if len(key) > kv.MaxKeyBytesBound { // such a key ends the import, unless it is deleted later
+		sum := sha256.Sum256([]byte(key))
+		key = key[:kv.MaxKeyBytesBound] + string(sum[:])
+	}
+	return f.index.Set("k"+key, bytes.Clone(where))
+}
+
+// sortKeys fills the index.
+func (f *file) sortKeys(ctx context.Context) (err error) {
+	if f.index, err = tempindex.OpenIn(f.tempDir, "sett-import-"); err != nil {
+		return err
+	}
+	err = f.eachChange(func(k []byte, c Change) error { return errors.Join(f.enter(c, k), ctx.Err()) })
 	if err != nil {
 		return err
+	}
+	for key, item := range f.state.Changed {
+		if err := f.enter(Change{Key: key, Item: item}, []byte(inMemory+key)); err != nil {
+			return err
+		}
 	}
 	if f.reader, err = f.index.Read(); err == nil {
 		f.sorted = f.reader.Scan(engine.ScanOptions{Start: []byte("k"), End: []byte("l")})
@@ -315,6 +350,9 @@ func (f *file) sortKeys(ctx context.Context) (err error) {
 func (f *file) next() (*mvccpb.KeyValue, error) {
 	if !f.sorted.Next() {
 		return nil, f.sorted.Err()
+	}
+	if key, ok := bytes.CutPrefix(f.sorted.Value(), []byte(inMemory)); ok && f.state.Changed[string(key)] != nil {
+		return f.state.Changed[string(key)], nil
 	}
 	item := &mvccpb.KeyValue{}
 	return item, f.guard(func() error {
@@ -327,7 +365,7 @@ func (f *file) next() (*mvccpb.KeyValue, error) {
 }
 
 func (f *file) ttl(kv.LeaseID) (seconds int64, ok bool, err error) { return 0, false, nil }
-func (f *file) newest() (kv.Revision, error)                       { return f.rev, nil }
+func (f *file) newest() (kv.Revision, error)                       { return f.state.Revision, nil }
 
 func (f *file) close() {
 	if f.sorted != nil {

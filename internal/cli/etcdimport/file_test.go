@@ -131,7 +131,8 @@ func TestDescribeReadsPositionAndMembers(t *testing.T) {
 		return Describe(t.Context(), path)
 	}
 	d, err := describe(`{"id":18446744073709551615,"peerURLs":["http://a:2380"],"isLearner":true,"name":"a"}`)
-	if want := "{70 3 9 [{18446744073709551615 a [http://a:2380] true}]}"; err != nil || fmt.Sprint(d) != want {
+	const want = "70 3 9 [{18446744073709551615 a [http://a:2380] true}]"
+	if err != nil || fmt.Sprint(d.ConsistentIndex, d.Term, d.Revision, d.Members) != want {
 		t.Errorf("got %v, %v, want %s", d, err, want)
 	}
 	if _, err := describe(`{"id":`); err == nil || !strings.Contains(err.Error(), "a member can't be decoded") {

@@ -76,7 +76,10 @@ func (w *logWriter) entry(term, index uint64, request *pb.InternalRaftRequest) *
 }
 
 func (w *logWriter) put(term, index uint64) *logWriter {
-	return w.entry(term, index, &pb.InternalRaftRequest{ID: index, Put: &pb.PutRequest{Key: []byte("k"), Value: []byte(strings.Repeat("v", 2000))}})
+	return w.entry(term, index, &pb.InternalRaftRequest{
+		Header: &pb.RequestHeader{Username: "root", AuthRevision: 1},
+		Put:    &pb.PutRequest{Key: []byte(keyOf(index)), Value: []byte(valueOf(index))},
+	})
 }
 
 func (w *logWriter) write(t *testing.T, dir string) (paths []string) {

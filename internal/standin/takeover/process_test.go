@@ -190,26 +190,6 @@ func TestContinuesFromNewestMemberAndStaysClosed(t *testing.T) {
 	}
 }
 
-func TestWaitsAndRefusesWhileWritesMayBeMissing(t *testing.T) {
-	t.Parallel()
-	s := newStandIns(t, 3)
-	for i := range 3 {
-		s.write(i, member{applied: 10, last: 12})
-	}
-	s.start(0, 1)
-	s.expectRefusal(0, "members a2 may have acknowledged")
-	s.start(2)
-	for i := range s.running { // a process that has just started has no handler for the signal to stop
-		s.expectRefusal(i, "run etcd on them again")
-	}
-	for i, p := range s.running {
-		check.Must(t, p.Stop())
-		s.write(i, member{applied: 12})
-	}
-	s.start(0, 1, 2)
-	s.expect(1, 12)
-}
-
 func TestMembersWithoutFilesWaitForTheOneThatHasThem(t *testing.T) {
 	long.Test(t)
 	t.Parallel()

@@ -2,20 +2,12 @@ package takeover
 
 import (
 	"context"
-	"crypto/sha256"
-	"errors"
 	"fmt"
 	"os"
 	"time"
 
-	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/cli/etcdimport"
-	"github.com/settkv/sett/internal/front/etcdauth"
-	"github.com/settkv/sett/internal/state/setup"
-	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
-	"github.com/settkv/sett/replica"
 )
 
 const (
@@ -56,93 +48,27 @@ func (t *Takeover) step(ctx context.Context, n *node.Node) (done bool, err error
 	if _, ok := n.Replica().Leader(); !ok {
 		return false, nil
 	}
-	switch member, err := choose(t.peers(ctx, n)); {
+	return false, t.copyIfChosen(ctx, n)
+}
+
+// copyIfChosen copies this member's data, or says what the member waits for.
+func (t *Takeover) copyIfChosen(ctx context.Context, n *node.Node) error {
+	present := t.peers(ctx, n)
+	switch chosen, err := choose(present); {
 	case err != nil:
 		t.say(err.Error())
-	case member != t.data.Member:
-		t.say(fmt.Sprintf("the cluster is taking over the data of etcd's member %x, which is the newest; its log shows the progress", member))
+	case chosen.Member != t.data.Member:
+		t.say(fmt.Sprintf("the cluster is taking over the data of etcd's member %x; its log shows the progress",
+			chosen.Member))
 	default:
-		t.say("the cluster is taking over the data of etcd from this member")
-		return false, t.copy(ctx, n)
-	}
-	return false, nil
-}
-
-// errOvertaken ends a copy that another member has completed. Clients may have changed the users since.
-var errOvertaken = errors.New("another member has completed the takeover")
-
-// copy brings this member's database into the cluster.
-func (t *Takeover) copy(ctx context.Context, n *node.Node) error {
-	t.cfg.Logger.Info("taking over the data of etcd from this member", "revision", t.origin.Files.Revision)
-	// The cluster's limits hold for new writes only.
-	limits := kv.ClusterSettings{MaxKeyBytes: kv.MaxKeyBytesBound, MaxValueBytes: kv.MaxValueBytesBound}
-	if err := os.MkdirAll(t.tempDir(), 0o700); err != nil {
-		return err
-	}
-	defer os.RemoveAll(t.tempDir())
-	src, err := etcdimport.OpenWith(ctx, databaseIn(t.cfg.Dir), t.tempDir(), limits)
-	if err != nil {
-		return err
-	}
-	defer src.Close()
-	changes, err := etcdauth.ToSett(src.Auth())
-	if err != nil {
-		return err
-	}
-	own := n.Replica().Own()
-	if err := own.Enroll(ctx, t.Members, &kv.Trace{}); err != nil { // it also waits for the feature level
-		return err
-	}
-	if err := copyKeys(ctx, own, src, n.FSM().Info()); err != nil {
-		return err
-	}
-	has, err := own.AccessState(ctx, &kv.Trace{})
-	if err != nil {
-		return err
-	}
-	plan := setup.NewPlan(setup.Destination{Access: has, Level: n.FSM().Info().Level}, changes)
-	if err := plan.Apply(ctx, unfinished{setup.Local{Session: own}, n.FSM()}); err != nil {
-		return err
-	}
-	return n.Replica().SetEtcdID(ctx, t.data.Cluster)
-}
-
-// unfinished is a cluster that takes changes of its users only until the takeover is complete.
-type unfinished struct {
-	setup.Local
-	state *fsm.FSM
-}
-
-func (u unfinished) ChangeAccess(ctx context.Context, c kv.AccessChange) error {
-	if u.state.Info().EtcdID != 0 {
-		return errOvertaken
-	}
-	return u.Local.ChangeAccess(ctx, c)
-}
-
-// copyKeys restores keys and leases into a cluster in the state has.
-func copyKeys(ctx context.Context, own *replica.Session, src *etcdimport.Source, has fsm.Info) error {
-	switch rev := src.Header().Revision; {
-	case rev == 1: // etcd has never had a key, and no restore can have the revision of a new cluster
-		for src.Next() {
-			e := src.Entry()
-			_, _, _, err := own.Grant(ctx, e.Item.Lease, e.LeaseTTL, kv.Idempotency{}, &kv.Trace{})
-			if err != nil && kv.AsError(err).Reason != kv.ReasonLeaseExists {
-				return err
-			}
+		if others := differing(chosen, present); len(others) > 0 {
+			t.cfg.Logger.Warn("members of etcd have other data than the majority, and get the majority's",
+				"members", listIDs(others))
 		}
-		return src.Err()
-	case has.Oldest == rev: // an earlier attempt has restored them
-		return nil
-	case has.Revision != 1:
-		return fmt.Errorf("the cluster has other data, of revision %d: stop all members, and move everything but member/ out of their data directories", has.Revision)
+		t.say("the cluster is taking over the data of etcd from this member")
+		if err := t.copy(ctx, n); n.FSM().Info().EtcdID == 0 { // otherwise some member has completed its copy
+			return err
+		}
 	}
-	_, err := own.RestoreExactly(ctx, database{src}, &kv.Trace{})
-	return err
+	return nil
 }
-
-// database makes a source restorable.
-type database struct{ *etcdimport.Source }
-
-// SHA256 is the same for all members, because any database that choose accepts has the same keys.
-func (database) SHA256() [sha256.Size]byte { return sha256.Sum256([]byte("etcd")) }

@@ -32,6 +32,8 @@ type Takeover struct {
 	Members []kv.ListedMember
 	Self    kv.ListedMember
 
+	state etcdimport.State // etcd's data at the end of its log
+
 	cfg      Config
 	data     cluster.EtcdData
 	origin   origin

@@ -3,6 +3,7 @@ package takeover
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -12,7 +13,9 @@ import (
 	"path/filepath"
 	"slices"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
 )
 
 // etcd's log is a series of files called SEQUENCE-INDEX.wal. A file has frames, followed by zeros. A frame is a little-endian
@@ -30,16 +33,34 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// readRequests are the fields of etcd's InternalRaftRequest that change no key, lease, user or role: its id and header, reads,
-// logins, alarms, checkpoints of leases, versions, and the attributes of members.
-var readRequests = []protowire.Number{1, 100, 3, 10, 11, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 1301, 1302}
+// maxTailBytes bounds the memory for the entries after the database.
+const maxTailBytes = 256 << 20
+
+// position is that of an entry in etcd's log.
+type position struct{ term, index uint64 }
+
+// compare orders the ends of two logs as Raft's election does.
+func (p position) compare(q position) int {
+	return cmp.Or(cmp.Compare(p.term, q.term), cmp.Compare(p.index, q.index))
+}
+
+type entry struct {
+	position
+	data []byte
+}
 
 // wal describes etcd's log.
 type wal struct {
 	cluster, member uint64
-	last, lastTerm  uint64
-	// lastWrite is at least the index of the last entry that changes data or members.
-	lastWrite   uint64
+	// The files have all entries after from, up to last.
+	from, last, lastTerm uint64
+	// stored is the last entry in the database. Its term is 0 if the files don't tell.
+	stored position
+	// tail has the entries that follow stored without a gap. A change of members has no data there.
+	tail      []entry
+	tailBytes int
+	// changes has the changes of members.
+	changes     []entry
 	checksum    uint32
 	hasSnapshot bool
 }
@@ -65,14 +86,20 @@ func firstIndex(name string) (index uint64, ok bool) {
 	return index, err == nil && filepath.Ext(name) == ".wal"
 }
 
-// readWAL reads the files of a log that can have entries after the index applied.
-func readWAL(paths []string, applied uint64) (w wal, err error) {
+// filesFrom returns the files of a log that can have the entries from an index on.
+func filesFrom(paths []string, index uint64) []string {
 	for len(paths) > 1 {
-		if next, _ := firstIndex(filepath.Base(paths[1])); next > applied {
+		if next, _ := firstIndex(filepath.Base(paths[1])); next > index {
 			break
 		}
 		paths = paths[1:]
 	}
+	return paths
+}
+
+// readWAL reads files of a log whose database ends at the index stored.
+func readWAL(paths []string, stored uint64) (w wal, err error) {
+	w.stored.index = stored
 	for i, path := range paths {
 		if err := w.readFile(path, i == len(paths)-1); err != nil {
 			return w, fmt.Errorf("read %s: %w", path, err)
@@ -155,31 +182,64 @@ func (w *wal) take(b []byte) bool {
 	switch kind {
 	case recordMetadata:
 		w.member, w.cluster = m[1].number, m[2].number
-	case recordEntry: // it replaces the entries from its index on
-		w.last, w.lastTerm = m[3].number, m[2].number
-		w.lastWrite = min(w.lastWrite, w.last-1)
-		if changesMembers := m[1].number != 0; changesMembers || isWrite(m[4].bytes) {
-			w.lastWrite = w.last
+	case recordEntry:
+		at, request := position{m[2].number, m[3].number}, m[4].bytes
+		if at.index > w.last+1 || at.index <= w.from {
+			w.from = at.index - 1
 		}
-	case recordSnapshot: // one from the leader stands for entries that the log lacks
-		index := m[1].number
-		if w.hasSnapshot = w.hasSnapshot || index > 0; index > w.last {
-			w.last, w.lastTerm, w.lastWrite = index, m[2].number, index
+		w.endAt(at)
+		if m[1].number != 0 {
+			w.changes, request = append(w.changes, entry{at, bytes.Clone(request)}), nil
+		}
+		if at.index == w.stored.index+uint64(len(w.tail))+1 && w.tailBytes+len(request) <= maxTailBytes {
+			w.tail = append(w.tail, entry{at, bytes.Clone(request)})
+			w.tailBytes += len(request)
+		}
+	case recordSnapshot:
+		at := position{m[2].number, m[1].number}
+		w.hasSnapshot = w.hasSnapshot || at.index > 0
+		if at.index > w.last || at.term > w.lastTerm { // one from the leader replaces the whole log
+			w.tail, w.changes = nil, nil
+			w.from, w.tailBytes = at.index, 0
+			w.endAt(at)
 		}
 	}
 	return true
 }
 
-// isWrite reports whether a request may change data.
-func isWrite(b []byte) bool {
-	request, ok := parse(b)
-	if _, v2 := request[2]; v2 { // with such requests etcd 3.5 publishes versions and the attributes of members
-		return false
+// endAt makes a position the end of the log, and drops the entries from its index on.
+func (w *wal) endAt(at position) {
+	w.last, w.lastTerm = at.index, at.term
+	if at.index == w.stored.index {
+		w.stored = at
 	}
-	for number := range request {
-		ok = ok && slices.Contains(readRequests, number)
+	for n := len(w.tail) - 1; n >= 0 && w.tail[n].index >= at.index; n-- {
+		w.tailBytes -= len(w.tail[n].data)
+		w.tail = w.tail[:n]
 	}
-	return !ok
+	w.changes = slices.DeleteFunc(w.changes, func(e entry) bool { return e.index >= at.index })
+}
+
+// requests decodes the tail. If the requests end before the log does, it returns them together with the cause.
+func (w *wal) requests() (list []*pb.InternalRaftRequest, err error) {
+	for _, e := range w.tail {
+		r := &pb.InternalRaftRequest{}
+		fields, _ := parse(e.data) // Unmarshal reports a corrupt one
+		// With requests of the v2 API, etcd 3.4 and 3.5 publish versions and the attributes of members.
+		if _, v2 := fields[2]; !v2 {
+			if err := proto.Unmarshal(e.data, r); err != nil {
+				return list, err
+			}
+		}
+		list = append(list, r)
+	}
+	switch {
+	case w.from > w.stored.index:
+		return list, errors.New("etcd was installing a snapshot, or files of its log are missing")
+	case w.stored.index+uint64(len(list)) < w.last:
+		return list, fmt.Errorf("the log has more than %d MiB after the database", maxTailBytes>>20)
+	}
+	return list, nil
 }
 
 // field is the value of a protobuf field.

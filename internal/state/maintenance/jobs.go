@@ -41,6 +41,8 @@ type Config struct {
 	OnFatal               func(error)
 	WallClock             func() time.Time
 	Logger                *slog.Logger
+	// TakingOver, if not nil, reports whether clients are kept out until the cluster has the data of etcd.
+	TakingOver func() bool
 }
 
 // Jobs runs the background jobs of one node. It is safe for concurrent use.

@@ -38,6 +38,9 @@ func (j *Jobs) expireLeases(ctx context.Context, timer leaseTimer) {
 // expireSomeLeases proposes one expiry command, if a lease is due. awake is the time of the last check for a stall.
 func (j *Jobs) expireSomeLeases(ctx context.Context, timer leaseTimer, awake *time.Time) (more bool, err error) {
 	due, err := timer.LeasesDue(ctx)
+	if j.cfg.TakingOver != nil && j.cfg.TakingOver() { // no client can renew a lease, so the time counts as a stall
+		return false, err
+	}
 	if due && err == nil {
 		// Confirm the quorum first. A leader without one can't serve renewals, so its leases only seem to be due. An
 		// expiry command that it proposed could still be committed if it is elected again.

@@ -63,7 +63,10 @@ var ours = map[string][]string{
 	"internal/standin/takeover": {
 		"cluster", "fsm", "internal/base/files", "internal/base/sleep", "internal/cli/etcdimport",
 		"internal/front/etcdauth", "internal/state/setup", "kv", "node", "replica",
+		"internal/standin/etcdreplay",
 	},
+	// Applies the end of etcd's log in memory.
+	"internal/standin/etcdreplay": {"internal/base/login", "internal/cli/etcdimport", "kv"},
 	// Explains mistyped commands and flags.
 	"internal/cli/cmdline": {"config", "internal/cli/advice"},
 	// Writes the pages of sett man.
@@ -322,6 +325,7 @@ var oursInTests = map[string][]string{
 	"peer": {"internal/testing/faultnet"},
 	"internal/standin/takeover": {
 		"internal/front/etcdfile", "internal/testing/blackbox", "internal/testing/faultdisk",
+		"config", "internal/testing/testnode",
 	},
 	"internal/cli/daemon":    {"internal/testing/testnode"},
 	"internal/standin":       {"internal/testing/testnode"},
@@ -411,6 +415,7 @@ var doors = map[string]map[string]reach{
 	"golang.org/x/sync/errgroup": {
 		"internal/cli/backups": oneFile, "internal/cli/bench": anywhere, "internal/testing/blackbox": oneFile,
 		"internal/testing/testcluster": inTests, "replica": oneFile, "scripts/bench": anywhere,
+		"internal/standin/takeover": oneFile,
 	},
 	"golang.org/x/sync/semaphore": {"consensus": anywhere, "replica": anywhere},
 	"golang.org/x/sys": {
@@ -447,7 +452,8 @@ var doors = map[string]map[string]reach{
 		"cmd/sett": inTests, "internal/cli/etcdimport": anywhere, "internal/cli/kubebench": anywhere,
 		"internal/front/etcdapi": anywhere, "internal/front/etcdauth": anywhere,
 		"internal/front/etcdfile": anywhere, "internal/front/tracing": inTests,
-		"internal/standin/takeover": inTests, "internal/testing/soak": anywhere,
+		"internal/standin/takeover": anywhere, "internal/testing/soak": anywhere,
+		"internal/standin/etcdreplay": anywhere,
 	},
 	"google.golang.org/grpc": {
 		"internal/cli/etcdimport": anywhere, "internal/cli/kubebench": inTests,
@@ -457,6 +463,7 @@ var doors = map[string]map[string]reach{
 		"cmd/sett": inTests, "internal/cli/etcdimport": anywhere, "internal/front/etcdapi": anywhere,
 		"internal/front/etcdfile": anywhere, "internal/front/tracing": inTests,
 		"internal/standin/takeover": anywhere, "internal/storage/badgerfile": oneFile,
+		"internal/standin/etcdreplay": inTests,
 	},
 	"go.etcd.io/bbolt": {
 		"cmd/sett": inTests, "internal/cli/etcdimport": oneFile, "internal/front/etcdfile": inTests,

@@ -1,0 +1,153 @@
+package etcdreplay
+
+import (
+	"context"
+	"errors"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+
+	"github.com/settkv/sett/internal/cli/etcdimport"
+	"github.com/settkv/sett/kv"
+)
+
+// maxLeaseSeconds is the longest time that etcd grants.
+const maxLeaseSeconds = 9_000_000_000
+
+var (
+	errVersions = errors.New("some versions of etcd reject the request, and others apply it")
+	errUnknown  = errors.New("etcd 3.4 to 3.7 have no such request")
+)
+
+// Store is the data of one member of etcd.
+type Store struct {
+	etcdimport.State
+	// items has the live keys that the requests touch. A value is missing unless a request reads it.
+	items map[string]*mvccpb.KeyValue
+	sums  checksums
+}
+
+// Load prepares a store for requests. It takes over the state of a database, whose changes history must list.
+func Load(
+	state etcdimport.State, requests []*pb.InternalRaftRequest, history func(func(etcdimport.Change)) error,
+) (*Store, error) {
+	s := &Store{State: state, items: map[string]*mvccpb.KeyValue{}, sums: newChecksums(state.Revision)}
+	s.Changed = map[string]*mvccpb.KeyValue{}
+	needed := needsOf(requests)
+	err := history(func(c etcdimport.Change) {
+		s.sums.change(c.Key, c.Item)
+		if c.Revision >= s.Compacted {
+			s.sums.mark(c.Revision)
+		}
+		if c.Item == nil || !needed.keys.contain(c.Key) && !needed.leases[c.Item.Lease] {
+			delete(s.items, c.Key)
+			return
+		}
+		if !needed.values.contain(c.Key) {
+			c.Item.Value = nil
+		}
+		s.items[c.Key] = c.Item
+	})
+	s.sums.mark(s.Revision)
+	return s, err
+}
+
+// Apply applies the next of the requests that Load has got. A request that etcd rejects is no error.
+func (s *Store) Apply(ctx context.Context, r *pb.InternalRaftRequest) error {
+	switch {
+	case len(r.ProtoReflect().GetUnknown()) > 0:
+		return errUnknown
+	case r.Alarm != nil:
+		s.alarm(r.Alarm)
+		return nil
+	}
+	caller := s.callerOf(r.Header)
+	if caller.admin {
+		if err := s.administer(ctx, r); err != nil {
+			return err
+		}
+	}
+	switch txn := txnOf(r); {
+	case s.raised(pb.AlarmType_CORRUPT):
+	case txn != nil:
+		if r.Put == nil || s.mayPut(caller, r.Put) {
+			return s.transact(caller, txn)
+		}
+	case r.Compaction != nil:
+		if rev := r.Compaction.Revision; rev > 0 && kv.Revision(rev) <= s.Revision {
+			s.Compacted = max(s.Compacted, kv.Revision(rev))
+		}
+	case r.LeaseGrant != nil:
+		s.grant(r.LeaseGrant)
+	case r.LeaseRevoke != nil:
+		return s.revoke(caller, r.LeaseRevoke.ID)
+	}
+	return nil
+}
+
+func (s *Store) raised(kind pb.AlarmType) bool { return len(s.Alarmed(kind)) > 0 }
+
+func (s *Store) alarm(r *pb.AlarmRequest) {
+	switch a := (etcdimport.Alarm{Type: r.Alarm, Member: r.MemberID}); r.Action {
+	case pb.AlarmRequest_ACTIVATE:
+		s.Alarms[a] = true
+	case pb.AlarmRequest_DEACTIVATE:
+		delete(s.Alarms, a)
+	}
+}
+
+func (s *Store) hasLease(id int64) bool {
+	_, ok := s.Leases[kv.LeaseID(id)]
+	return ok
+}
+
+func (s *Store) grant(r *pb.LeaseGrantRequest) {
+	if r.ID != 0 && r.TTL <= maxLeaseSeconds && !s.hasLease(r.ID) && !s.raised(pb.AlarmType_NOSPACE) {
+		s.Leases[kv.LeaseID(r.ID)] = r.TTL
+	}
+}
+
+func (s *Store) revoke(c caller, id int64) error {
+	if !s.mayUseLease(c, id) {
+		return nil
+	}
+	keys := s.attached(id)
+	if len(keys) > 0 && !c.unlimited && c.admin { // its login is older than the last change of a user
+		return errVersions
+	}
+	for _, key := range keys {
+		s.set(key, nil)
+	}
+	if len(keys) > 0 {
+		s.endRevision()
+	}
+	delete(s.Leases, kv.LeaseID(id))
+	return nil
+}
+
+// attached returns the keys of a lease.
+func (s *Store) attached(id int64) (keys []string) {
+	if !s.hasLease(id) {
+		return nil
+	}
+	for key, item := range s.items {
+		if item.Lease == id {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// set writes a key in the next revision, or deletes the key if item is nil.
+func (s *Store) set(key string, item *mvccpb.KeyValue) {
+	s.sums.change(key, item)
+	s.Changed[key], s.items[key] = item, item
+	if item == nil {
+		delete(s.items, key)
+	}
+}
+
+func (s *Store) endRevision() {
+	s.Revision++
+	s.sums.mark(s.Revision)
+}

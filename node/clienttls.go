@@ -39,6 +39,12 @@ func openClientTLS(cfg *config.Config, log *slog.Logger) (*clientTLS, error) {
 	return c, err
 }
 
+// CheckClientTLS returns the error with which Open would reject the TLS files for clients.
+func CheckClientTLS(cfg *config.Config) error {
+	_, err := openClientTLS(cfg, slog.New(slog.DiscardHandler))
+	return err
+}
+
 // server returns the settings for a listener.
 func (c *clientTLS) server() *tls.Config {
 	if c == nil {

@@ -31,6 +31,9 @@ type store interface {
 // Source is the data of etcd. It implements [kv.Backup]: the keys come in their order, followed by the leases without keys.
 // The caller must close it.
 type Source struct {
+	// SkipInvalid, if not nil, gets the error of each key that is too large or corrupt, and the iteration goes on.
+	SkipInvalid func(error)
+
 	store  store
 	limits kv.ClusterSettings
 	header kv.BackupHeader
@@ -79,10 +82,16 @@ func (s *Source) Next() bool {
 	if s.err != nil {
 		return false
 	}
-	if !s.ended {
+	for !s.ended {
 		var item *mvccpb.KeyValue
 		if item, s.err = s.store.next(); s.err != nil {
 			return false
+		}
+		if item != nil && s.SkipInvalid != nil {
+			if err := s.check(item); err != nil {
+				s.SkipInvalid(err)
+				continue
+			}
 		}
 		if item != nil {
 			s.err = s.take(item)

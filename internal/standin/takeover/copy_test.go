@@ -53,7 +53,7 @@ func TestRestoredMemberListsItsAdvertisedURL(t *testing.T) {
 // openWaiting returns a takeover that has not run, and its node.
 func openWaiting(t *testing.T) (*Takeover, *node.Node) {
 	cfg := Config{Name: "n1", Dir: t.TempDir(), Logger: slog.New(slog.DiscardHandler)}
-	member{id: 1, applied: 3, members: []etcdimport.Member{{ID: 1}}}.write(t, cfg.Dir)
+	member{id: 1, applied: 3, members: []etcdimport.Member{{ID: 1, PeerURLs: []string{defaultPeerURL}}}}.write(t, cfg.Dir)
 	over, err := Open(t.Context(), cfg)
 	check.Must(t, err)
 	over.say("") // Start waits until the node is ready

@@ -39,17 +39,17 @@ func (t *Takeover) read(ctx context.Context, logs []string) error {
 	t.data = cluster.EtcdData{Cluster: w.cluster, Member: w.member, Last: w.last, LastTerm: w.lastTerm, LastWrite: w.last}
 	t.origin.Files = fingerprint{Cluster: w.cluster, Member: w.member, Applied: db.ConsistentIndex, Revision: uint64(db.Revision), Checksum: w.checksum}
 	t.restored = w.lastTerm == 1 && w.hasSnapshot // etcd's first leader has term 2
-	members, err := membersOf(snapshot, w, db)
-	if err != nil {
-		return err
-	}
-	if err := t.setMembers(members); err != nil {
+	if err := t.findMembers(snapshot, w, db); err != nil {
 		return err
 	}
 	return t.replay(ctx, path, db, w)
 }
 
-func (t *Takeover) setMembers(members []etcdimport.Member) error {
+func (t *Takeover) findMembers(snapshot roster, w wal, db etcdimport.Description) error {
+	members, err := membersOf(snapshot, w, db)
+	if err != nil {
+		return err
+	}
 	for _, m := range members {
 		member := kv.ListedMember{Number: m.ID, Name: m.Name, PeerURLs: m.PeerURLs, Learner: m.Learner}
 		switch {
@@ -110,12 +110,14 @@ func (t *Takeover) replay(ctx context.Context, path string, db etcdimport.Descri
 	t.data.Applied, t.data.AppliedTerm = reached.index, reached.term
 	t.data.Revision, t.data.StoredRevision = store.Revision, db.Revision
 	t.data.Checksum, t.data.Checksums = store.Checksum(), store.Checksums()
-	if !t.cfg.Alone { // otherwise the operator has chosen this member
-		t.data.Corrupt = store.Alarmed(pb.AlarmType_CORRUPT)
-	} else if slices.Contains(store.Alarmed(pb.AlarmType_CORRUPT), t.data.Member) {
-		t.data.Corrupt = []uint64{t.data.Member}
-	}
+	t.data.Corrupt = t.corrupt()
 	return ctx.Err()
+}
+
+// corrupt returns the members whose alarm CORRUPT stops the takeover. With Alone the operator has chosen this member.
+func (t *Takeover) corrupt() []uint64 {
+	dropped := func(member uint64) bool { return t.cfg.Alone && member != t.data.Member }
+	return slices.DeleteFunc(t.state.Alarmed(pb.AlarmType_CORRUPT), dropped)
 }
 
 // peers returns the reports of those members that belong to the same cluster of etcd, this one included.

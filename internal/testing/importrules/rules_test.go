@@ -24,7 +24,7 @@ var ours = map[string][]string{
 		"internal/front/dump", "internal/front/etcdauth", "internal/standin", "internal/standin/etcdflags",
 		"internal/state/accessedit", "internal/state/setup", "internal/storage/archive",
 		"internal/storage/badgerdir", "internal/storage/badgerfile", "internal/storage/manifest", "kv", "node",
-		"wire",
+		"wire", "internal/standin/takeover",
 	},
 	// Lists, verifies and restores chains of backup files.
 	"internal/cli/backups": {
@@ -57,13 +57,13 @@ var ours = map[string][]string{
 	// Runs a node in the place of a member of etcd.
 	"internal/standin": {
 		"config", "internal/base/files", "internal/base/sleep", "internal/cli/daemon", "internal/front/listener",
-		"internal/standin/etcdflags", "internal/standin/takeover", "kv", "node", "peer",
+		"internal/standin/etcdflags", "internal/standin/takeover", "kv", "node", "peer", "engine",
 	},
 	// Continues a cluster of etcd from its data directories.
 	"internal/standin/takeover": {
 		"cluster", "fsm", "internal/base/files", "internal/base/sleep", "internal/cli/etcdimport",
 		"internal/front/etcdauth", "internal/state/setup", "kv", "node", "replica",
-		"internal/standin/etcdreplay",
+		"internal/standin/etcdreplay", "internal/state/command", "internal/state/mvcc",
 	},
 	// Applies the end of etcd's log in memory.
 	"internal/standin/etcdreplay": {"internal/base/login", "internal/cli/etcdimport", "kv"},

@@ -36,7 +36,7 @@ const (
 func (t *Tree) Load(backup io.ReadCloser) error {
 	defer backup.Close()
 	in := t.open.Load()
-	// The upper levels may be plain. A compaction would unpack compressed tables there, beyond the space that it reserves.
+	// The upper levels may be plain, so the first compaction would unpack compressed tables there.
 	l := &loader{out: output{tree: t, in: in, level: deepLevel}}
 	defer l.builder.Abandon()
 	if err := l.out.prepare(&l.builder, in.options.Compression); err != nil {
@@ -124,7 +124,7 @@ func (l *loader) endLevel() error {
 	if err := files.Sync(full.in.options.Dir); err != nil {
 		return err
 	}
-	return full.commit(nil)
+	return full.in.commit(nil, &full)
 }
 
 func (l *loader) finish() error {

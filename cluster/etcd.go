@@ -9,6 +9,8 @@ const IfMajorityIsLost = "if a majority has lost its data, start the member with
 // EtcdData says how far the data reaches that etcd has left in a node's data directory. Indexes and terms are those of etcd's log.
 type EtcdData struct {
 	Cluster uint64 `json:"cluster"`
+	// Fenced is true once etcd can never run on this data again.
+	Fenced bool `json:"fenced,omitempty"`
 	// Member is the node's id in etcd. Voters has the ids of all voters in its database.
 	Member uint64   `json:"member"`
 	Voters []uint64 `json:"voters"`

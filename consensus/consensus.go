@@ -399,8 +399,9 @@ func (c *Consensus) Match(id string) (index uint64, ok bool) {
 
 // Configuration returns the newest configuration that this server knows, which may not be committed yet. It
 // never blocks.
-func (c *Consensus) Configuration() []kv.Server {
-	servers := c.servers()
+func (c *Consensus) Configuration() []kv.Server { return describeServers(c.servers()) }
+
+func describeServers(servers []raft.Server) []kv.Server {
 	out := make([]kv.Server, len(servers))
 	for i, s := range servers {
 		out[i] = kv.Server{ID: string(s.ID), Addr: string(s.Address), Voter: s.Suffrage == raft.Voter}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/settkv/sett/kv"
 )
 
 // ErrRemoved means that a server was removed from its cluster, so it can't recover the cluster.
@@ -81,6 +83,25 @@ func (s *Survivor) Alone() (bool, error) {
 	}
 	servers, err := s.servers(last)
 	return len(servers) == 1 && string(servers[0].ID) == s.ServerID && servers[0].Suffrage == raft.Voter, err
+}
+
+// Deliver gives the entry at index to a state machine as raft would, committed or not. It returns the entry's term, and
+// whether it is a configuration.
+func (s *Survivor) Deliver(index uint64, to raft.FSM) (term uint64, configuration bool, err error) {
+	var l raft.Log
+	if err := s.Logs.GetLog(index, &l); err != nil {
+		return 0, false, fmt.Errorf("read entry %d: %w", index, err)
+	}
+	if l.Type == raft.LogCommand || l.Type == raft.LogConfiguration {
+		to.Apply(&l)
+	}
+	return l.Term, l.Type == raft.LogConfiguration, nil
+}
+
+// Servers returns the configuration that holds at the entry last.
+func (s *Survivor) Servers(last uint64) ([]kv.Server, error) {
+	servers, err := s.servers(last)
+	return describeServers(servers), err
 }
 
 // servers returns the newest configuration up to the entry last, committed or not.

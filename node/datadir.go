@@ -28,6 +28,7 @@ const (
 	stateName    = "state"
 	clusterName  = "cluster.json"
 	lostPrefix   = "lost-"
+	handedName   = "HANDED-BACK" // etcd owns the directory; only the stand-in can take it again
 
 	// identityRemedy must not advise to start without the data if this may be the cluster's only node.
 	identityRemedy = "restore the file from a copy; or, if a quorum of other voters is healthy, move the data directory away and start again, the node then comes back as a new server"
@@ -52,6 +53,9 @@ func openDataDirWith(dir string, o Options) (*dataDir, error) {
 	}
 	if err := checkForeign(dir); err != nil && (!o.SharedDataDir || !errors.Is(err, errForeign)) {
 		return nil, err
+	}
+	if _, err := os.Stat(filepath.Join(dir, handedName)); err == nil && !o.SharedDataDir {
+		return nil, fmt.Errorf("data directory %s was handed back to etcd: start etcd or sett etcd on it", dir)
 	}
 	l := flock.New(filepath.Join(dir, lockName))
 	ok, err := l.TryLock()

@@ -77,7 +77,7 @@ func (n *Node) peerStatus() cluster.Status {
 		DiskFull:        disk{n}.Full(), Room: disk{n}.Room(), Digests: n.fsm.Digests(), Copy: n.fsm.IsCopy(),
 	}
 	if n.takeoverDetail() != "" {
-		s.Etcd = &n.opts.Takeover.Data
+		s.Etcd = n.opts.Takeover.report()
 	}
 	s.RevisionIndex, s.Revision = n.fsm.IndexAndRevision()
 	s.LogWrites, s.LogWriteTime = n.consensus.LogWrites()

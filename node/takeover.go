@@ -13,16 +13,31 @@ type Takeover struct {
 	Data cluster.EtcdData
 	// Detail returns why clients must wait, or "" once they may be served.
 	Detail func() string
+	// Fenced, if not nil, returns the current value of Data.Fenced.
+	Fenced func() bool
+}
+
+func (t *Takeover) report() *cluster.EtcdData {
+	data := t.Data
+	data.Fenced = t.Fenced != nil && t.Fenced()
+	return &data
 }
 
 // EtcdData returns the reports of the members that respond and have a Takeover in progress.
 func (n *Node) EtcdData(ctx context.Context) (all []cluster.EtcdData) {
+	all, _ = n.TakeoverProgress(ctx)
+	return all
+}
+
+// TakeoverProgress is EtcdData, and also reports whether a member responds that has no Takeover in progress.
+func (n *Node) TakeoverProgress(ctx context.Context) (all []cluster.EtcdData, serving bool) {
 	for _, s := range n.cluster.Statuses(ctx) {
+		serving = serving || s.Answered && s.Etcd == nil
 		if s.Answered && s.Etcd != nil {
 			all = append(all, *s.Etcd)
 		}
 	}
-	return all
+	return all, serving
 }
 
 func (n *Node) takeoverDetail() string {

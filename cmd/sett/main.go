@@ -111,7 +111,7 @@ failed, 5 cluster unavailable, 6 outcome unknown.`,
 			root.AddCommand(c)
 		}
 	}
-	group("Run", a.serveCommand(), a.devCommand(), a.etcdCommand())
+	group("Run", a.serveCommand(), a.devCommand(), a.etcdCommand(), a.handbackCommand())
 	group("Keys", a.putCommand(), a.getCommand(), a.delCommand(), a.incrCommand(), a.appendCommand(), a.touchCommand(), a.lsCommand(), a.txnCommand(), a.watchCommand())
 	group("Coordination", a.leaseCommand(), a.lockCommand(), a.electCommand())
 	group("History and space", a.changesCommand(), a.undoCommand(), a.historyCommand(), a.compactCommand(), a.pinCommand(), a.pinsCommand(), a.unpinCommand(), a.usageCommand(), a.quotaCommand())
@@ -144,7 +144,7 @@ func refuseNodeCommands(root *cobra.Command, goos string) {
 	}
 	for _, cmd := range root.Commands() {
 		switch cmd.Name() {
-		case "serve", "dev", "etcd":
+		case "serve", "dev", "etcd", "handback":
 			cmd.RunE = refuse
 		case "node":
 			for _, sub := range cmd.Commands() {

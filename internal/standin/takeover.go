@@ -18,7 +18,11 @@ import (
 // --initial- flags, which etcd reads only at its first start.
 func serveInPlace(ctx context.Context, plan *etcdflags.Plan, loaded *config.Loaded, o node.Options, opened func(context.Context, *node.Node)) error {
 	c, m := &loaded.Config, plan.Membership
-	t, err := takeover.Open(ctx, takeover.Config{Name: c.ID, Dir: c.DataDir, WALDir: plan.WALDir, Alone: m.ForceNew, Logger: o.Logger})
+	_, absent := os.Stat(filepath.Join(c.DataDir, "member")) // before the fence creates it
+	t, err := takeover.Open(ctx, takeover.Config{
+		Name: c.ID, Dir: c.DataDir, WALDir: plan.WALDir, Alone: m.ForceNew, Logger: o.Logger,
+		KeyFile: c.Badger.EncryptionKeyFile, SecurePeers: o.PeerTLS != nil && !o.PlainPeers,
+	})
 	if err != nil {
 		return err
 	}
@@ -26,19 +30,21 @@ func serveInPlace(ctx context.Context, plan *etcdflags.Plan, loaded *config.Load
 		o.Takeover, o.ClusterToken, m.Listed, m.ForceNew = t.Options(), "", t.Members, false
 		useStoredMembers(c, t)
 	}
-	mark := filepath.Join(c.DataDir, "member")
-	_, absent := os.Stat(mark)
 	outcast, err := serveMember(ctx, m, loaded, o, func(ctx context.Context, n *node.Node) {
 		var wg sync.WaitGroup
 		defer wg.Wait()
 		if t != nil {
 			wg.Go(func() { t.Run(ctx, n) })
 		}
-		// RKE2 takes this directory as the sign that a member exists. The node itself doesn't need it.
-		if err := os.MkdirAll(filepath.Join(mark, "wal"), 0o700); err != nil {
-			o.Logger.Warn("could not create member/wal", "error", err)
-		}
 		opened(ctx, n)
+		<-ctx.Done()
+		wg.Wait()
+		if n.Removed() { // a missing member/ then asks for a new start; see below
+			return
+		}
+		if err := takeover.Mend(c.DataDir); err != nil {
+			o.Logger.Warn("could not create member/ again", "error", err)
+		}
 	})
 	if err != nil || !outcast || absent == nil || c.BootstrapExpect > 0 {
 		return err

@@ -39,6 +39,7 @@ type Builder struct {
 	buf             []byte
 	// A key that expires in n seconds gets the lease expiryLease+n. No other lease has an id in that range.
 	expiryLease int64
+	member      *Member // nil for a snapshot
 
 	typed, expiring, owned, big int // counts for the notes
 }
@@ -55,6 +56,9 @@ func NewBuilder(h kv.BackupHeader, now time.Time, disk Disk) (*Builder, error) {
 	}
 	return &Builder{rev: h.Revision, now: now, scratch: s, changes: sorter{scratch: s}, leases: sorter{scratch: s}, expiryLease: firstExpiryLease}, nil
 }
+
+// For makes the result the database of a member. Call it before Add.
+func (b *Builder) For(m *Member) { b.member, b.now = m, b.now.Truncate(time.Second) }
 
 // Close frees the disk space, and makes the Snapshot fail. Any goroutine may call it, also repeatedly.
 func (b *Builder) Close() { _ = b.scratch.file.Close() } // its content is of no use any more
@@ -77,6 +81,9 @@ func (b *Builder) Add(e *kv.BackupEntry) error {
 	if count(&b.expiring, !it.ExpiresAt.IsZero()) {
 		left := seconds(it.ExpiresAt.Sub(b.now))
 		change.Lease = b.expiryLease + left
+		if b.member != nil { // all members need the same id, although their clocks have stopped at different times
+			change.Lease = b.expiryLease + seconds(it.ExpiresAt.Sub(time.Unix(0, 0)))
+		}
 		if err := b.addLease(change.Lease, left); err != nil {
 			return err
 		}

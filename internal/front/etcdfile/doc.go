@@ -1,5 +1,5 @@
 // Package etcdfile writes snapshots in etcd's format: a bbolt database followed by its SHA-256. It also names the parts of
-// that format for etcdimport, which reads it.
+// that format for etcdimport, which reads it. A [Member] adds the other files of a data directory.
 //
 // etcd stores keys in the order of their revisions, so a [Builder] sorts them in a scratch file. It then writes the pages itself,
 // in one sequence. The bbolt library would need the whole database as a plain file, and map it into memory.

@@ -31,18 +31,23 @@ func (s *Snapshot) Size() int64 { return int64(s.pages) * pageBytes }
 // Write writes the file, in pieces of at most 64 KiB. The SHA-256 is the last piece, and is missing after a failure.
 func (s *Snapshot) Write(w io.Writer) error {
 	sum := sha256.New()
-	p := pager{out: bufio.NewWriterSize(io.MultiWriter(sum, w), bufferBytes)}
+	if err := s.WriteDatabase(io.MultiWriter(sum, w)); err != nil {
+		return err
+	}
+	_, err := w.Write(sum.Sum(nil))
+	return err
+}
+
+// WriteDatabase is Write without the SHA-256.
+func (s *Snapshot) WriteDatabase(w io.Writer) error {
+	p := pager{out: bufio.NewWriterSize(w, bufferBytes)}
 	if err := p.start(s.root, s.pages); err != nil {
 		return err
 	}
 	if _, err := s.writeBuckets(&p); err != nil {
 		return err
 	}
-	if err := p.out.Flush(); err != nil {
-		return err
-	}
-	_, err := w.Write(sum.Sum(nil))
-	return err
+	return p.out.Flush()
 }
 
 // writeBuckets writes all pages from firstPage on, and returns the root.
@@ -66,6 +71,10 @@ func (s *Snapshot) writeBuckets(p *pager) (root uint64, err error) {
 	buckets := map[string]func(*tree) error{
 		KeyBucket: s.fillKeys, LeaseBucket: s.fillLeases, MetaBucket: meta.fill, AuthBucket: auth.fill, UsersBucket: users.fill, RolesBucket: roles.fill,
 		MembersBucket: none, "members_removed": none, "cluster": none, "alarm": none,
+	}
+	if m := s.b.member; m != nil {
+		meta[ConsistentIndex], meta[Term] = number(m.Index), number(m.Term)
+		buckets[MembersBucket] = m.bucket().fill
 	}
 	roots := entries{}
 	for _, name := range slices.Sorted(maps.Keys(buckets)) {

@@ -1,113 +1,99 @@
 package takeover
 
 import (
-	"encoding/json"
+	"context"
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
-	"time"
 
-	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/cluster"
+	"github.com/settkv/sett/internal/cli/etcdimport"
+	"github.com/settkv/sett/internal/standin/datadir"
 	"github.com/settkv/sett/node"
 )
 
-// originName is the file in the data directory that says from which files of etcd the node's data comes.
-const originName = "etcd-origin.json"
+// verdict says which data in a directory is current.
+type verdict int
 
-// fingerprint identifies the content of etcd's files. Each run of etcd changes it.
-type fingerprint struct {
-	Cluster  uint64 `json:"cluster"`
-	Member   uint64 `json:"member"`
-	Applied  uint64 `json:"applied"`
-	Revision uint64 `json:"revision"`
-	Checksum uint32 `json:"log_checksum"`
-}
+const (
+	keepSett    verdict = iota // etcd's files, if there are any, have no write that Sett lacks
+	takeEtcd                   // Sett's data, if there is any, belongs to the takeover of these files
+	replaceSett                // etcd's files are newer than Sett's data
+)
 
-// origin is the content of originName.
-type origin struct {
-	Files fingerprint `json:"files"`
-	// Modified is the time of etcd's database, in seconds. The file originName has the same one. A second restore of one
-	// snapshot gives the same fingerprint, and changes only the database's time. A copy of the directory changes both or none.
-	Modified int64 `json:"modified"`
-	// Done is set before the node serves its first client.
-	Done bool `json:"done"`
-
-	exists, copied bool
-}
-
-func readOrigin(dir string) (o origin, err error) {
-	path := filepath.Join(dir, originName)
-	info, err := os.Stat(path)
-	if errors.Is(err, os.ErrNotExist) {
-		return o, nil
-	}
-	b, err := os.ReadFile(path)
-	if err == nil {
-		err = json.Unmarshal(b, &o)
-	}
+// judge reads etcd's files, and compares them with the directory's record.
+func (t *Takeover) judge(ctx context.Context) (verdict, error) {
+	d := t.dir
+	logs, err := walFiles(d.LogDir())
 	if err != nil {
-		return o, fmt.Errorf("read %s: %w; to go on with Sett's data, move that file and member/ away", path, err)
+		return 0, fmt.Errorf("read etcd's log: %w", err)
 	}
-	o.exists, o.copied = true, info.ModTime().Unix() != o.Modified
-	return o, nil
+	t.database, err = os.Stat(databaseIn(t.cfg.Dir))
+	if errors.Is(err, os.ErrPermission) {
+		return 0, err
+	}
+	switch {
+	case err != nil:
+		return keepSett, t.checkWithoutDatabase(logs, err)
+	case len(logs) == 0:
+		return keepSett, t.checkWithoutLog(ctx)
+	}
+	if err := t.read(ctx, logs); err != nil {
+		return 0, t.unusable(err)
+	}
+	same := d.Files == t.files && !d.Fenced
+	switch {
+	case !node.HasCluster(t.cfg.Dir) && !(same && d.Done):
+		return takeEtcd, nil
+	case same && d.Done: // Sett 0.1.0 leaves the files in place
+		return keepSett, nil
+	case same && !t.cfg.Alone:
+		return takeEtcd, nil
+	case d.HandedBack() && t.data.Cluster == d.Successor && t.data.LastTerm < datadir.FirstTerm:
+		t.cfg.Logger.Warn("etcd has had no leader here since sett handback, so Sett goes on with its own data")
+		return keepSett, nil
+	case t.restored, d.Pending(), d.HandedBack():
+		return replaceSett, nil
+	}
+	return 0, errors.Join(d.Block(), fmt.Errorf("etcd has run in %s after Sett, so each may have writes that the other "+
+		"lacks. On all members: to go on with Sett's data, move member/ away; to go on with etcd's, move everything "+
+		"else away", t.cfg.Dir))
 }
 
-// write stores o durably. A crash can lose its time, and the directory then counts as copied.
-func (o origin) write(dir string) error {
-	path, modified := filepath.Join(dir, originName), time.Unix(o.Modified, 0)
-	b, err := json.Marshal(o)
-	if err == nil {
-		err = files.Replace(path, append(b, '\n'))
+// checkWithoutDatabase returns an error if the member needs etcd's database, which is missing.
+func (t *Takeover) checkWithoutDatabase(logs []string, missing error) error {
+	switch d := t.dir; {
+	case d.HandedBack():
+		return datadir.ErrGone
+	case len(logs) > 0 && !d.Done && !d.Fenced && (d.Pending() || !node.HasCluster(t.cfg.Dir)):
+		return t.unusable(missing)
+	case d.Pending():
+		return fmt.Errorf("etcd's files have left %s before Sett had taken their data over: "+
+			"replace member/ by etcd's, or empty the directory", t.cfg.Dir)
 	}
-	if err == nil {
-		err = os.Chtimes(path, modified, modified)
-	}
-	if err != nil {
-		return fmt.Errorf("record the origin of the data: %w", err)
-	}
-	return nil
+	return t.dir.CheckRestore()
 }
 
-// settle compares etcd's files with those from which the node's data comes. It moves that data aside if the files replace it,
-// and reports whether the takeover is complete.
-func (t *Takeover) settle() (done bool, err error) {
-	dir := t.cfg.Dir
-	old, err := readOrigin(dir)
-	if err != nil {
-		return false, err
-	}
-	restoredAgain := t.restored && old.Modified != t.origin.Modified && !old.copied
-	switch hasData := node.HasCluster(dir); {
-	case old.Files == t.origin.Files && !restoredAgain && (old.Done || !t.cfg.Alone):
-		t.origin.Done = old.Done
-		if !old.copied && old.Modified == t.origin.Modified {
-			return old.Done, nil
+// checkWithoutLog returns an error unless the database is the one that Sett 0.1.0 has taken over.
+func (t *Takeover) checkWithoutLog(ctx context.Context) error {
+	if d := t.dir; d.Done && !d.Fenced {
+		db, err := etcdimport.Describe(ctx, databaseIn(t.cfg.Dir))
+		if err == nil && db.ConsistentIndex == d.Files.Applied && uint64(db.Revision) == d.Files.Revision {
+			return nil
 		}
-	case !hasData:
-	case t.restored || old.exists && !old.Done:
-		t.cfg.Logger.Warn("starting anew from etcd's files; Sett's own data moves into a directory lost-TIME", "data_dir", dir)
-		if err := node.SetAside(dir, t.cfg.Name); err != nil {
-			return false, err
-		}
-	default:
-		return false, fmt.Errorf("etcd has run in %s after Sett, so each may have writes that the other lacks. On all members: "+
-			"to go on with Sett's data, move member/ away; to go on with etcd's, move everything else away", dir)
 	}
-	return t.origin.Done, t.origin.write(dir)
+	return fmt.Errorf("etcd's data can't be used: %s has no log: give etcd's --wal-dir, "+
+		"or make a data directory with etcdutl snapshot restore and the same --wal-dir", t.dir.LogDir())
 }
 
-// checkWithoutFiles returns an error if a takeover needs files of etcd that are gone.
-func checkWithoutFiles(dir string) error {
-	old, err := readOrigin(dir)
-	if err == nil && old.exists && !old.Done {
-		return fmt.Errorf("etcd's files have left %s before Sett had taken their data over: replace member/ by etcd's, or empty the directory", dir)
+// unusable adds the remedy to an error in etcd's files.
+func (t *Takeover) unusable(err error) error {
+	switch {
+	case errors.Is(err, etcdimport.ErrInUse):
+		return fmt.Errorf("etcd still runs in %s: stop it with SIGTERM", t.cfg.Dir)
+	case t.dir.Done && !t.dir.HandedBack():
+		return fmt.Errorf("etcd's data can't be used: %w. To go on with Sett's data, move member/ away", err)
 	}
-	return err
-}
-
-// isLeftOver reports whether a part of etcd's files is only the rest of a complete takeover. db is nil if the database is gone.
-func isLeftOver(dir string, db os.FileInfo) bool {
-	old, err := readOrigin(dir)
-	return err == nil && old.Done && (db == nil || db.ModTime().Unix() == old.Modified)
+	return fmt.Errorf("etcd's data can't be used: %w. If a majority of the members has its data, move etcd's files "+
+		"away here, and start this one with --initial-cluster-state=existing; %s", err, cluster.IfMajorityIsLost)
 }

@@ -173,7 +173,7 @@ func TestContinuesFromNewestMemberAndStaysClosed(t *testing.T) {
 	s.write(0, member{applied: 90, last: 95})
 	s.write(1, member{applied: 100})
 	s.write(2, member{applied: 50})
-	before := check.Files(t, filepath.Join(s.dirs[1], "member"))
+	before := check.Files(t, filepath.Join(s.dirs[1], "member", "snap"))
 	s.start(0, 1)
 	s.expect(0, 100)
 	list, err := s.client(0, s.user).MemberList(s.context())
@@ -185,7 +185,12 @@ func TestContinuesFromNewestMemberAndStaysClosed(t *testing.T) {
 	if _, err := s.client(2, "").Get(s.context(), keyOf(1)); !errors.Is(err, rpctypes.ErrUserEmpty) {
 		t.Errorf("a read without a login: %v", err)
 	}
-	if after := check.Files(t, filepath.Join(s.dirs[1], "member")); !reflect.DeepEqual(before, after) {
+	s.expect(1, 100)
+	aside, err := filepath.Glob(filepath.Join(s.dirs[1], "before-sett-*", "snap"))
+	if len(aside) != 1 {
+		t.Fatalf("etcd's files are in %v, %v", aside, err)
+	}
+	if after := check.Files(t, aside[0]); !reflect.DeepEqual(before, after) {
 		t.Error("etcd's files have changed")
 	}
 }
@@ -281,22 +286,6 @@ func TestPromotedLearnersVote(t *testing.T) {
 	}
 }
 
-func TestEitherPartOfTheFilesMayGoAfterTheTakeover(t *testing.T) {
-	for _, part := range []string{"wal", "snap"} {
-		for _, done := range []bool{false, true} {
-			cfg := Config{Name: "m1", Dir: t.TempDir()}
-			member{id: 1, applied: 5, members: []etcdimport.Member{{ID: 1}}}.write(t, cfg.Dir)
-			first, err := Open(t.Context(), cfg)
-			check.Must(t, err)
-			first.origin.Done = done
-			check.Must(t, first.origin.write(cfg.Dir), os.RemoveAll(filepath.Join(cfg.Dir, "member", part)))
-			if again, err := Open(t.Context(), cfg); again != nil || (err == nil) != done {
-				t.Errorf("without %s, done %t: %v, %v", part, done, again, err)
-			}
-		}
-	}
-}
-
 func TestNoticesLaterChangesOfEtcdFiles(t *testing.T) {
 	t.Parallel()
 	s := newStandIns(t, 1)
@@ -312,17 +301,14 @@ func TestNoticesLaterChangesOfEtcdFiles(t *testing.T) {
 			t.Fatalf("Sett's own key: %v, %v", got, err)
 		}
 	}
-	restore := func(keys uint64, age time.Duration) func() {
-		return func() {
-			s.write(0, member{applied: keys, restored: true})
-			check.Must(t, os.Chtimes(filepath.Join(s.dirs[0], "member", "snap", "db"), time.Time{}, time.Now().Add(-age)))
-		}
+	restore := func(keys uint64) func() {
+		return func() { s.write(0, member{applied: keys, restored: true}) }
 	}
-	restore(10, 3*time.Hour)()
+	restore(10)()
 	s.start(0)
 	restart(10, true, func() {})
-	restart(10, false, restore(10, 2*time.Hour))
-	restart(5, false, restore(5, time.Hour))
+	restart(10, false, restore(10))
+	restart(5, false, restore(5))
 	restart(5, true, func() { // a copy changes all times
 		dir := t.TempDir()
 		check.Must(t, os.CopyFS(dir, os.DirFS(s.dirs[0])))

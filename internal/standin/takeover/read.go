@@ -7,6 +7,7 @@ import (
 
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/internal/cli/etcdimport"
+	"github.com/settkv/sett/internal/standin/datadir"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
 )
@@ -26,7 +27,10 @@ func (t *Takeover) read(ctx context.Context, logs []string) error {
 	t.data = cluster.EtcdData{
 		Cluster: w.cluster, Member: w.member, Applied: db.ConsistentIndex, AppliedTerm: db.Term, Last: w.last, LastTerm: w.lastTerm, LastWrite: w.lastWrite,
 	}
-	t.origin.Files = fingerprint{Cluster: w.cluster, Member: w.member, Applied: db.ConsistentIndex, Revision: uint64(db.Revision), Checksum: w.checksum}
+	t.files = datadir.Fingerprint{
+		Cluster: w.cluster, Member: w.member, Applied: db.ConsistentIndex, Revision: uint64(db.Revision),
+		Checksum: w.checksum,
+	}
 	t.restored = w.lastTerm == 1 && w.hasSnapshot // etcd's first leader has term 2
 	for _, m := range db.Members {
 		member := kv.ListedMember{Number: m.ID, Name: m.Name, PeerURLs: m.PeerURLs, Learner: m.Learner}

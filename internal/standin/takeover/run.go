@@ -12,6 +12,7 @@ import (
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/cli/etcdimport"
 	"github.com/settkv/sett/internal/front/etcdauth"
+	"github.com/settkv/sett/internal/standin/datadir"
 	"github.com/settkv/sett/internal/state/setup"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
@@ -32,7 +33,8 @@ func (t *Takeover) Run(ctx context.Context, n *node.Node) {
 		done, err := t.step(ctx, n)
 		switch pause = checkEvery; {
 		case done:
-			t.cfg.Logger.Info("the cluster has taken over the data of etcd; member/ is no longer needed", "revision", n.Replica().Revision())
+			t.cfg.Logger.Info("the cluster has taken over the data of etcd, whose files are now in before-sett-TIME",
+				"revision", n.Replica().Revision())
 			t.say("")
 			return
 		case err != nil && ctx.Err() == nil:
@@ -46,12 +48,12 @@ func (t *Takeover) Run(ctx context.Context, n *node.Node) {
 func (t *Takeover) step(ctx context.Context, n *node.Node) (done bool, err error) {
 	switch id := n.FSM().Info().EtcdID; {
 	case id == t.data.Cluster:
-		t.origin.Done = true
-		err = t.origin.write(t.cfg.Dir)
-		return err == nil, err
+		return t.complete(ctx, n)
+	case id == 0 && t.dir.Fenced: // the node is applying its log again
+		return false, nil
 	case id != 0:
 		return false, fmt.Errorf("the other members continue etcd's cluster %x, and this member's files are of %x: restore the same snapshot on all members, "+
-			"or move member/ and %s away", id, t.data.Cluster, originName)
+			"or move member/ and %s away", id, t.data.Cluster, datadir.RecordName)
 	}
 	if _, ok := n.Replica().Leader(); !ok {
 		return false, nil
@@ -73,7 +75,7 @@ var errOvertaken = errors.New("another member has completed the takeover")
 
 // copy brings this member's database into the cluster.
 func (t *Takeover) copy(ctx context.Context, n *node.Node) error {
-	t.cfg.Logger.Info("taking over the data of etcd from this member", "revision", t.origin.Files.Revision)
+	t.cfg.Logger.Info("taking over the data of etcd from this member", "revision", t.files.Revision)
 	// The cluster's limits hold for new writes only.
 	limits := kv.ClusterSettings{MaxKeyBytes: kv.MaxKeyBytesBound, MaxValueBytes: kv.MaxValueBytesBound}
 	if err := os.MkdirAll(t.tempDir(), 0o700); err != nil {

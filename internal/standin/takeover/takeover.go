@@ -1,17 +1,14 @@
 package takeover
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"sync/atomic"
 
 	"github.com/settkv/sett/cluster"
-	"github.com/settkv/sett/internal/cli/etcdimport"
+	"github.com/settkv/sett/internal/standin/datadir"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
 )
@@ -21,6 +18,9 @@ type Config struct {
 	Name, Dir string
 	// WALDir is the directory of etcd's log, or "" for the default.
 	WALDir string
+	// KeyFile has the keys of Sett's data, and SecurePeers says that peers use TLS. Open records both for the way back.
+	KeyFile     string
+	SecurePeers bool
 	// Alone drops the other members, as --force-new-cluster does.
 	Alone  bool
 	Logger *slog.Logger
@@ -34,44 +34,77 @@ type Takeover struct {
 
 	cfg      Config
 	data     cluster.EtcdData
-	origin   origin
+	dir      *datadir.Dir
+	files    datadir.Fingerprint
+	database os.FileInfo // etcd's, when Open read it
+	fenced   atomic.Bool
 	restored bool                   // etcdutl wrote the files, and etcd has not run on them
 	detail   atomic.Pointer[string] // why clients wait
 }
 
-// Open reads etcd's files in a data directory. It returns nil if there are none, or if the node's data has replaced them.
+// Open reads etcd's files in a data directory. If there are none, or if the node's data has replaced them, it fences
+// the directory and returns nil. Otherwise etcd can start there until Run has brought its data into the cluster.
 func Open(ctx context.Context, cfg Config) (*Takeover, error) {
-	cfg.WALDir = cmp.Or(cfg.WALDir, filepath.Join(cfg.Dir, "member", "wal"))
 	t := &Takeover{cfg: cfg}
-	logs, err := walFiles(cfg.WALDir)
-	info, missing := os.Stat(databaseIn(t.cfg.Dir))
-	switch {
-	case err != nil:
-		return nil, fmt.Errorf("read etcd's log: %w", err)
-	case len(logs) == 0 && errors.Is(missing, os.ErrNotExist):
-		return nil, checkWithoutFiles(cfg.Dir)
-	case (len(logs) == 0 || errors.Is(missing, os.ErrNotExist)) && isLeftOver(cfg.Dir, info):
-		return nil, nil
-	case len(logs) == 0:
-		return nil, fmt.Errorf("etcd's data can't be used: %s has no log: give etcd's --wal-dir, or make a data directory with etcdutl snapshot restore", cfg.WALDir)
-	case missing != nil:
-		err = missing
-	default:
-		t.origin.Modified = info.ModTime().Unix()
-		err = t.read(ctx, logs)
+	v, err := t.settle(ctx)
+	if err == nil && v == replaceSett {
+		cfg.Logger.Warn("starting anew from etcd's files; Sett's own data moves into a directory lost-TIME",
+			"data_dir", cfg.Dir)
+		if err := node.SetAside(cfg.Dir, cfg.Name); err != nil { // it takes the lock itself
+			return nil, err
+		}
+		err = t.dir.Expect(t.files)
 	}
-	if errors.Is(err, etcdimport.ErrInUse) {
-		return nil, fmt.Errorf("etcd still runs in %s: stop it with SIGTERM", cfg.Dir)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("etcd's data can't be used: %w. If a majority of the members has its data, move etcd's files away here, and start this one "+
-			"with --initial-cluster-state=existing; %s", err, cluster.IfMajorityIsLost)
-	}
-	if done, err := t.settle(); err != nil || done {
+	if err != nil || t.dir.Done {
 		return nil, err
 	}
 	t.say("the cluster is taking over the data of etcd")
 	return t, nil
+}
+
+// settle judges the directory under the node's lock, and carries out any verdict but replaceSett.
+func (t *Takeover) settle(ctx context.Context) (verdict, error) {
+	lock, err := node.Lock(t.cfg.Dir)
+	if err != nil {
+		return 0, err
+	}
+	defer lock.Close()
+	d, err := datadir.Open(t.cfg.Dir)
+	if err == nil && d.Interrupted() {
+		err = d.Fence()
+	}
+	if err != nil {
+		return 0, err
+	}
+	t.dir = d
+	d.Flags = datadir.Flags{
+		WALDir: d.Portable(t.cfg.WALDir), KeyFile: d.Portable(t.cfg.KeyFile), SecurePeers: t.cfg.SecurePeers,
+	}
+	v, err := t.judge(ctx)
+	switch {
+	case err != nil || v == replaceSett:
+		return v, err
+	case v == takeEtcd:
+		return v, d.Expect(t.files)
+	case d.Report != nil && !t.cfg.Alone: // the member still waits for the fences of the others
+		t.data, t.restored = d.Report.Data, d.Report.Restored
+		t.Members, t.Self = d.Report.Members, d.Report.Self
+		t.files = d.Files
+		t.fenced.Store(true)
+	default:
+		d.Done, d.Report = true, nil
+	}
+	_ = os.MkdirAll(d.LogDir(), 0o700) // only sett handback needs it, and says so if it is missing
+	return v, d.Fence()
+}
+
+// Mend puts the fence back if member/ was deleted from the data directory dir while its node ran.
+func Mend(dir string) error {
+	d, err := datadir.Open(dir)
+	if err != nil || !d.Fenced || d.HasMember() || d.HandedBack() {
+		return err
+	}
+	return d.Fence()
 }
 
 // HasFiles reports whether the data directory dir has a database of etcd.
@@ -87,7 +120,7 @@ func (t *Takeover) tempDir() string { return filepath.Join(t.cfg.Dir, "etcd-inde
 
 // Options returns the option for the node on which Run is called.
 func (t *Takeover) Options() *node.Takeover {
-	return &node.Takeover{Data: t.data, Detail: func() string { return *t.detail.Load() }}
+	return &node.Takeover{Data: t.data, Detail: func() string { return *t.detail.Load() }, Fenced: t.fenced.Load}
 }
 
 func (t *Takeover) say(detail string) { t.detail.Store(&detail) }

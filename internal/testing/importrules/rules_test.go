@@ -24,7 +24,7 @@ var ours = map[string][]string{
 		"internal/front/dump", "internal/front/etcdauth", "internal/standin", "internal/standin/etcdflags",
 		"internal/state/accessedit", "internal/state/setup", "internal/storage/archive",
 		"internal/storage/badgerdir", "internal/storage/badgerfile", "internal/storage/manifest", "kv", "node",
-		"wire",
+		"wire", "internal/standin/handback",
 	},
 	// Lists, verifies and restores chains of backup files.
 	"internal/cli/backups": {
@@ -61,8 +61,14 @@ var ours = map[string][]string{
 	},
 	// Continues a cluster of etcd from its data directories.
 	"internal/standin/takeover": {
-		"cluster", "fsm", "internal/base/files", "internal/base/sleep", "internal/cli/etcdimport",
-		"internal/front/etcdauth", "internal/state/setup", "kv", "node", "replica",
+		"cluster", "fsm", "internal/base/sleep", "internal/cli/etcdimport",
+		"internal/front/etcdauth", "internal/standin/datadir", "internal/state/setup", "kv", "node", "replica",
+	},
+	// Passes a data directory between etcd and Sett.
+	"internal/standin/datadir": {"cluster", "internal/base/files", "internal/front/etcdfile", "kv"},
+	// Writes etcd's files from the data of a stopped member.
+	"internal/standin/handback": {
+		"config", "fsm", "internal/front/etcdauth", "internal/front/etcdfile", "internal/standin/datadir", "kv", "node",
 	},
 	// Explains mistyped commands and flags.
 	"internal/cli/cmdline": {"config", "internal/cli/advice"},

@@ -1,0 +1,137 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+)
+
+// notice is the content of the fence's files, for the operator whom etcd's error leads there.
+const notice = `Sett owns this data directory. This file keeps etcd from serving old or empty data: don't delete it.
+To go on, start Sett again. To go back to etcd with all writes, run: sett handback --data-dir DIR
+`
+
+// Block keeps the program etcd from starting, and leaves its files in place.
+func (d *Dir) Block() error { return d.post(proxyName) }
+
+// Unblock lets the program etcd start. The caller must know that etcd's files are current.
+func (d *Dir) Unblock() error { return d.remove(d.Path(proxyName)) }
+
+func (d *Dir) post(name string) error {
+	if isFile(d.Path(name)) {
+		return nil
+	}
+	return d.write(d.Path(name), []byte(notice))
+}
+
+// Fence gives the directory to Sett, and saves the record. It moves etcd's files into a directory before-sett-TIME,
+// and deletes those of HandBack. The caller must know that they have no write that Sett lacks. Fence is idempotent.
+func (d *Dir) Fence() error {
+	logs, err := d.logs()
+	if err != nil {
+		return err
+	}
+	switch {
+	case d.Aside != "":
+	case d.HandedBack() || d.Interrupted():
+		d.Aside = discardName
+	case len(logs) > 0 || d.hasSnapDir():
+		d.Aside = asidePrefix + time.Now().UTC().Format("20060102T150405.000Z")
+	}
+	d.Fenced = true
+	err = inOrder(
+		d.Block,
+		d.Save,
+		func() error { return d.mkdir(d.Path(memberName)) },
+		d.replaceSnapDir,
+		func() error { return d.setAside("wal", logs...) },
+		func() error { return d.mkdir(d.Path(logName)) }, // RKE2 takes it as the sign that the member exists
+		d.forgetHandBack,
+	)
+	if err != nil {
+		return fmt.Errorf("close %s to etcd: %w", d.root, err)
+	}
+	d.Aside = ""
+	return d.Save()
+}
+
+// Expect records that etcd's files are the origin of the data from now on. Sett's former data must be gone.
+func (d *Dir) Expect(files Fingerprint) error {
+	d.Record = Record{Files: files, Flags: d.Flags}
+	return inOrder(d.Save, d.forgetHandBack)
+}
+
+func (d *Dir) forgetHandBack() error {
+	return inOrder(
+		func() error { return d.remove(d.Path(handedName)) },
+		func() error { return d.remove(d.Path(stageName)) },
+		func() error { return d.remove(d.Path(scratchName)) },
+	)
+}
+
+func (d *Dir) hasSnapDir() bool { return exists(d.Path(snapName)) && !isFile(d.Path(snapName)) }
+
+func (d *Dir) replaceSnapDir() error {
+	if d.hasSnapDir() {
+		if err := d.setAside("", d.Path(snapName)); err != nil {
+			return err
+		}
+	}
+	return d.post(snapName)
+}
+
+// logs returns the files of etcd's log.
+func (d *Dir) logs() (paths []string, err error) {
+	entries, err := os.ReadDir(d.LogDir())
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil
+	}
+	for _, e := range entries {
+		if filepath.Ext(e.Name()) == ".wal" {
+			paths = append(paths, filepath.Join(d.LogDir(), e.Name()))
+		}
+	}
+	return paths, err
+}
+
+// setAside moves files into the directory sub of Aside. Those on another volume get a directory Aside where they are.
+func (d *Dir) setAside(sub string, paths ...string) (err error) {
+	for _, path := range paths {
+		if d.Aside == discardName {
+			err = d.remove(path)
+		} else {
+			err = d.moveInto(path, d.root, d.Aside, sub)
+		}
+		if errors.Is(err, syscall.EXDEV) {
+			err = d.moveInto(path, filepath.Dir(path), d.Aside)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// moveInto creates the nested directories below dir, and moves path into the last.
+func (d *Dir) moveInto(path, dir string, nested ...string) error {
+	for _, name := range nested {
+		dir = filepath.Join(dir, name)
+		if err := d.mkdir(dir); err != nil {
+			return err
+		}
+	}
+	return d.rename(path, filepath.Join(dir, filepath.Base(path)))
+}
+
+// CheckRestore returns an error if an operator has put restored files into the fence's member/, and not in its place.
+func (d *Dir) CheckRestore() error {
+	logs, err := d.logs()
+	if isFile(d.Path(snapName)) && (len(logs) > 0 || exists(d.Path("member/member"))) {
+		return fmt.Errorf("%s has new files of etcd, but no member/snap/db: delete member/; then, to use a snapshot, "+
+			"put the restored member/ in its place", d.root)
+	}
+	return err
+}

@@ -1,0 +1,162 @@
+package handback
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"syscall"
+
+	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/front/etcdfile"
+	"github.com/settkv/sett/internal/standin/datadir"
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/node"
+)
+
+// Config names a member's files.
+type Config struct {
+	Dir string
+	// WALDir and KeyFile, if not empty, replace the paths that the stand-in has recorded.
+	WALDir, KeyFile string
+}
+
+// Result describes a directory on which etcd can start.
+type Result struct {
+	// Summary says what was done, in a sentence.
+	Summary string
+	// Notes say what differs under etcd, in a sentence each.
+	Notes []string
+}
+
+// Run gives a data directory to etcd. It can be repeated, also after a crash and after etcd has run.
+func Run(ctx context.Context, cfg Config) (Result, error) {
+	if _, err := os.ReadDir(cfg.Dir); err != nil {
+		return Result{}, err
+	}
+	if _, err := open(cfg.Dir); err != nil { // before the lock creates a file in a wrong directory
+		return Result{}, err
+	}
+	lock, err := node.Lock(cfg.Dir)
+	if err != nil {
+		return Result{}, fmt.Errorf("the member must be stopped: %w", err)
+	}
+	defer lock.Close()
+	d, err := open(cfg.Dir)
+	if err != nil {
+		return Result{}, err
+	}
+	res, err := prepare(ctx, d, cfg)
+	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, kv.ErrDiskFull) {
+		return res, fmt.Errorf("%w; Sett's data is unchanged: free space, and run this command again", err)
+	} else if err != nil {
+		return res, err
+	}
+	return res, d.Unblock()
+}
+
+// open fails unless the stand-in or etcd has used dir.
+func open(dir string) (*datadir.Dir, error) {
+	d, err := datadir.Open(dir)
+	switch {
+	case err != nil || d.Fenced || d.Pending():
+		return d, err
+	case node.HasCluster(dir):
+		return nil, fmt.Errorf("%s has no record of etcd's flags: start the member once with sett etcd of this version, "+
+			"stop it, and run this command again", dir)
+	case !d.HasDatabase():
+		return nil, fmt.Errorf("%s has no data of Sett or etcd: give the member's --data-dir", dir)
+	}
+	return d, nil
+}
+
+// prepare makes sure that etcd's files are in place and current.
+func prepare(ctx context.Context, d *datadir.Dir, cfg Config) (res Result, err error) {
+	if d.Interrupted() {
+		if err := d.Fence(); err != nil {
+			return res, err
+		}
+	}
+	switch {
+	case !d.Fenced && d.HasDatabase():
+		return Result{Summary: "Sett has not taken over etcd's files, and they are unchanged"}, nil
+	case d.HandedBack() && d.HasDatabase():
+		return Result{Summary: "The directory was handed back already"}, nil
+	case d.HandedBack():
+		return res, datadir.ErrGone
+	case d.HasDatabase():
+		return res, fmt.Errorf("%s has Sett's data and other files of etcd: to give etcd Sett's data, move member/ away "+
+			"and run this command again; to run etcd on member/, move everything else away", cfg.Dir)
+	case !d.Fenced || !node.HasCluster(cfg.Dir):
+		return res, errNoMember
+	}
+	d.WALDir = cmp.Or(d.Portable(cfg.WALDir), d.WALDir)
+	if _, err := os.ReadDir(d.LogDir()); err != nil && d.WALDir != "" {
+		return res, fmt.Errorf("etcd's log needs its directory: %w; mount or create it, or give --wal-dir", err)
+	}
+	keys, err := config.ReadKeyFile(cmp.Or(cfg.KeyFile, d.Path(d.KeyFile)))
+	if err != nil {
+		return res, fmt.Errorf("%w; if the file has moved, give --encryption-key-file", err)
+	}
+	if err := d.CheckRestore(); err != nil {
+		return res, err
+	}
+	if err := d.Fence(); err != nil { // member/ may have been deleted
+		return res, err
+	}
+	err = d.WithScratch(func(scratch string) error {
+		r, err := node.OpenReplay(ctx, cfg.Dir, scratch, keys)
+		if err != nil {
+			return err
+		}
+		defer r.Close()
+		res, err = convert(ctx, d, r, scratch)
+		return err
+	})
+	if len(keys) > 0 {
+		res.Notes = append(res.Notes, "etcd's files are not encrypted")
+	}
+	return res, err
+}
+
+// convert writes etcd's files from the whole log of r.
+func convert(ctx context.Context, d *datadir.Dir, r *node.Replay, scratch string) (Result, error) {
+	end, err := replay(ctx, r)
+	if err != nil {
+		return Result{}, fmt.Errorf("apply the Raft log: %w", err)
+	}
+	info := r.FSM().Info()
+	if info.ClusterID == "" {
+		return Result{}, errNoMember
+	}
+	servers, err := r.Servers()
+	if err != nil {
+		return Result{}, err
+	}
+	m, notes, err := roster{
+		clusterID: info.ClusterID, self: r.ServerID(), servers: servers, records: r.FSM().Records(),
+		securePeers: d.SecurePeers,
+	}.member()
+	if err != nil {
+		return Result{}, err
+	}
+	if err := end.place(m); err != nil {
+		return Result{}, err
+	}
+	disk := etcdfile.Disk{Dir: scratch, Available: func() int64 { return math.MaxInt64 }} // no node needs a reserve
+	b, err := etcdfile.NewBuilder(kv.BackupHeader{Revision: info.Revision}, info.Clock, disk)
+	if err != nil {
+		return Result{}, err
+	}
+	defer b.Close()
+	b.For(m)
+	db, err := fill(ctx, b, r.FSM())
+	if err != nil {
+		return Result{}, err
+	}
+	summary := fmt.Sprintf("Handed back %d keys at revision %d, as member %x of cluster %x, with the log in %s",
+		info.Keys, info.Revision, m.ID, m.Cluster, d.LogDir())
+	return Result{Summary: summary, Notes: append(notes, db.Notes...)}, d.HandBack(m, db.WriteDatabase)
+}

@@ -81,7 +81,9 @@ func prepare(ctx context.Context, d *datadir.Dir, cfg Config) (res Result, err e
 	}
 	switch {
 	case !d.Fenced && d.HasDatabase():
-		return Result{Summary: "Sett has not taken over etcd's files, and they are unchanged"}, nil
+		res.Summary = "Sett has not taken over etcd's files, and they are unchanged"
+		res.Notes = []string{"if Sett has served on other members, these files can't join them: " + addAgain}
+		return res, nil
 	case d.HandedBack() && d.HasDatabase():
 		return Result{Summary: "The directory was handed back already"}, nil
 	case d.HandedBack():
@@ -91,6 +93,9 @@ func prepare(ctx context.Context, d *datadir.Dir, cfg Config) (res Result, err e
 			"and run this command again; to run etcd on member/, move everything else away", cfg.Dir)
 	case !d.Fenced || !node.HasCluster(cfg.Dir):
 		return res, errNoMember
+	case d.Report != nil && len(d.Report.Members) > 1: // the members without a fence may be a quorum of the old etcd
+		return res, errors.New("the move to Sett is incomplete: run Sett on a majority of the members until this one " +
+			"serves, and then hand each back. If a majority runs etcd again, " + addAgain)
 	}
 	d.WALDir = cmp.Or(d.Portable(cfg.WALDir), d.WALDir)
 	if _, err := os.ReadDir(d.LogDir()); err != nil && d.WALDir != "" {

@@ -50,8 +50,11 @@ func (r roster) member() (m *etcdfile.Member, notes []string, err error) {
 	return m, notes, nil
 }
 
+// addAgain is the remedy for a member that can't continue with its data.
+const addAgain = "empty this data directory, and replace the member with etcdctl member remove and member add"
+
 var errNoMember = errors.New("this member has not joined its cluster, or was removed: hand back the others; " +
-	"to run etcd here, empty the data directory and add the member with etcdctl member add")
+	"to run etcd here, " + addAgain)
 
 func (r roster) describe(s kv.Server) kv.ListedMember {
 	record := kv.MemberRecord{ServerID: s.ID}

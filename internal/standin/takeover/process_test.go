@@ -66,6 +66,8 @@ type standIns struct {
 	user          string
 	// flags follow the usual ones, and override them.
 	flags []string
+	// environ has further variables.
+	environ []string
 }
 
 func newStandIns(t *testing.T, n int) *standIns {
@@ -89,11 +91,13 @@ func (s *standIns) start(members ...int) {
 	check.Must(s.t, err)
 	for _, i := range members {
 		m := s.members[i]
-		s.running[i] = procs.Spawn(s.t, procs.Command(path, append([]string{
+		cmd := procs.Command(path, append([]string{
 			"--name", m.Name, "--data-dir", s.dirs[i], "--initial-cluster", m.Name + "=" + m.PeerURLs[0],
 			"--listen-client-urls", s.clients[i], "--advertise-client-urls", s.clients[i],
 			"--listen-peer-urls", m.PeerURLs[0], "--initial-advertise-peer-urls", m.PeerURLs[0],
-		}, s.flags...)...))
+		}, s.flags...)...)
+		cmd.Env = append(cmd.Env, s.environ...)
+		s.running[i] = procs.Spawn(s.t, cmd)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/internal/cli/etcdimport"
+	"github.com/settkv/sett/internal/standin/datadir"
 	"github.com/settkv/sett/internal/standin/etcdreplay"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
@@ -37,7 +38,10 @@ func (t *Takeover) read(ctx context.Context, logs []string) error {
 		return fmt.Errorf("its log ends at index %d, before its database, which ends at %d", w.last, db.ConsistentIndex)
 	}
 	t.data = cluster.EtcdData{Cluster: w.cluster, Member: w.member, Last: w.last, LastTerm: w.lastTerm, LastWrite: w.last}
-	t.origin.Files = fingerprint{Cluster: w.cluster, Member: w.member, Applied: db.ConsistentIndex, Revision: uint64(db.Revision), Checksum: w.checksum}
+	t.files = datadir.Fingerprint{
+		Cluster: w.cluster, Member: w.member, Applied: db.ConsistentIndex, Revision: uint64(db.Revision),
+		Checksum: w.checksum,
+	}
 	t.restored = w.lastTerm == 1 && w.hasSnapshot // etcd's first leader has term 2
 	if err := t.findMembers(snapshot, w, db); err != nil {
 		return err

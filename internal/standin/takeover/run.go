@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/standin/datadir"
 	"github.com/settkv/sett/node"
 )
 
@@ -24,7 +25,8 @@ func (t *Takeover) Run(ctx context.Context, n *node.Node) {
 		done, err := t.step(ctx, n)
 		switch pause = checkEvery; {
 		case done:
-			t.cfg.Logger.Info("the cluster has taken over the data of etcd; member/ is no longer needed", "revision", n.Replica().Revision())
+			t.cfg.Logger.Info("the cluster has taken over the data of etcd, whose files are now in before-sett-TIME",
+				"revision", n.Replica().Revision())
 			t.say("")
 			return
 		case err != nil && ctx.Err() == nil:
@@ -38,12 +40,12 @@ func (t *Takeover) Run(ctx context.Context, n *node.Node) {
 func (t *Takeover) step(ctx context.Context, n *node.Node) (done bool, err error) {
 	switch id := n.FSM().Info().EtcdID; {
 	case id == t.data.Cluster:
-		t.origin.Done = true
-		err = t.origin.write(t.cfg.Dir)
-		return err == nil, err
+		return t.complete(ctx, n)
+	case id == 0 && t.dir.Fenced: // the node is applying its log again
+		return false, nil
 	case id != 0:
 		return false, fmt.Errorf("the other members continue etcd's cluster %x, and this member's files are of %x: restore the same snapshot on all members, "+
-			"or move member/ and %s away", id, t.data.Cluster, originName)
+			"or move member/ and %s away", id, t.data.Cluster, datadir.RecordName)
 	}
 	if _, ok := n.Replica().Leader(); !ok {
 		return false, nil

@@ -24,7 +24,7 @@ var ours = map[string][]string{
 		"internal/front/dump", "internal/front/etcdauth", "internal/standin", "internal/standin/etcdflags",
 		"internal/state/accessedit", "internal/state/setup", "internal/storage/archive",
 		"internal/storage/badgerdir", "internal/storage/badgerfile", "internal/storage/manifest", "kv", "node",
-		"wire", "internal/standin/takeover",
+		"wire", "internal/standin/handback", "internal/standin/takeover",
 	},
 	// Lists, verifies and restores chains of backup files.
 	"internal/cli/backups": {
@@ -61,9 +61,15 @@ var ours = map[string][]string{
 	},
 	// Continues a cluster of etcd from its data directories.
 	"internal/standin/takeover": {
-		"cluster", "fsm", "internal/base/files", "internal/base/sleep", "internal/cli/etcdimport",
-		"internal/front/etcdauth", "internal/state/setup", "kv", "node", "replica",
+		"cluster", "fsm", "internal/base/sleep", "internal/cli/etcdimport",
+		"internal/front/etcdauth", "internal/standin/datadir", "internal/state/setup", "kv", "node", "replica",
 		"internal/standin/etcdreplay", "internal/state/command", "internal/state/mvcc",
+	},
+	// Passes a data directory between etcd and Sett.
+	"internal/standin/datadir": {"cluster", "internal/base/files", "internal/front/etcdfile", "kv"},
+	// Writes etcd's files from the data of a stopped member.
+	"internal/standin/handback": {
+		"config", "fsm", "internal/front/etcdauth", "internal/front/etcdfile", "internal/standin/datadir", "kv", "node",
 	},
 	// Applies the end of etcd's log in memory.
 	"internal/standin/etcdreplay": {"internal/base/login", "internal/cli/etcdimport", "kv"},
@@ -294,6 +300,7 @@ var ours = map[string][]string{
 	},
 	"scripts/soak":                 {"internal/testing/soak"},
 	"internal/testing/importrules": {},
+	"internal/testing/manual":      {},
 	"scripts/bench": {
 		"client", "internal/base/sleep", "internal/cli/bench", "internal/cli/kubebench",
 		"internal/testing/blackbox", "internal/testing/nocloud", "internal/testing/procs", "kv",
@@ -326,13 +333,15 @@ var oursInTests = map[string][]string{
 	"internal/standin/takeover": {
 		"internal/front/etcdfile", "internal/testing/blackbox", "internal/testing/faultdisk",
 		"config", "internal/testing/testnode",
+		"internal/standin/handback",
 	},
-	"internal/cli/daemon":    {"internal/testing/testnode"},
-	"internal/standin":       {"internal/testing/testnode"},
-	"internal/cli/rolling":   {"internal/testing/testnode"},
-	"internal/cli/kubebench": {"config", "node", "internal/testing/testnode"},
-	"cluster":                {"internal/testing/faultnet"},
-	"consensus":              {"internal/testing/faultnet"},
+	"internal/standin/datadir": {"internal/testing/faultdisk"},
+	"internal/cli/daemon":      {"internal/testing/testnode"},
+	"internal/standin":         {"internal/testing/testnode"},
+	"internal/cli/rolling":     {"internal/testing/testnode"},
+	"internal/cli/kubebench":   {"config", "node", "internal/testing/testnode"},
+	"cluster":                  {"internal/testing/faultnet"},
+	"consensus":                {"internal/testing/faultnet"},
 	"internal/testing/testcluster": {
 		"engine", "fsm", "httpapi", "internal/cli/backups", "kv", "peer", "replica", "snapshot", "wire",
 	},

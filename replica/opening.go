@@ -1,5 +1,11 @@
 package replica
 
+import (
+	"slices"
+
+	"github.com/settkv/sett/cluster"
+)
+
 // UntilOpen is like Own, but the cluster rejects the session's commands once SetEtcdID has completed a takeover.
 func (r *Replica) UntilOpen() *Session {
 	s := r.Own()
@@ -7,5 +13,10 @@ func (r *Replica) UntilOpen() *Session {
 	return s
 }
 
-// takingOver reports whether this node keeps clients out until the cluster has the data of etcd.
-func (r *Replica) takingOver() bool { return r.takeoverCheck() != nil }
+// takingOver reports whether the cluster keeps clients out until it has the data of etcd. That ends with the first
+// member that serves, even if this one can't.
+func (r *Replica) takingOver() bool {
+	serves := func(s cluster.ServerStatus) bool { return s.Answered && s.Etcd == nil }
+	return r.takeoverCheck() != nil &&
+		(r.fsm.Info().EtcdID == 0 || !slices.ContainsFunc(r.cluster.Statuses(r.life), serves))
+}

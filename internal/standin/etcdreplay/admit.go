@@ -57,7 +57,10 @@ func (s *Store) admit(c caller, t *pb.TxnRequest) admission {
 		case c.unlimited:
 		case r.Empty(): // the result depends on the shape of etcd's tree of permissions
 			a = min(a, bySome)
-		case !permitted.cover(r):
+		case permitted.cover(r):
+		case s.unchecked:
+			a = min(a, bySome)
+		default:
 			a = byNone
 		}
 	}

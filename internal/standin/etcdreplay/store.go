@@ -25,6 +25,8 @@ type Store struct {
 	// items has the live keys that the requests touch. A value is missing unless a request reads it.
 	items map[string]*mvccpb.KeyValue
 	sums  checksums
+	// unchecked is set during an alarm that a request has raised. Older releases check no permission then.
+	unchecked bool
 }
 
 // Load prepares a store for requests. It takes over the state of a database, whose changes history must list.
@@ -58,16 +60,14 @@ func (s *Store) Apply(ctx context.Context, r *pb.InternalRaftRequest) error {
 	case len(r.ProtoReflect().GetUnknown()) > 0:
 		return errUnknown
 	case r.Alarm != nil:
-		s.alarm(r.Alarm)
-		return nil
+		return s.alarm(r.Alarm)
 	}
 	caller := s.callerOf(r.Header)
-	if caller.admin {
-		if err := s.administer(ctx, r); err != nil {
-			return err
-		}
-	}
 	switch txn := txnOf(r); {
+	case changesUsers(r) && caller.admin:
+		return s.administer(ctx, r)
+	case changesUsers(r):
+		return s.denied()
 	case s.raised(pb.AlarmType_CORRUPT):
 	case txn != nil:
 		if r.Put == nil || s.mayPut(caller, r.Put) {
@@ -85,15 +85,30 @@ func (s *Store) Apply(ctx context.Context, r *pb.InternalRaftRequest) error {
 	return nil
 }
 
+// denied returns the result of Apply for a request without permission.
+func (s *Store) denied() error {
+	if s.unchecked {
+		return errVersions
+	}
+	return nil
+}
+
 func (s *Store) raised(kind pb.AlarmType) bool { return len(s.Alarmed(kind)) > 0 }
 
-func (s *Store) alarm(r *pb.AlarmRequest) {
-	switch a := (etcdimport.Alarm{Type: r.Alarm, Member: r.MemberID}); r.Action {
-	case pb.AlarmRequest_ACTIVATE:
+func (s *Store) alarm(r *pb.AlarmRequest) error {
+	a, raise := etcdimport.Alarm{Type: r.Alarm, Member: r.MemberID}, r.Action == pb.AlarmRequest_ACTIVATE
+	switch {
+	case r.Alarm == pb.AlarmType_NONE, !raise && r.Action != pb.AlarmRequest_DEACTIVATE, s.Alarms[a] == raise:
+	case len(s.Alarms) > len(s.Alarmed(r.Alarm)): // older releases then forget the alarm of the other type
+		return errVersions
+	case raise:
+		s.unchecked = s.unchecked || len(s.Alarms) == 0
 		s.Alarms[a] = true
-	case pb.AlarmRequest_DEACTIVATE:
+	default:
 		delete(s.Alarms, a)
+		s.unchecked = s.unchecked && len(s.Alarms) > 0
 	}
+	return nil
 }
 
 func (s *Store) hasLease(id int64) bool {
@@ -109,7 +124,7 @@ func (s *Store) grant(r *pb.LeaseGrantRequest) {
 
 func (s *Store) revoke(c caller, id int64) error {
 	if !s.mayUseLease(c, id) {
-		return nil
+		return s.denied()
 	}
 	keys := s.attached(id)
 	if len(keys) > 0 && !c.unlimited && c.admin { // its login is older than the last change of a user

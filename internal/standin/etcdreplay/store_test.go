@@ -72,6 +72,8 @@ func TestRequestsHaveEtcdsEffect(t *testing.T) {
 		{ann + `auth_disable{}; put{key:"a"}`, nothing},
 		{closed + `header{username:"ann" auth_revision:5} put{key:"a"}`, nothing},
 		{ann + `txn{success{request_put{key:"a" lease:7}}}`, nothing + errVersions.Error()},
+		{closed + `alarm{action:ACTIVATE alarm:NOSPACE}; delete_range{key:"c"}`, nothing + errVersions.Error()},
+		{closed + `alarm{action:ACTIVATE alarm:NOSPACE}; auth_disable{}`, nothing + errVersions.Error()},
 	} {
 		s, err := replay(t, "abc", c.script)
 		got := fmt.Sprint(s.Revision, ":")

@@ -13,7 +13,13 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// administer applies a request of an administrator, if the request is about users and roles.
+func changesUsers(r *pb.InternalRaftRequest) bool {
+	return r.AuthEnable != nil || r.AuthDisable != nil || r.AuthUserAdd != nil || r.AuthUserChangePassword != nil ||
+		r.AuthUserDelete != nil || r.AuthUserGrantRole != nil || r.AuthUserRevokeRole != nil || r.AuthRoleAdd != nil ||
+		r.AuthRoleDelete != nil || r.AuthRoleGrantPermission != nil || r.AuthRoleRevokePermission != nil
+}
+
+// administer applies an administrator's change of users or roles.
 func (s *Store) administer(ctx context.Context, r *pb.InternalRaftRequest) (err error) {
 	a, changed := &s.Auth, false
 	mayGo := func(name string) bool { return !a.Enabled || name != kv.Root }

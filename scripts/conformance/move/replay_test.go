@@ -3,11 +3,11 @@ package move
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"strconv"
 	"testing"
 
 	"go.etcd.io/etcd/api/v3/authpb"
@@ -19,12 +19,11 @@ import (
 // testReplay sends random requests to etcd, and then puts an older database back. Sett must find etcd's last state from
 // the log alone.
 func testReplay(t *testing.T, r release) {
-	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("TEST_SEED"), "1"), 10, 64)
-	rig.Must(t, err)
-	t.Logf("TEST_SEED=%d", seed)
+	seed := cmp.Or(os.Getenv("TEST_SEED"), "1")
+	t.Log("TEST_SEED=" + seed)
 	s := newSite(t, r, 1)
 	m := s.members[0]
-	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), m: m}
+	g := &generator{Rand: rand.New(rand.NewChaCha8(sha256.Sum256([]byte(seed + t.Name())))), m: m}
 	run := func(requests int) (data []string) {
 		s.start(r.etcd)
 		for range requests {
@@ -74,6 +73,9 @@ func (g *generator) span() (key, end []byte) {
 // send sends one request. etcd rejects many, and logs most of those too.
 func (g *generator) send(ctx context.Context) {
 	m, user := g.m, pick(g, "root", "root", "ann", "bob")
+	if g.full { // only some versions check permissions then
+		user = "root"
+	}
 	ctx, g.plain = m.as(ctx, user), user != "root" || g.full
 	switch n := g.IntN(100); {
 	case n < 25:

@@ -43,13 +43,11 @@ func (t *Takeover) judge(ctx context.Context) (verdict, error) {
 	}
 	same := d.Files == t.files && !d.Fenced
 	switch {
-	case !node.HasCluster(t.cfg.Dir) && !(same && d.Done):
-		return takeEtcd, nil
 	case same && d.Done: // Sett 0.1.0 leaves the files in place
 		return keepSett, nil
-	case same && !t.cfg.Alone:
+	case same && !t.cfg.Alone, !node.HasCluster(t.cfg.Dir):
 		return takeEtcd, nil
-	case d.HandedBack() && t.data.Cluster == d.Successor && t.data.LastTerm < datadir.FirstTerm:
+	case t.mayTakeBack():
 		t.cfg.Logger.Warn("etcd has had no leader here since sett handback, so Sett goes on with its own data")
 		return keepSett, nil
 	case t.restored, d.Pending(), d.HandedBack():
@@ -58,6 +56,12 @@ func (t *Takeover) judge(ctx context.Context) (verdict, error) {
 	return 0, errors.Join(d.Block(), fmt.Errorf("etcd has run in %s after Sett, so each may have writes that the other "+
 		"lacks. On all members: to go on with Sett's data, move member/ away; to go on with etcd's, move everything "+
 		"else away", t.cfg.Dir))
+}
+
+// mayTakeBack reports whether the files are those of sett handback, and no leader of etcd can rely on them. A vote
+// counts too: the log of its winner would outrank all later writes of Sett.
+func (t *Takeover) mayTakeBack() bool {
+	return t.dir.HandedBack() && t.data.Cluster == t.dir.Successor && t.data.LastTerm < datadir.FirstTerm && !t.voted
 }
 
 // checkWithoutDatabase returns an error if the member needs etcd's database, which is missing.

@@ -11,5 +11,5 @@
 //   - A cluster opens only if its data has every write that etcd may have acknowledged (see choose).
 //   - Sett's data is never deleted. A restore of etcd's files moves it aside.
 //
-// The package does not replay etcd's log. That would need etcd's state machine, and etcd does it at its next start.
+// Each member applies the end of etcd's log in memory (ADR 0061).
 package takeover

@@ -4,6 +4,7 @@ package takeover
 
 import (
 	"encoding/json"
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/internal/cli/etcdimport"
+	"github.com/settkv/sett/internal/front/etcdfile"
 	"github.com/settkv/sett/internal/standin/datadir"
 	"github.com/settkv/sett/internal/standin/handback"
 	"github.com/settkv/sett/internal/testing/check"
@@ -62,6 +64,17 @@ func TestOpenFindsTheOwner(t *testing.T) {
 	nothing := func(*testing.T, string) {}
 	etcdRuns := member{id: 1, applied: 7, members: files.members}.write
 	nested := func(t *testing.T, dir string) { files.write(t, filepath.Join(dir, "member")) }
+	// handedBack leaves the directory of a member that has a last term and a vote after the way back.
+	handedBack := func(term, vote uint64) func(*testing.T, string) {
+		return func(t *testing.T, dir string) {
+			d, err := datadir.Open(dir)
+			check.Must(t, err)
+			check.Must(t, d.HandBack(&etcdfile.Member{Cluster: clusterID}, func(io.Writer) error { return nil }), d.Unblock())
+			etcdRuns(t, dir)
+			log := newLog(1).put(2, 7).put(term, 8).record(recordState, message(nil, datadir.FirstTerm+1, vote, 7))
+			log.write(t, d.LogDir())
+		}
+	}
 	const pending, byOldVersion, fenced = 0, 1, 2
 	for _, c := range []struct {
 		name        string
@@ -84,6 +97,9 @@ func TestOpenFindsTheOwner(t *testing.T) {
 		{"emptied", fenced, remove("."), "serves", wholeFence},
 		{"the same snapshot again", fenced, files.write, "takes over", "proxy"},
 		{"a snapshot within member", fenced, nested, "has new files of etcd", wholeFence},
+		{"handed back, no leader", fenced, handedBack(2, 1), "serves", wholeFence},
+		{"handed back, a vote", fenced, handedBack(2, 2), "takes over", ""},
+		{"handed back, a write", fenced, handedBack(datadir.FirstTerm+1, 0), "takes over", ""},
 		{"old files are back", fenced, etcdRuns, "etcd has run in", "proxy"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

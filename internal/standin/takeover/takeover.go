@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/settkv/sett/cluster"
+	"github.com/settkv/sett/internal/cli/etcdimport"
 	"github.com/settkv/sett/internal/standin/datadir"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
@@ -40,6 +41,7 @@ type Takeover struct {
 	files    datadir.Fingerprint
 	database os.FileInfo // etcd's, when Open read it
 	fenced   atomic.Bool
+	voted    bool                   // in etcd, for another member
 	restored bool                   // etcdutl wrote the files, and etcd has not run on them
 	detail   atomic.Pointer[string] // why clients wait
 }

@@ -24,6 +24,7 @@ import (
 const (
 	recordMetadata = 1
 	recordEntry    = 2
+	recordState    = 3
 	recordChecksum = 4 // begins a file, and continues the checksum of the file before it
 	recordSnapshot = 5
 
@@ -63,6 +64,7 @@ type wal struct {
 	changes     []entry
 	checksum    uint32
 	hasSnapshot bool
+	voted       bool // for another member
 }
 
 // walFiles returns the files of the log in dir, in their order.
@@ -182,6 +184,8 @@ func (w *wal) take(b []byte) bool {
 	switch kind {
 	case recordMetadata:
 		w.member, w.cluster = m[1].number, m[2].number
+	case recordState:
+		w.voted = w.voted || m[2].number != 0 && m[2].number != w.member
 	case recordEntry:
 		at, request := position{m[2].number, m[3].number}, m[4].bytes
 		if at.index > w.last+1 || at.index <= w.from {

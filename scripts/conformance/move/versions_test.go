@@ -17,6 +17,7 @@ func TestMove(t *testing.T) {
 			r := getRelease(t, version)
 			for name, test := range map[string]func(*testing.T, release){
 				"RoundTrip": testRoundTrip, "Replay": testReplay, "StopUnderLoad": testStopUnderLoad, "Alarm": testAlarm,
+				"Fence": testFence, "UnequalMembers": testUnequalMembers,
 			} {
 				t.Run(name, func(t *testing.T) {
 					t.Parallel()

@@ -41,6 +41,7 @@ type Takeover struct {
 	files    datadir.Fingerprint
 	database os.FileInfo // etcd's, when Open read it
 	fenced   atomic.Bool
+	voted    bool                   // in etcd, for another member
 	restored bool                   // etcdutl wrote the files, and etcd has not run on them
 	detail   atomic.Pointer[string] // why clients wait
 }

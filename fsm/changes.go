@@ -215,7 +215,7 @@ func (f *FSM) PlanUndo(q kv.Undo, permit Permit, visible func(key string) bool) 
 		ms, _ := f.clock.Now() // without it, the planner has the time of the last commit
 		return ms
 	}}
-	p.Owns, p.Settings = caller{f.Access(), permit}.owns, f.pub.Load().settings
+	p.Owns, p.Settings = caller{f.Access(), permit, f.pub.Load().Level}.owns, f.pub.Load().settings
 	each := p.Each
 	if filter.From <= min(base, filter.To) {
 		each = restoreUndo{f: f, planner: &p, base: base}.Each

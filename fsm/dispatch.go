@@ -94,7 +94,7 @@ func (b *batch) applyCommand(cmd []byte, wanted bool) (Result, error) {
 // run applies c regardless of its permit and its idempotency key.
 func (b *batch) run(c *command.Parsed, wanted bool) (Result, error) {
 	b.body.Buf, b.wanted, b.once, b.author = c.Body, wanted, c.Keyed, c.Author
-	b.view.caller = caller{Access{b.f.metadata.access}, PermitAlways}
+	b.view.caller = caller{Access{b.f.metadata.access}, PermitAlways, b.f.state.Level}
 	if c.Permitted {
 		b.view.caller.permit = Permit(c.Permit)
 	}

@@ -141,6 +141,7 @@ func (b *batch) expireLeases(x command.EndLeases) (kv.TxnResult, error) {
 type caller struct {
 	access Access
 	permit Permit
+	level  uint64 // the feature level
 }
 
 // token returns the caller's token and its policy. all is set if the caller may use all leases.
@@ -156,13 +157,14 @@ func (c caller) token() (t kv.Token, policy kv.Policy, all bool) {
 
 // owns reports whether the caller may use the leases of owner. A lease has no owner if it was granted without a token,
 // or comes from etcd. Any token that may be granted a lease may use such a lease, because its holder is unknown. Users
-// share their leases, as in etcd.
+// share their leases, as in etcd. From the fourth feature level on, they also share those whose owner was deleted.
 func (c caller) owns(owner string) bool {
 	t, policy, all := c.token()
 	if owner == "" {
 		return all || t.User || MayLease(&policy)
 	}
-	return all || t.Name == owner || t.User && c.access.a.tokens[owner].User
+	holder, exists := c.access.Named(owner)
+	return all || t.Name == owner || t.User && (holder.User || !exists && c.level >= command.FourthLevel)
 }
 
 // mayRevoke reports whether the caller may revoke a lease of owner whose keys are slots. It assumes that owns(owner) is

@@ -22,7 +22,7 @@ func (f *FSM) LeaseKeys(id kv.LeaseID, fn func(key string) error) (rev kv.Revisi
 // Leases returns the ids of up to limit leases that the bearer of p may use. The ids are greater than after, in
 // unsigned order. The caller must have checked p.
 func (f *FSM) Leases(ctx context.Context, p Permit, after kv.LeaseID, limit int) (ids []kv.LeaseID, rev kv.Revision, err error) {
-	c := caller{f.Access(), p}
+	c := caller{f.Access(), p, f.pub.Load().Level}
 	err = f.reading(func(im *mvcc.Image) error {
 		rev = im.Rev
 		return im.EachLease(after, func(id kv.LeaseID, l *mvcc.Lease) bool {
@@ -165,7 +165,8 @@ func (f *FSM) AnswerLeases(request []byte) ([]byte, error) {
 		p := f.pub.Load()
 		e.Uvarint(uint64(p.Rev))
 		for len(d.Buf) > 0 {
-			id, renew, c := d.Lease(), d.Bool(), caller{Access{p.access}, Permit(d.Text())}
+			id, renew := d.Lease(), d.Bool()
+			c := caller{Access{p.access}, Permit(d.Text()), p.Level}
 			if d.Err != nil {
 				return kv.NotApplied(kv.CodeInvalidArgument, "another node sent a malformed request about leases")
 			}

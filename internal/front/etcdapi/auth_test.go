@@ -161,6 +161,24 @@ func TestUsersShareLeasesByTheirKeys(t *testing.T) {
 	wantError(t, errorOf(a.Revoke(ctx, lease.ID)), nil)
 }
 
+func TestLeaseOutlivesItsUser(t *testing.T) {
+	t.Parallel()
+	n, c := start(t, quickHashes)
+	addUsers(t, c, "a", "b")
+	ctx, root := withinAMinute(t), connect(t, n, as("root"))
+	a, b := connect(t, n, as("a")), connect(t, n, as("b"))
+	lease, err := a.Grant(ctx, 600)
+	wantError(t, err, nil)
+	wantError(t, errorOf(a.Put(ctx, "a/k", "", clientv3.WithLease(lease.ID))), nil)
+	wantError(t, errorOf(root.UserDelete(ctx, "a")), nil)
+	wantError(t, errorOf(b.KeepAliveOnce(ctx, lease.ID)), rpctypes.ErrPermissionDenied)
+	wantError(t, errorOf(b.Revoke(ctx, lease.ID)), rpctypes.ErrPermissionDenied)
+	wantError(t, errorOf(root.UserGrantRole(ctx, "b", "a")), nil)
+	wantError(t, errorOf(b.KeepAliveOnce(ctx, lease.ID)), nil)
+	wantError(t, errorOf(b.Put(ctx, "b/k", "", clientv3.WithLease(lease.ID))), nil)
+	wantError(t, errorOf(b.Revoke(ctx, lease.ID)), nil)
+}
+
 func TestRootPasswordClosesANewCluster(t *testing.T) {
 	t.Parallel()
 	n, c := start(t, func(_ *config.Config, o *node.Options) { o.Login.RootPassword = "password of root" })

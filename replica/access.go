@@ -28,6 +28,8 @@ type Session struct {
 	permit fsm.Permit
 	until  time.Time  // end of the token in cluster time; zero means never
 	access fsm.Access // by which the fields above were decided
+	// certified is the name in the caller's verified certificate, if no token has that name.
+	certified string
 }
 
 // everything is the policy while requests need no token, that of the recovery token, and that of this node.
@@ -60,17 +62,23 @@ func (r *Replica) Session(ctx context.Context, token string) (*Session, error) {
 }
 
 // SessionOf returns a session for a caller who has proved the name of a token without its secret, with a client certificate.
-// The session ends with that token.
+// The session ends with that token. If no token has the name, the caller has no permission, and may only do what needs
+// none: as in etcd, a probe reads the status and the members with such a certificate.
 func (r *Replica) SessionOf(ctx context.Context, name string) (*Session, error) {
 	if err := r.awaitOpening(ctx); err != nil {
 		return nil, err
 	}
 	t, known := r.fsm.Access().Named(name)
-	if !known && (r.fsm.Access().Enabled() || r.lacksTokens()) { // the token may be on its way
+	_, led := r.Leader()                                                // a probe must see the status of a node without a leader too
+	if !known && (r.fsm.Access().Enabled() && led || r.lacksTokens()) { // the token may be on its way
 		if err := r.catchUpToWrite(ctx); err != nil {
 			return nil, err
 		}
 		t, known = r.fsm.Access().Named(name)
+	}
+	if !known && r.fsm.Access().Enabled() {
+		// Its access is never current, so each check of a permission reaches errCertified.
+		return &Session{r: r, hash: kv.HashToken(""), name: certifiedName, user: true, certified: name}, nil
 	}
 	if !known {
 		return r.Session(ctx, "")
@@ -101,6 +109,8 @@ func (s *Session) now() (*Session, error) {
 	case s.own:
 	case !a.Enabled():
 		next.permit = fsm.PermitOpen
+	case s.certified != "":
+		return nil, errCertified(a, s.certified)
 	case slices.Contains(s.r.cfg.RecoveryTokens, s.hash):
 		next.name = kv.RecoveryName
 	default:
@@ -111,6 +121,17 @@ func (s *Session) now() (*Session, error) {
 		next.name, next.user, next.policy, next.permit, next.until = t.Name, t.User, p, a.Permit(t), t.ExpiresAt
 	}
 	return next, nil
+}
+
+// certifiedName stands in logs and limits for the callers whose certificates name no token.
+const certifiedName = "(certificate)"
+
+// errCertified returns the error for a caller whose certificate named no token at the login.
+func errCertified(a fsm.Access, name string) error {
+	if _, ok := a.Named(name); ok {
+		return retryLater(kv.CodeNotReady, "the token %s has just been created; retry", name)
+	}
+	return kv.NotApplied(kv.CodeForbidden, "no token or user has the name %q of this certificate", name)
 }
 
 func errNoToken() error {

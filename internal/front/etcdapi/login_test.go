@@ -201,7 +201,7 @@ func TestCertificateStandsForTheTokenOfItsName(t *testing.T) {
 	wantPut(t, shop, "shop/a", nil)
 	wantPut(t, shop, "bank/a", rpctypes.ErrPermissionDenied)
 	for _, name := range []string{"stranger", "(recovery)", ""} {
-		wantPut(t, connect(t, n, withTLS(as(name))), "shop/a", rpctypes.ErrUserEmpty)
+		wantPut(t, connect(t, n, withTLS(as(name))), "shop/a", rpctypes.ErrPermissionDenied)
 	}
 	wantPut(t, connect(t, n, withTLS(as("admin")), withPassword), "bank/a", rpctypes.ErrPermissionDenied) // a token wins
 
@@ -222,7 +222,37 @@ func TestCertificateStandsForTheTokenOfItsName(t *testing.T) {
 	changeAccess(t, n, kv.AccessChange{SetToken: &token})
 	wantPut(t, shop, "shop/a", rpctypes.ErrUserEmpty)
 	changeAccess(t, n, kv.AccessChange{DropToken: "shop"})
-	wantPut(t, shop, "shop/a", rpctypes.ErrUserEmpty)
+	wantPut(t, shop, "shop/a", rpctypes.ErrPermissionDenied)
+}
+
+// etcdctl endpoint health reads a key, accepts "permission denied", and lists the alarms.
+func TestCertificateWithoutUserMayOnlyProbe(t *testing.T) {
+	t.Parallel()
+	n, as := startTLS(t, true)
+	ctx := withinAMinute(t)
+	lease, err := connect(t, n, withTLS(as("shop"))).Grant(ctx, 600)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"probe", ""} {
+		c := connect(t, n, withTLS(as(name)))
+		err := errors.Join(errorOf(c.Status(ctx, n.EtcdAddr())), errorOf(c.AlarmList(ctx)), errorOf(c.MemberList(ctx)))
+		if err != nil {
+			t.Errorf("the probes of %q: %v", name, err)
+		}
+		_, _, snapshot := saveSnapshot(t, c)
+		for i, err := range []error{
+			errorOf(c.Get(ctx, "health")), errorOf(c.Get(ctx, "a", clientv3.WithSerializable())), snapshot,
+			errorOf(c.Delete(ctx, "a")), errorOf(c.Compact(ctx, 1)), errorOf(c.UserList(ctx)), errorOf(c.Leases(ctx)),
+			errorOf(c.Grant(ctx, 5)), errorOf(c.Revoke(ctx, lease.ID)), errorOf(c.KeepAliveOnce(ctx, lease.ID)),
+			errorOf(c.Defragment(ctx, n.EtcdAddr())), errorOf(c.HashKV(ctx, n.EtcdAddr(), 0)),
+			errorOf(c.MemberAdd(ctx, []string{"http://127.0.0.1:1"})), new(<-c.Watch(ctx, "a")).Err(),
+		} {
+			if err == nil || !strings.Contains(err.Error(), "permission denied") {
+				t.Errorf("call %d of %q: %v", i, name, err)
+			}
+		}
+	}
 }
 
 func TestCertificateIsNoTokenByDefault(t *testing.T) {

@@ -1,6 +1,7 @@
 package etcdapi
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"net"
@@ -14,6 +15,9 @@ import (
 // unknownReadBytes bounds each read from a gRPC client until it has shown a valid token. The listener holds back a read that
 // opens too many streams until an earlier stream has logged in, so the first streams must arrive without the later ones.
 const unknownReadBytes = 128
+
+// noCommonName stands for the name of a verified certificate that has none. No token can have this name.
+const noCommonName = "\x00"
 
 // conn is a client's connection whose protocol is known.
 type conn struct {
@@ -90,7 +94,9 @@ func (s *Server) split(accepted *listener.Conn) {
 	}
 	c.opening = opening
 	if s.cfg.CertLogin {
-		c.name = accepted.CommonName()
+		if name, verified := accepted.CommonName(); verified {
+			c.name = cmp.Or(name, noCommonName)
+		}
 	}
 	to := s.httpConns
 	if string(opening) == listener.Preface && !accepted.OffersHTTP1() {

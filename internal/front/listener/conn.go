@@ -186,14 +186,14 @@ func (c *Conn) http2() *ledger {
 	return c.ledger.Load()
 }
 
-// CommonName returns the common name of the client's verified certificate, or "". It is valid after the first Read.
-func (c *Conn) CommonName() string {
+// CommonName returns the common name of the client's certificate, if it is verified. It is valid after the first Read.
+func (c *Conn) CommonName() (name string, verified bool) {
 	if t, ok := c.Conn.(*tlsConn); ok {
 		if chains := t.ConnectionState().VerifiedChains; len(chains) > 0 {
-			return chains[0][0].Subject.CommonName
+			return chains[0][0].Subject.CommonName, true
 		}
 	}
-	return ""
+	return "", false
 }
 
 // SetActive tells an HTTP/1 connection that the headers of a request are complete, or that its response is.

@@ -38,10 +38,16 @@ type EtcdSnapshot struct {
 // EtcdSnapshot requests a snapshot of the newest revision, from which etcdutl restores a cluster of etcd. It returns once a node
 // has read all data. ctx bounds that wait; Config.Timeout does not.
 func (c *Client) EtcdSnapshot(ctx context.Context) (EtcdSnapshot, error) {
+	return c.EtcdSnapshotAt(ctx, kv.Linearizable)
+}
+
+// EtcdSnapshotAt is EtcdSnapshot at a level of consistency. With kv.Stale it needs no quorum, and the snapshot may lack
+// the writes that the responding node has not applied.
+func (c *Client) EtcdSnapshotAt(ctx context.Context, level kv.Consistency) (EtcdSnapshot, error) {
 	if _, err := c.Cluster(ctx); err != nil { // the next request would retry without a limit
 		return EtcdSnapshot{}, err
 	}
-	r := readWith("/v1/snapshot/etcd", kv.ReadOptions{})
+	r := readWith("/v1/snapshot/etcd", kv.ReadOptions{Consistency: level})
 	r.stream, r.untimed, r.waits = true, true, true
 	a, err := c.doUnbounded(ctx, r)
 	if err != nil {

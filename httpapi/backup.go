@@ -69,7 +69,11 @@ func (s *Server) getBackup(ctx context.Context, x *exchange) error {
 
 // getEtcdSnapshot serves GET /v1/snapshot/etcd: a snapshot in etcd's format. The response begins once the node has read all data.
 func (s *Server) getEtcdSnapshot(ctx context.Context, x *exchange) error {
-	snap, err := x.session.EtcdSnapshot(ctx)
+	opts, err := x.params.readOptions()
+	if err != nil {
+		return err
+	}
+	snap, err := x.session.EtcdSnapshot(ctx, opts.Consistency)
 	if err != nil {
 		return err
 	}

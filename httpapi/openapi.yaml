@@ -1758,6 +1758,8 @@ paths:
       description: >-
         The file has keys, leases, users and roles, and ends with its SHA-256; see docs/run/backup.md. The response begins once the node
         has read all data. It needs the permission snapshots, and auth too if a token has a password.
+      parameters:
+        - {$ref: "#/components/parameters/consistency"}
       responses:
         "200":
           description: The file

@@ -147,7 +147,10 @@ func (s *Server) routeTable() []route {
 		{name: "auth_enable", path: "/v1/auth/enable", audited: true, methods: onLeader(http.MethodPost, s.postEnable)},
 		{name: "status", path: "/v1/status", reserved: true, methods: only(http.MethodGet, s.getStatus)},
 		{name: "backup", path: "/v1/backup", methods: onLeader(http.MethodPost, s.postBackup)},
-		{name: "etcd_snapshot", path: "/v1/snapshot/etcd", audited: true, methods: only(http.MethodGet, s.getEtcdSnapshot)},
+		{
+			name: "etcd_snapshot", path: "/v1/snapshot/etcd", audited: true,
+			methods: only(http.MethodGet, s.getEtcdSnapshot, "consistency"),
+		},
 		{name: "snapshot", path: "/v1/snapshot", audited: true, methods: map[string]endpoint{
 			http.MethodGet:  {handle: s.getSnapshot, params: append(read, "since", "format")},
 			http.MethodPost: {handle: s.postSnapshot},

@@ -332,12 +332,12 @@ func (s *store) BackupNow(context.Context, time.Time, *kv.Trace) (kv.SavedBackup
 	return kv.SavedBackup{File: "sett-c1-20300301T000004Z.backup", Revision: 1}, nil
 }
 
-func (s *store) WholeBackup(ctx context.Context, w *kv.Trace) (kv.Backup, kv.AccessState, error) {
+func (s *store) WholeBackupAt(ctx context.Context, c kv.Consistency, w *kv.Trace) (kv.Backup, kv.AccessState, error) {
 	if s.fail != nil {
 		return nil, kv.AccessState{}, s.fail
 	}
 	defer s.relabel(w)
-	return s.session.WholeBackup(ctx, w)
+	return s.session.WholeBackupAt(ctx, c, w)
 }
 
 type brokenBackup struct {

@@ -12,7 +12,14 @@ import (
 // can be attacked offline, so the caller needs the permission auth if any token has one. ctx bounds only the start. The caller
 // must close the backup.
 func (s *Session) WholeBackup(ctx context.Context, w *kv.Trace) (kv.Backup, kv.AccessState, error) {
-	if err := s.prepare(ctx, has(kv.PermissionSnapshots), kv.ReadOptions{}, w); err != nil {
+	return s.WholeBackupAt(ctx, kv.Linearizable, w)
+}
+
+// WholeBackupAt is WholeBackup at a level of consistency. With kv.Stale it needs no quorum.
+func (s *Session) WholeBackupAt(
+	ctx context.Context, level kv.Consistency, w *kv.Trace,
+) (kv.Backup, kv.AccessState, error) {
+	if err := s.prepare(ctx, has(kv.PermissionSnapshots), kv.ReadOptions{Consistency: level}, w); err != nil {
 		return nil, kv.AccessState{}, err
 	}
 	b, err := s.r.fsm.BackupWithLeases(s.r.cfg.ID, budget.From(ctx))

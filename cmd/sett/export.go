@@ -50,8 +50,9 @@ can't hold.`,
 		switch {
 		case format != "sett" && format != "badger" && format != "etcd":
 			return usagef("bad value %q for --format: want sett, badger or etcd", format)
-		case format == "etcd" && (prefix != "" || reading != kv.ReadOptions{}):
-			return usagef("--format etcd exports all keys of the newest revision; leave out --prefix and the flags that choose a revision or a consistency")
+		case format == "etcd" && (prefix != "" || reading != kv.ReadOptions{Consistency: reading.Consistency}):
+			return usagef("--format etcd exports all keys of the newest revision; " +
+				"leave out --prefix and the flags that choose a revision or an age")
 		case format == "etcd" && len(args) == 0:
 			return usagef("--format etcd writes a binary file; name a FILE, or - for standard output")
 		case format == "badger" && (len(args) == 0 || isOutput(args[0])) && isTerminal(a.out):
@@ -65,7 +66,7 @@ can't hold.`,
 		export := func(w io.Writer) (err error) {
 			switch format {
 			case "etcd":
-				res.Revision, err = a.exportForEtcd(ctx, cl, w)
+				res.Revision, err = a.exportForEtcd(ctx, cl, reading.Consistency, w)
 				return err
 			case "badger":
 				res, err = a.exportForBadger(ctx, cl, w, prefix, reading)
@@ -127,14 +128,19 @@ func (a *app) exportForBadger(
 }
 
 // exportForEtcd writes a snapshot in etcd's format.
-func (a *app) exportForEtcd(ctx context.Context, cl *client.Client, w io.Writer) (kv.Revision, error) {
-	snap, err := cl.EtcdSnapshot(ctx)
+func (a *app) exportForEtcd(
+	ctx context.Context, cl *client.Client, level kv.Consistency, w io.Writer,
+) (kv.Revision, error) {
+	snap, err := cl.EtcdSnapshotAt(ctx, level)
 	if err != nil {
 		return 0, err
 	}
 	defer snap.File.Close()
 	defer context.AfterFunc(ctx, func() { _ = snap.File.Close() })() // this ends the reading
 	a.warnOf(snap.Notes...)
+	if level == kv.Stale {
+		a.warnOf(fmt.Sprintf("no quorum was asked, so other nodes may have writes after revision %d", snap.Revision))
+	}
 	bar, done := a.progress("export", -1)
 	defer done()
 	_, err = io.Copy(io.MultiWriter(w, bar), snap.File)

@@ -2,7 +2,9 @@ package etcdapi
 
 import (
 	"bytes"
+	"context"
 	"errors"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
@@ -11,10 +13,26 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
+// quorumPatience is how long a snapshot waits for a quorum. An election takes less time, and clients wait 5 s.
+const quorumPatience = 3 * time.Second
+
+// catchUpForSnapshot waits until this node has all acknowledged writes, if it has a quorum. etcd's recovery from a lost
+// quorum begins with a snapshot of a survivor, so a snapshot must not depend on one.
+func (s *Server) catchUpForSnapshot(ctx context.Context) {
+	patient, cancel := context.WithTimeout(ctx, quorumPatience)
+	defer cancel()
+	// OwnAccess is a linearizable read that needs no permission.
+	if _, _, err := callOf(ctx).Session.OwnAccess(patient); err != nil && ctx.Err() == nil {
+		s.cfg.Logger.Warn("no quorum has confirmed this node's data, so a snapshot may lack the newest writes",
+			"revision", s.cfg.Store.Revision(), "error", err)
+	}
+}
+
 // Snapshot sends a snapshot in etcd's format. The last message is its SHA-256.
 func (a adminService) Snapshot(_ *pb.SnapshotRequest, stream pb.Maintenance_SnapshotServer) error {
 	ctx := stream.Context()
-	snap, err := callOf(ctx).Session.EtcdSnapshot(ctx)
+	a.catchUpForSnapshot(ctx)
+	snap, err := callOf(ctx).Session.EtcdSnapshot(ctx, kv.Stale)
 	// etcd's texts would hide the cause of these two errors. Callers without the permission for snapshots get its text from Admit.
 	switch {
 	case errors.Is(err, kv.ErrDiskFull):

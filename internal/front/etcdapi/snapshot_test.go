@@ -1,6 +1,8 @@
 package etcdapi_test
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -8,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -16,9 +19,11 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
+	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/cli/etcdimport"
 	"github.com/settkv/sett/internal/front/etcdauth"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/node"
 )
 
 func saveSnapshot(t *testing.T, c *clientv3.Client) (content []byte, src *etcdimport.Source, err error) {
@@ -69,6 +74,41 @@ func TestSnapshotHasKeysLeasesAndTheLastDeletion(t *testing.T) {
 	want := []string{"a=3 4 4 v1 7 10m0s", "b=4 2 5 v2 0 0s", "= 0 0 v0 -1 10m0s"}
 	if !slices.Equal(got, want) || src.Err() != nil || src.Header().Revision != 6 || !strings.Contains(string(content), "removed-last") {
 		t.Errorf("got %q at revision %d, %v; want %q at 6, and the deletion", got, src.Header().Revision, src.Err(), want)
+	}
+}
+
+func TestSurvivorOfALostQuorumGivesASnapshot(t *testing.T) {
+	t.Parallel()
+	n1, c := start(t, steady)
+	join := func(id string) *node.Node {
+		return startNode(t, steady, func(c *config.Config, _ *node.Options) {
+			c.ID = id
+			c.BootstrapExpect, c.Join = 0, []string{n1.GossipAddr()}
+		})
+	}
+	n2, n3 := join("n2"), join("n3")
+	awaitMetric(t, n2, "etcd_server_is_learner", is(0))
+	awaitMetric(t, n3, "etcd_server_is_learner", is(0))
+	wantPut(t, c, "a", nil)
+	ctx, native := withinAMinute(t), nativeClient(t, n1, "")
+	wantError(t, errors.Join(n2.Shutdown(ctx), n3.Shutdown(ctx)), nil)
+	awaitMetric(t, n1, "etcd_server_has_leader", is(0))
+
+	if _, src, err := saveSnapshot(t, c); err != nil || !src.Next() || src.Entry().Item.Key != "a" {
+		t.Errorf("the snapshot of etcd's API lacks the key: %v", err)
+	}
+	snap, err := native.EtcdSnapshotAt(ctx, kv.Stale)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer snap.File.Close()
+	if content, err := io.ReadAll(snap.File); err != nil || !strings.Contains(string(content), "secret value") {
+		t.Errorf("the stale snapshot lacks the value: %v", err)
+	}
+	brief, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	if _, err := native.EtcdSnapshot(brief); err == nil {
+		t.Error("a linearizable snapshot has succeeded without a quorum")
 	}
 }
 

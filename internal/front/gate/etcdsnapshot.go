@@ -23,7 +23,7 @@ const (
 
 // wholeBackend is the part of a node's backend that EtcdSnapshot needs.
 type wholeBackend interface {
-	WholeBackup(ctx context.Context, w *kv.Trace) (kv.Backup, kv.AccessState, error)
+	WholeBackupAt(ctx context.Context, level kv.Consistency, w *kv.Trace) (kv.Backup, kv.AccessState, error)
 }
 
 // EtcdSnapshot is a snapshot in etcd's format. It is valid until its call ends.
@@ -34,12 +34,12 @@ type EtcdSnapshot struct {
 }
 
 // EtcdSnapshot copies the newest revision to this node's disk, and writes the audit record before it returns. It logs what etcd
-// can't hold. ctx bounds only the start.
-func (s Session) EtcdSnapshot(ctx context.Context) (*EtcdSnapshot, error) {
+// can't hold. ctx bounds only the start. With kv.Stale it needs no quorum.
+func (s Session) EtcdSnapshot(ctx context.Context, level kv.Consistency) (*EtcdSnapshot, error) {
 	c, snap := s.c, &EtcdSnapshot{c: s.c}
 	err := s.read("", nil, func() error {
 		c.Audited = true
-		return snap.build(budget.With(c.bound(ctx), &c.Hold))
+		return snap.build(budget.With(c.bound(ctx), &c.Hold), level)
 	})
 	if err != nil {
 		return nil, err
@@ -51,7 +51,7 @@ func (s Session) EtcdSnapshot(ctx context.Context) (*EtcdSnapshot, error) {
 	return snap, nil
 }
 
-func (e *EtcdSnapshot) build(ctx context.Context) error {
+func (e *EtcdSnapshot) build(ctx context.Context, level kv.Consistency) error {
 	c, g := e.c, e.c.g
 	backend, ok := c.backend.(wholeBackend)
 	if !ok || g.Scratch.Available == nil {
@@ -67,7 +67,7 @@ func (e *EtcdSnapshot) build(ctx context.Context) error {
 	}
 	leave := sync.OnceFunc(func() { <-g.etcdSnapshots })
 	c.cleanup = append(c.cleanup, leave)
-	data, access, err := backend.WholeBackup(ctx, &c.Trace)
+	data, access, err := backend.WholeBackupAt(ctx, level, &c.Trace)
 	if err != nil {
 		return err
 	}
@@ -105,7 +105,8 @@ func (e *EtcdSnapshot) addDeletions(ctx context.Context, b *etcdfile.Builder) er
 	if rev <= 1 {
 		return nil
 	}
-	last, err := e.c.backend.Backup(ctx, kv.BackupQuery{Since: rev - 1, ReadOptions: kv.ReadOptions{Revision: rev}}, &kv.Trace{})
+	applied := kv.ReadOptions{Revision: rev, Consistency: kv.Stale} // this node has just read that revision
+	last, err := e.c.backend.Backup(ctx, kv.BackupQuery{Since: rev - 1, ReadOptions: applied}, &kv.Trace{})
 	if errors.Is(err, kv.ErrCompacted) {
 		return nil
 	} else if err != nil {

@@ -132,7 +132,7 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, rt *route) {
 	client, proxy := httprules.Client(s.gate, r.RemoteAddr, r.Header.Values)
 	x.serve(rt, gate.Request{
 		Remote: client, Proxy: proxy, Token: httprules.Bearer(r.Header.Values("Authorization")),
-		Rejection: s.site.CheckHost(r), Impatient: http2Conn(r).Crowded(),
+		Rejection: s.site.CheckHost(r), Impatient: http2Conn(r).Crowded(), Conn: http2Conn(r),
 	})
 }
 

@@ -29,6 +29,8 @@ const (
 	leaderCheckInterval = 500 * time.Millisecond
 	// openRequestBytes bounds the request of a method that needs no token.
 	openRequestBytes = 16 << 10
+	// duplexBytes is the node's memory for each stream of watches or renewals.
+	duplexBytes = 64 << 10
 )
 
 // call is an admitted call of the gate.
@@ -105,6 +107,9 @@ func (s *Server) begin(ctx context.Context) (call, error) {
 	x := exchangeOf(ctx)
 	r := x.request
 	r.Impatient = x.conn.Crowded()
+	if x.call.Call == nil { // later calls have no stream of their own, and a rejected renewal would end all the others
+		r.Conn = x.conn.Conn
+	}
 	return s.admitCall(ctx, x.conn, r)
 }
 
@@ -122,7 +127,7 @@ func (s *Server) admitCall(ctx context.Context, from *conn, r gate.Request) (cal
 	c := s.gate.Begin(ctx, r)
 	session, err := c.Admit()
 	if c.Authenticated() {
-		from.authenticate()
+		from.Authenticate()
 	}
 	if err != nil {
 		c.End()
@@ -155,9 +160,10 @@ func (s *Server) serve(ctx context.Context, x *exchange) (err error) {
 	}
 	if m.duplex { // it lasts as long as its client wants, so it must not keep a slot among the calls in flight
 		x.call.End()
-		slot := budget.Grant{Account: s.gate.Feeds}
-		if err := slot.Grow(1); err != nil {
-			return s.interruption(x.ctx, err)
+		slot := s.duplexSlot()
+		if slot.Grow(1) != nil {
+			return s.interruption(x.ctx, kv.Errorf(kv.CodeOverloaded, "this node has no memory for another stream of "+
+				"watches or renewals; let them share streams, use another node, or give the node more memory"))
 		}
 		defer slot.Release()
 	} else {
@@ -172,6 +178,16 @@ func (s *Server) serve(ctx context.Context, x *exchange) (err error) {
 		x.conn.Admit()
 	}
 	return s.run(x)
+}
+
+// duplexSlot returns an empty grant for a stream of watches or renewals. A small node admits more feeds than it has
+// memory for such streams, each of which has several goroutines and queues.
+func (s *Server) duplexSlot() budget.Grant {
+	slot := budget.Grant{Account: s.gate.Feeds}
+	if memory := s.gate.MemoryBytes(); memory > 0 {
+		slot.Spare = min(0, memory/duplexBytes-s.gate.Feeds.Capacity())
+	}
+	return slot
 }
 
 // run calls the handler of an admitted exchange.

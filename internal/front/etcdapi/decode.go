@@ -1,6 +1,7 @@
 package etcdapi
 
 import (
+	"cmp"
 	"context"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -135,7 +136,20 @@ func (x *exchange) RecvMsg(m any) error {
 
 // admitRequestMemory admits n bytes for a message that is still arriving.
 func (x *exchange) admitRequestMemory(n int64) error {
-	return gate.AwaitBody(x.memory, func() error { return x.memory.Await(x.ctx, n) })
+	return gate.AwaitBody(x.memory, func() error { return x.awaitMemory(n) })
+}
+
+// awaitMemory admits n bytes for the request. It waits for them while the node has the memory for a waiting call.
+func (x *exchange) awaitMemory(n int64) error {
+	if x.memory.Grow(n) == nil {
+		return nil
+	}
+	ctx, done := x.conn.Waiting(x.ctx)
+	defer done()
+	if x.memory.Await(ctx, n) != nil {
+		return cmp.Or[error](x.ctx.Err(), budget.Overloaded())
+	}
+	return nil
 }
 
 // decodeWithin admits the memory of a decoded request of that shape, and calls decode. stringBytes bounds its strings. Afterwards
@@ -143,7 +157,7 @@ func (x *exchange) admitRequestMemory(n int64) error {
 func (x *exchange) decodeWithin(s *shape, stringBytes int, decode func() error) error {
 	encoded := x.memory.Held()
 	if n := s.bytes() + int64(stringBytes); n > freeRequestBytes {
-		if err := x.memory.Await(x.ctx, n); err != nil {
+		if err := x.awaitMemory(n); err != nil {
 			return err
 		}
 	}

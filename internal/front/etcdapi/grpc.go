@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"slices"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -29,6 +30,9 @@ const (
 	// for pieceTimeout within each piece.
 	pieceBytes   = gate.TurnBytes
 	pieceTimeout = 8 * listener.DefaultProgressTimeout
+	// renewalRun and eventRun are the numbers of messages in a run of sendSmall.
+	renewalRun = 32
+	eventRun   = 128
 	// streamWorkers is the number of goroutines that keep their grown stacks between calls.
 	streamWorkers = 128
 	// readBufferBytes is small, because an idle connection keeps its buffer. Longer frames bypass it.
@@ -78,6 +82,9 @@ type grpcStream struct {
 
 	request  *gate.Transfer // while nothing is reserved for the message
 	response *gate.Transfer // nil until a message may have to wait for the client
+
+	sent       int        // small messages
+	runWritten signalPool // see sendSmall
 }
 
 // newTransfer completes cfg. A watch may stall for as long as nobody needs its memory.
@@ -161,10 +168,11 @@ func (x *exchange) decodeProto(data []byte, m any) error {
 	return x.decodeWithin(&s, len(data), func() error { return proto.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(data, message) })
 }
 
-// readMessage reads and admits a message. gRPC buffers one that fits the window anyway, so it is admitted once it has
-// arrived. The caller must free data, also after an error.
+// readMessage reads and admits a message. One that fits a frame is admitted once it has arrived. A longer one stays
+// in gRPC's buffer until it is admitted, because the listener counts it there.
+// The caller must free data, also after an error.
 func (g *grpcStream) readMessage(size int64) (data mem.BufferSlice, err error) {
-	if size <= listener.StreamWindowBytes {
+	if size <= listener.MaxFrameBytes {
 		if g.x.method.duplex {
 			g.request.Wait()
 		}
@@ -178,9 +186,15 @@ func (g *grpcStream) readMessage(size int64) (data mem.BufferSlice, err error) {
 		return data, err
 	}
 	g.request.Done()
-	reserved := g.newTransfer(gate.TransferConfig{Link: g.x.conn.Requests()})
-	for left := size; left > 0; left -= pieceBytes {
-		n := min(left, pieceBytes)
+	// gRPC widens the window by the size of each read, so each piece costs a round trip. But a client that stalls keeps
+	// its piece, so the whole message is one piece only while half of the memory stays free.
+	step := int64(pieceBytes)
+	if all := g.x.memory.Account; size > step && all.Used()+size <= all.Capacity()/2 {
+		step = size
+	}
+	reserved := g.newTransfer(gate.TransferConfig{Link: longTurns{g.x.conn.Requests(), float64(step) / pieceBytes}})
+	for left := size; left > 0; left -= step {
+		n := min(left, step)
 		if err := g.x.admitRequestMemory(n); err != nil {
 			return data, err
 		}
@@ -193,6 +207,17 @@ func (g *grpcStream) readMessage(size int64) (data mem.BufferSlice, err error) {
 		data = append(data, piece...)
 	}
 	return data, nil
+}
+
+// longTurns is the link of a stream whose pieces are factor times as long as gate.TurnBytes.
+type longTurns struct {
+	gate.Link
+	factor float64
+}
+
+func (l longTurns) Progress() (moved time.Time, bytes int64, shareBytes float64) {
+	moved, bytes, shareBytes = l.Link.Progress()
+	return moved, bytes, shareBytes / l.factor
 }
 
 // poolFor returns the pool for a message of that size. The next size in gRPC's own pool after 32 KiB is 1 MiB.
@@ -226,11 +251,7 @@ func (g *grpcStream) SendMsg(m any) error {
 	g.response.WaitToSend(0, size) // the link counts the bytes
 	defer g.response.Done()
 	if small { // it may stay queued for long, and a buffer of gRPC's pool can have 32 times its size
-		data, err := proto.Marshal(message)
-		if err != nil {
-			return err
-		}
-		return g.ServerStream.SendMsg(mem.BufferSlice{mem.SliceBuffer(data)})
+		return g.sendSmall(message)
 	}
 	pieces, err := encodeInPieces(message, int(size))
 	if err != nil {
@@ -255,6 +276,35 @@ func (g *grpcStream) SendMsg(m any) error {
 		}
 	}
 	return nil
+}
+
+// sendSmall queues a small message of a stream. gRPC bounds only the bytes in its queue, but a tiny message takes many
+// times its size there. So the last message of each run reports when it is written, and at most two runs are queued.
+func (g *grpcStream) sendSmall(message proto.Message) error {
+	const reportedBytes = 2 << 10 // gRPC doesn't return tiny buffers
+	data, err := proto.Marshal(message)
+	if err != nil {
+		return err
+	}
+	run := renewalRun
+	if g.x.method.follows() {
+		run = eventRun
+	}
+	g.sent++
+	if g.sent%run != 0 {
+		return g.ServerStream.SendMsg(mem.BufferSlice{mem.SliceBuffer(data)})
+	}
+	if g.runWritten == nil {
+		g.runWritten = make(signalPool, 1)
+	} else {
+		select {
+		case <-g.runWritten:
+		case <-g.Context().Done():
+			return context.Cause(g.Context())
+		}
+	}
+	last := slices.Grow(data, max(0, reportedBytes-len(data)))
+	return g.ServerStream.SendMsg(mem.BufferSlice{mem.NewBuffer(&last, g.runWritten)})
 }
 
 // signalPool is a mem.BufferPool that reports each buffer that gRPC has finished with.

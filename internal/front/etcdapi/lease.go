@@ -11,6 +11,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/kv"
 )
 
@@ -19,6 +20,9 @@ const (
 	minLeaseSeconds = 2
 	// maxRenewals bounds a batch of one stream's renewals.
 	maxRenewals = 4096
+	// freeRenewals is how many renewals each batch may have. It takes the memory of further ones from an account.
+	freeRenewals = 64
+	renewalBytes = 128
 	// leaseBytes is the memory of a lease in the response of LeaseLeases.
 	leaseBytes = 96
 )
@@ -29,6 +33,29 @@ type leaseService struct {
 	// renewing has a token for each renewal in flight. Further ones wait in their streams. A burst would otherwise take all
 	// slots of the gate, and a rejected renewal ends its stream, whose client then sends a bigger burst.
 	renewing chan struct{}
+	// batches counts the memory of long batches. If it is full, batches are shorter.
+	batches *budget.Account
+}
+
+func newLeaseService(s *Server) leaseService {
+	return leaseService{
+		s: s, renewing: make(chan struct{}, max(1, s.gate.Calls.Capacity()/2)),
+		batches: budget.NewAccount(s.gate.Budget.Requests.Capacity() / 4),
+	}
+}
+
+// renewalBatch has the ids of a stream's requests, in their order.
+type renewalBatch struct {
+	ids    []int64
+	memory budget.Grant
+}
+
+// makeRoom reports whether the batch can take another id.
+func (b *renewalBatch) makeRoom() bool {
+	if int64(len(b.ids)-freeRenewals)*renewalBytes < b.memory.Held() {
+		return true
+	}
+	return len(b.ids) < maxRenewals && b.memory.Grow(freeRenewals*renewalBytes) == nil
 }
 
 func seconds(d time.Duration) int64 { return int64(d / time.Second) }
@@ -111,14 +138,20 @@ func (ls leaseService) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) erro
 	defer running.Wait()
 	defer fail(nil)
 	requests, finished := receive(ctx, stream.Recv, fail), make(chan error, 1)
-	var next []int64
-	for busy := false; requests != nil || busy || len(next) > 0; {
-		if batch := next; !busy && len(batch) > 0 {
-			busy, next = true, nil
-			running.Go(func() { finished <- ls.renewAll(ctx, batch, stream) })
+	empty := renewalBatch{memory: budget.Grant{Account: ls.batches}}
+	next := empty
+	defer next.memory.Release()
+	for busy := false; requests != nil || busy || len(next.ids) > 0; {
+		if !busy && len(next.ids) > 0 {
+			batch := next
+			busy, next = true, empty
+			running.Go(func() {
+				defer batch.memory.Release()
+				finished <- ls.renewAll(ctx, batch.ids, stream)
+			})
 		}
 		more := requests
-		if len(next) >= maxRenewals {
+		if !next.makeRoom() {
 			more = nil
 		}
 		select {
@@ -126,7 +159,7 @@ func (ls leaseService) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) erro
 			return ls.s.interruption(ctx, context.Cause(ctx))
 		case req, open := <-more:
 			if open {
-				next = append(next, req.GetID())
+				next.ids = append(next.ids, req.GetID())
 			} else {
 				requests = nil
 			}

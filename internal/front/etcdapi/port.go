@@ -6,7 +6,6 @@ import (
 	"io"
 	"net"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/settkv/sett/internal/front/listener"
@@ -24,9 +23,8 @@ type conn struct {
 	*listener.Conn
 	counts  *counts
 	remote  string
-	name    string // of the client's certificate, if it may stand for a token
-	opening []byte // read by split, and not yet by the server
-	unknown atomic.Bool
+	name    string      // of the client's certificate, if it may stand for a token
+	opening []byte      // read by split, and not yet by the server
 	out     io.Writer   // Conn, or an ackJoiner on it
 	forget  func() bool // cancels the close at the end of the uptime; nil unless gRPC serves the connection
 }
@@ -45,7 +43,7 @@ func (c *conn) Read(p []byte) (int, error) {
 		c.opening = c.opening[n:]
 		return n, nil
 	}
-	if c.unknown.Load() {
+	if c.AwaitsLogin() {
 		p = p[:min(len(p), unknownReadBytes)]
 	}
 	n, err := c.Conn.Read(p)
@@ -57,14 +55,6 @@ func (c *conn) Write(p []byte) (int, error) {
 	n, err := c.out.Write(p)
 	c.counts.sent.Add(uint64(n))
 	return n, err
-}
-
-// authenticate notes that the connection has carried a valid token.
-func (c *conn) authenticate() {
-	c.Authenticate()
-	if c.unknown.Load() {
-		c.unknown.Store(false)
-	}
 }
 
 func (c *conn) Close() error {
@@ -105,7 +95,6 @@ func (s *Server) split(accepted *listener.Conn) {
 			return
 		}
 		to, c.out = s.grpcConns, &ackJoiner{w: accepted}
-		c.unknown.Store(true)
 		c.UseGRPC()
 	}
 	select {

@@ -20,7 +20,7 @@ func (s *Server) register(r registrar) {
 	reflection.Register(r)
 	healthpb.RegisterHealthServer(r, healthService{Server: s})
 	pb.RegisterWatchServer(r, &watchService{s: s})
-	pb.RegisterLeaseServer(r, leaseService{s: s, renewing: make(chan struct{}, max(1, s.gate.Calls.Capacity()/2))})
+	pb.RegisterLeaseServer(r, newLeaseService(s))
 	registerDynamic(r, lockService(), dynamicHandlers{"Lock": s.lock, "Unlock": s.unlock})
 	registerDynamic(r, electionService(), dynamicHandlers{
 		"Campaign": s.campaign, "Proclaim": s.proclaim, "Resign": s.resign,

@@ -9,6 +9,7 @@ import (
 	"github.com/settkv/sett/internal/base/author"
 	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/internal/base/staged"
+	"github.com/settkv/sett/internal/front/listener"
 	"github.com/settkv/sett/kv"
 )
 
@@ -44,6 +45,8 @@ type Request struct {
 	Rejection error
 	// Impatient is set if the node has no memory in which the call could wait for a slot.
 	Impatient bool
+	// Conn counts the call while it waits, if it is a connection of HTTP/2.
+	Conn *listener.Conn
 	// Metered is set if the front end calls Grow, Received and Sending as bytes cross the wire, which is earlier and more exact.
 	// Otherwise the Session calls them for keys and values. The Timeout of a Metered call counts from its Start.
 	Metered bool

@@ -40,7 +40,11 @@ func (c *Call) await(g *budget.Grant, n int64) error {
 	if g.Grow(n) == nil {
 		return nil
 	}
-	ctx := c.ctx
+	if c.Authenticated() { // else the connection would run out of the memory for unauthenticated clients meanwhile
+		c.Conn.Authenticate()
+	}
+	ctx, done := c.Conn.Waiting(c.ctx)
+	defer done()
 	if c.Metered {
 		from := c.Start
 		if c.in.paced {

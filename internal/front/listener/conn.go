@@ -90,6 +90,11 @@ func (c *Conn) Read(p []byte) (int, error) {
 	if err := c.secure(); err != nil {
 		return 0, &net.OpError{Op: "read", Err: err}
 	}
+	if c.frames != nil {
+		if err := c.awaitBacklog(); err != nil {
+			return 0, c.fail(err)
+		}
+	}
 	if c.frames != nil && !c.frames.ledger.grpc.Load() {
 		return c.readFrame(p)
 	}
@@ -117,7 +122,7 @@ func (c *Conn) count(p []byte) error {
 		if c.opening = append(c.opening, p[:n]...); string(c.opening) == Preface {
 			_ = c.SetReadDeadline(time.Time{}) // some releases of Go 1.26 would keep it
 			c.frames, p = newFrameMeter(), p[n:]
-			c.frames.ledger = newLedger(&c.l.Pool.Ledgers, &c.l.Pool.streams)
+			c.frames.ledger = newLedger(c.l.Pool)
 			c.ledger.Store(c.frames.ledger)
 		}
 		if signpost.Asked(c.opening) && c.l.Pool.cfg.Sign != nil {
@@ -211,6 +216,17 @@ func (c *Conn) SetActive(active bool) {
 func (c *Conn) Authenticate() {
 	if c.http2() != nil { // a request over HTTP/1 can claim to be HTTP/2
 		c.endCount()
+	}
+}
+
+// AwaitsLogin reports whether a gRPC connection has carried no valid token yet.
+func (c *Conn) AwaitsLogin() bool {
+	select {
+	case <-c.known:
+		return false
+	default:
+		l := c.http2()
+		return l != nil && l.grpc.Load()
 	}
 }
 

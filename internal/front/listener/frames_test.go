@@ -105,7 +105,8 @@ func TestBodiesCountAgainAfterAnIdleConnectionsShareIsReleased(t *testing.T) {
 func TestLedgerKeepsResetStreamsUntilAHandlerReturns(t *testing.T) {
 	memory := &Memory{}
 	m := newFrameMeter()
-	m.ledger = newLedger(memory, &streamPool{})
+	m.ledger = newLedger(&Pool{})
+	m.ledger.memory = memory
 	m.ledger.begin()
 	frames := requestFrames(10, flagEndHeaders)
 	for i := range 10 {

@@ -38,14 +38,18 @@ type ledger struct {
 	// The streams within the allowance take nothing from memory.
 	allowance allowance
 	review    *time.Timer // nil unless a review of the allowance is due
-	windows   windows     // unused with gRPC
-	continued bool        // the server's last frame left headers unfinished
+	windows   windows
+	backlog   backlog
+	continued bool // the server's last frame left headers unfinished
 
 	requests, responses Flow
 }
 
-func newLedger(memory *Memory, pool *streamPool) *ledger {
-	return &ledger{memory: memory, streams: map[uint32]int{}, allowance: allowance{pool: pool}}
+func newLedger(p *Pool) *ledger {
+	return &ledger{
+		memory: &p.Ledgers, streams: map[uint32]int{},
+		allowance: allowance{pool: &p.streams}, backlog: backlog{memory: &p.Backlog},
+	}
 }
 
 // update calls change with the lock held, and then takes or returns memory. l may be nil.
@@ -57,6 +61,7 @@ func (l *ledger) update(change func()) {
 	defer l.mu.Unlock()
 	change()
 	l.allowance.settle(len(l.streams), l.ended)
+	l.settleBacklogLocked()
 	var need int64
 	if l.counts && !l.ended {
 		streams := max(0, l.open+l.reset-(l.admitted+l.allowance.paid)*streamBytes)
@@ -168,7 +173,7 @@ func (l *ledger) receive(p *framePiece, headers int) (err error) {
 				l.longest = max(l.longest, l.block)
 			}
 		case frameData:
-			if _, open := l.streams[p.stream]; open && !l.grpc.Load() {
+			if _, open := l.streams[p.stream]; open {
 				l.windows.receive(p)
 			}
 		case frameReset:
@@ -180,7 +185,7 @@ func (l *ledger) receive(p *framePiece, headers int) (err error) {
 				l.allowance.unacked = max(0, l.allowance.unacked-1)
 			}
 		}
-		if l.windows.exceeded {
+		if l.windows.exceeded && !l.grpc.Load() { // gRPC guards and widens its windows itself
 			err = errBeyondWindow
 		}
 	})
@@ -201,7 +206,8 @@ func (l *ledger) send(b []byte) {
 			case frameReset:
 				l.closeLocked(p.stream)
 			case frameWindow:
-				l.windows.update(&p, l.counts && l.memory.used.Load()+wideningBytes <= l.memory.Max/wideningShare)
+				free := l.memory.used.Load()+wideningBytes <= l.memory.Max/wideningShare
+				l.windows.update(&p, l.counts && free && !l.grpc.Load())
 			case frameSettings, framePing:
 				if p.last() && p.flags&flagAck != 0 {
 					l.unacked = max(0, l.unacked-1)

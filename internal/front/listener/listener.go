@@ -58,6 +58,8 @@ type Pool struct {
 	// Headers counts the headers of requests without a response, and the frames of unauthenticated clients. Ledgers
 	// counts the frames of authenticated clients, except those of admitted requests and those within an allowance.
 	Headers, Ledgers Memory
+	// Backlog counts the calls of authenticated HTTP/2 clients that wait, and the bodies that no handler has read.
+	Backlog Memory
 
 	cfg            Config
 	streams        streamPool
@@ -75,6 +77,8 @@ func NewPool(cfg Config) *Pool {
 	streams := max(32<<20, cfg.MemoryBytes/16)
 	return &Pool{
 		Headers: Memory{Max: 32 << 20}, Ledgers: Memory{Max: streams}, streams: streamPool{capacity: streams / streamBytes},
+		Backlog: Memory{Max: backlogFactor * streams},
+
 		cfg: cfg, handshakes: seldom.Limiter{Every: 10 * time.Second},
 	}
 }

@@ -15,6 +15,9 @@ const (
 	// wideningShare is the inverse of the share of Pool.Ledgers up to which windows are widened.
 	wideningShare = 4
 
+	// shortBodyBytes is the longest body that counts as a part of its stream.
+	shortBodyBytes = 1 << 10
+
 	settingWindow = 4
 )
 
@@ -26,6 +29,7 @@ type windows struct {
 	wide     int    // streams
 	due      []byte // frames that widen windows, and are still to be sent
 	exceeded bool
+	unread   int64 // the sum of all windows
 }
 
 type window struct {
@@ -33,17 +37,25 @@ type window struct {
 	wide               bool
 }
 
+// unread returns the bytes that the server buffers. The rest of a widened window counts elsewhere.
+func (w window) unread() int64 { return min(max(0, w.received-w.returned), StreamWindowBytes) }
+
+func (ws *windows) set(stream uint32, w window) {
+	ws.unread += w.unread() - ws.of[stream].unread()
+	ws.of[stream] = w
+}
+
 // receive counts a piece of a body.
 func (ws *windows) receive(p *framePiece) {
 	w, known := ws.of[p.stream]
-	if !known && p.flags&flagEndStream != 0 {
+	if !known && p.flags&flagEndStream != 0 && p.size <= shortBodyBytes {
 		return // the whole body is in one frame
 	}
 	if ws.of == nil {
 		ws.of = map[uint32]window{}
 	}
 	w.received += int64(len(p.data))
-	ws.of[p.stream] = w
+	ws.set(p.stream, w)
 	// The server guards a wide window itself. A client may use an update before it is counted here, hence the margin.
 	ws.exceeded = ws.exceeded || !w.wide && w.received > w.returned+2*StreamWindowBytes
 }
@@ -63,12 +75,13 @@ func (ws *windows) update(p *framePiece, mayWiden bool) {
 		ws.due = binary.BigEndian.AppendUint32(append(ws.due, 0, 0, 4, frameWindow, 0), p.stream)
 		ws.due = binary.BigEndian.AppendUint32(ws.due, wideningBytes)
 	}
-	ws.of[p.stream] = w
+	ws.set(p.stream, w)
 }
 
 func (ws *windows) close(stream uint32) {
 	if ws.of[stream].wide {
 		ws.wide--
 	}
+	ws.unread -= ws.of[stream].unread()
 	delete(ws.of, stream)
 }

@@ -69,7 +69,8 @@ func (r *Replica) SessionOf(ctx context.Context, name string) (*Session, error) 
 		return nil, err
 	}
 	t, known := r.fsm.Access().Named(name)
-	_, led := r.Leader()                                                // a probe must see the status of a node without a leader too
+	// A probe must see the status of a node without a leader too.
+	_, led := r.Leader()
 	if !known && (r.fsm.Access().Enabled() && led || r.lacksTokens()) { // the token may be on its way
 		if err := r.catchUpToWrite(ctx); err != nil {
 			return nil, err

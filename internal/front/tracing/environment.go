@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/url"
 	"os"
 	"slices"
@@ -36,13 +37,12 @@ type destination struct{ url, protocol string }
 func env(name string) string { return strings.TrimSpace(os.Getenv(name)) }
 
 // readEnvironment returns the collector that the environment names. Its url is empty if traces are off.
-func readEnvironment() (destination, error) {
+func readEnvironment(log *slog.Logger) (destination, error) {
 	exporter := strings.ToLower(env("OTEL_TRACES_EXPORTER"))
 	if strings.EqualFold(env("OTEL_SDK_DISABLED"), "true") || exporter == "none" {
 		return destination{}, nil
 	}
-	protocol := cmp.Or(env(otlpTraces+"PROTOCOL"), env(otlpAll+"PROTOCOL"), protocolHTTP)
-	d := destination{url: env(otlpTraces + "ENDPOINT"), protocol: strings.ToLower(protocol)}
+	d := destination{url: env(otlpTraces + "ENDPOINT")}
 	base := env(otlpAll + "ENDPOINT")
 	if d.url == "" && base == "" {
 		if exporter != "" {
@@ -50,12 +50,11 @@ func readEnvironment() (destination, error) {
 		}
 		return destination{}, nil
 	}
-	if err := checkEnvironment(); err != nil {
+	if err := checkCollector(); err != nil {
 		return destination{}, err
 	}
-	if d.protocol != protocolHTTP && d.protocol != protocolGRPC {
-		return destination{}, fmt.Errorf("%sPROTOCOL: %q is not supported; use %s or %s", otlpAll, d.protocol, protocolHTTP, protocolGRPC)
-	}
+	dropUnknownValues(log)
+	d.protocol = strings.ToLower(cmp.Or(env(otlpTraces+"PROTOCOL"), env(otlpAll+"PROTOCOL"), protocolHTTP))
 	if d.url == "" {
 		d.url = base
 		if d.protocol == protocolHTTP {
@@ -65,15 +64,22 @@ func readEnvironment() (destination, error) {
 	return d, nil
 }
 
-// checkEnvironment checks the variables that the SDK reads itself. For a wrong one, the SDK would use its default, which can be
-// another collector or 100 % sampling, and would print the value to standard error even if it is a secret.
-func checkEnvironment() error {
-	var errs []error
+// checkVariable checks a variable with f, if it is set.
+func checkVariable(name string, f func(value string) error) error {
+	if v := env(name); v != "" {
+		if err := f(v); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	return nil
+}
+
+// dropUnknownValues logs and ignores the options whose values Sett doesn't support, as OpenTelemetry specifies:
+// platforms set them for programs of all languages. It unsets them, because the SDK reads the environment itself.
+func dropUnknownValues(log *slog.Logger) {
 	check := func(name string, f func(value string) error) {
-		if v := env(name); v != "" {
-			if err := f(v); err != nil {
-				errs = append(errs, fmt.Errorf("%s: %w", name, err))
-			}
+		if err := checkVariable(name, f); err != nil {
+			log.Warn("a variable is ignored, and its default holds", "error", errors.Join(err, os.Unsetenv(name)))
 		}
 	}
 	const hourMillis = 3600_000
@@ -89,13 +95,20 @@ func checkEnvironment() error {
 	check("OTEL_BSP_MAX_EXPORT_BATCH_SIZE", upTo(maxQueuedSpans, "spans"))
 	check("OTEL_BSP_SCHEDULE_DELAY", upTo(hourMillis, "milliseconds"))
 	check("OTEL_BSP_EXPORT_TIMEOUT", upTo(hourMillis, "milliseconds"))
-	check(otlpTraces+"PROTOCOL", oneOf(protocolHTTP, protocolGRPC))
 	for _, prefix := range []string{otlpAll, otlpTraces} {
-		check(prefix+"ENDPOINT", checkURL)
-		check(prefix+"HEADERS", pairs(checkHeader))
+		check(prefix+"PROTOCOL", oneOf(protocolHTTP, protocolGRPC))
 		check(prefix+"COMPRESSION", oneOf("gzip", "none"))
 		check(prefix+"TIMEOUT", upTo(hourMillis, "milliseconds"))
-		check(prefix+"CERTIFICATE", checkCertificates)
+	}
+}
+
+// checkCollector checks the address and the credentials of the collector. For a wrong one, the SDK would use its
+// default, which can be another collector, and would print the value to standard error even if it is a secret.
+func checkCollector() error {
+	var errs []error
+	for _, prefix := range []string{otlpAll, otlpTraces} {
+		errs = append(errs, checkVariable(prefix+"ENDPOINT", checkURL), checkVariable(prefix+"HEADERS", pairs(checkHeader)),
+			checkVariable(prefix+"CERTIFICATE", checkCertificates))
 		cert, key := prefix+"CLIENT_CERTIFICATE", prefix+"CLIENT_KEY"
 		if env(cert) != "" || env(key) != "" {
 			if _, err := tls.LoadX509KeyPair(env(cert), env(key)); err != nil {

@@ -166,7 +166,8 @@ func TestSpansHaveNoUserData(t *testing.T) {
 }
 
 func TestNodeServesWithoutTraces(t *testing.T) {
-	for variable, logged := range map[string]bool{"OTEL_EXPORTER_OTLP_ENDPOINT=": false, "OTEL_EXPORTER_OTLP_PROTOCOL=http/json": true} {
+	const otlp = "OTEL_EXPORTER_OTLP_"
+	for variable, logged := range map[string]bool{otlp + "ENDPOINT=": false, otlp + "HEADERS=x": true} {
 		t.Run(variable, func(t *testing.T) {
 			c := startCollector(t, "", nil)
 			setenv(t, variable)

@@ -37,7 +37,7 @@ type Tracer struct {
 // Open returns a Tracer as the environment configures it, or nil and no error if traces are off. It does not connect to the
 // collector. An error names the variables that are wrong.
 func Open(ctx context.Context, cfg Config) (*Tracer, error) {
-	to, err := readEnvironment()
+	to, err := readEnvironment(cfg.Logger)
 	if to.url == "" {
 		return nil, err
 	}

@@ -129,22 +129,11 @@ func TestWrongVariableIsNamed(t *testing.T) {
 		otlp + "ENDPOINT=127.0.0.1:1":                      "must begin with http://",
 		otlp + "ENDPOINT=http://":                          "not a URL",
 		otlp + "TRACES_ENDPOINT=http://a:s3cret@127.0.0.1": "put credentials in",
-		otlp + "PROTOCOL=http/json":                        "use http/protobuf or grpc",
-		otlp + "TRACES_PROTOCOL=thrift":                    "http/protobuf, grpc",
 		otlp + "HEADERS=a=b,Bearer s3cret":                 "item 2 is not name=value",
 		otlp + "TRACES_HEADERS=a=s3cret%":                  "%25",
 		otlp + "HEADERS=a=s3cret%0Ab":                      "must not have",
-		otlp + "TIMEOUT=10s":                               "milliseconds",
-		otlp + "COMPRESSION=zstd":                          "gzip, none",
 		otlp + "CERTIFICATE=doc.go":                        "no certificate",
 		otlp + "CLIENT_KEY=doc.go":                         "a certificate and its key",
-		"OTEL_TRACES_EXPORTER=jaeger":                      "otlp, none",
-		"OTEL_SDK_DISABLED=1":                              "true, false",
-		"OTEL_TRACES_SAMPLER=sometimes":                    "parentbased_traceidratio",
-		"OTEL_TRACES_SAMPLER_ARG=10":                       "from 0 to 1",
-		"OTEL_TRACES_SAMPLER_ARG=NaN":                      "from 0 to 1",
-		"OTEL_RESOURCE_ATTRIBUTES=a=%ff":                   "not UTF-8",
-		"OTEL_BSP_MAX_QUEUE_SIZE=-1":                       "from 1 to",
 	} {
 		t.Run(variable, func(t *testing.T) {
 			startCollector(t, "", nil)
@@ -157,6 +146,34 @@ func TestWrongVariableIsNamed(t *testing.T) {
 	}
 	if r, err := open(t, "OTEL_TRACES_EXPORTER=otlp"); r.Tracer != nil || err == nil {
 		t.Errorf("an exporter without an endpoint gives the tracer %v and the error %v", r.Tracer, err)
+	}
+}
+
+func TestUnknownValueIsLoggedAndTracesGoOn(t *testing.T) {
+	const otlp = "OTEL_EXPORTER_OTLP_"
+	for variable, want := range map[string]string{
+		otlp + "PROTOCOL=http/json":      "http/protobuf, grpc",
+		otlp + "TRACES_PROTOCOL=thrift":  "http/protobuf, grpc",
+		otlp + "TIMEOUT=10s":             "milliseconds",
+		otlp + "COMPRESSION=zstd":        "gzip, none",
+		"OTEL_TRACES_EXPORTER=jaeger":    "otlp, none",
+		"OTEL_SDK_DISABLED=1":            "true, false",
+		"OTEL_TRACES_SAMPLER=sometimes":  "parentbased_traceidratio",
+		"OTEL_TRACES_SAMPLER_ARG=10":     "from 0 to 1",
+		"OTEL_TRACES_SAMPLER_ARG=NaN":    "from 0 to 1",
+		"OTEL_RESOURCE_ATTRIBUTES=a=%ff": "not UTF-8",
+		"OTEL_BSP_MAX_QUEUE_SIZE=-1":     "from 1 to",
+	} {
+		t.Run(variable, func(t *testing.T) {
+			startCollector(t, "", nil)
+			r := mustOpen(t, "OTEL_TRACES_SAMPLER=traceidratio", variable)
+			r.begin("a", nil).End()
+			r.Close()
+			name, _, _ := strings.Cut(variable, "=")
+			if log := r.log.String(); r.Exported() != 1 || !strings.Contains(log, name) || !strings.Contains(log, want) {
+				t.Errorf("%d spans were exported; want 1, and the name and %q in the log:\n%s", r.Exported(), want, log)
+			}
+		})
 	}
 }
 

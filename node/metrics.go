@@ -34,6 +34,14 @@ func newRegistry() *prometheus.Registry {
 	return reg
 }
 
+// phaseBuckets returns Sett's bounds together with etcd's. Three phases also appear under the names of etcd's
+// histograms, and a query by le finds only a bound that exists.
+func phaseBuckets() []float64 {
+	bounds := append(prometheus.ExponentialBuckets(0.0001, 2, 18), prometheus.ExponentialBuckets(0.001, 2, 14)...)
+	slices.Sort(bounds)
+	return bounds
+}
+
 func newMetrics() *metrics {
 	m := &metrics{
 		registry: newRegistry(),
@@ -42,7 +50,7 @@ func newMetrics() *metrics {
 		}, []string{"phase"}),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "sett_phase_seconds", Help: "Duration of storage work of this phase, in seconds. Overlapping work counts as one.",
-			Buckets: prometheus.ExponentialBuckets(0.0001, 2, 18),
+			Buckets: phaseBuckets(),
 		}, []string{"phase"}),
 		roundTrips: prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "round_trips", Buckets: prometheus.ExponentialBuckets(0.0001, 2, 16)}, []string{"server"}),
 		active:     map[string]int{}, began: map[string]time.Time{},

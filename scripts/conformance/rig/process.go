@@ -2,6 +2,7 @@ package rig
 
 import (
 	"context"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -99,7 +100,11 @@ func Source(t *testing.T, module string) string {
 // Alone returns a command that runs args with a network and a process table of its own. The network has only the loopback
 // interface, so fixed ports are free there. All processes end with the command.
 func Alone(t *testing.T, args ...string) *exec.Cmd {
-	unshare := []string{"--map-root-user", "--net", "--pid", "--mount-proc", "--fork", "--kill-child", "sh", "-c", `ip link set lo up && "$@"`, "sh"}
+	unshare := []string{"--net", "--pid", "--mount-proc", "--fork", "--kill-child"}
+	if os.Geteuid() != 0 { // in a user namespace, root would lose its access to the files of other users
+		unshare = append(unshare, "--map-root-user")
+	}
+	unshare = append(unshare, "sh", "-c", `ip link set lo up && "$@"`, "sh")
 	cmd := exec.CommandContext(t.Context(), "unshare", append(unshare, args...)...)
 	cmd.Env = procs.Command("unshare").Env
 	return cmd

@@ -317,7 +317,7 @@ var oursInTests = map[string][]string{
 	},
 	"internal/front/etcdapi": {
 		"client", "config", "internal/cli/etcdimport", "internal/testing/blackbox", "internal/testing/testnode",
-		"node",
+		"node", "internal/base/login",
 	},
 	"peer": {"internal/testing/faultnet"},
 	"internal/standin/takeover": {

@@ -24,7 +24,7 @@ func (n *Node) serveEtcd(l net.Listener, shared *gate.Gate) {
 		Store: n.replica.Load(), Gate: shared, Native: n.http.Handler(), ServerID: n.identity.ServerID, ClusterID: n.clusterNumber, Term: n.consensus.Term,
 		ProgressInterval: n.cfg.EtcdProgressInterval, TLS: n.clientTLS.server(), CertLogin: n.cfg.EtcdCertLogin,
 		AllowedHosts: n.cfg.AllowedHosts, CORSOrigins: n.cfg.CORSOrigins, FullServers: n.fullServers, SecurePeers: n.opts.PeerTLS != nil && !n.opts.PlainPeers,
-		Metrics: n.metrics.registry, Logger: log,
+		Metrics: n.metrics.registry, Logger: log, Options: n.opts.Etcd,
 		Nonvoter: n.replica.Load().Nonvoter, Trim: n.fsm.Trim, Histograms: n.opts.EtcdHistograms,
 		Limits: etcdapi.Limits{TxnOps: n.opts.EtcdTxnOps, WriteBytes: n.opts.EtcdWriteBytes, QuotaBytes: n.opts.EtcdQuotaBytes},
 		StoredBytes: func() int64 {

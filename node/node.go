@@ -78,6 +78,8 @@ type Options struct {
 	EtcdQuotaBytes             int64
 	// EtcdHistograms adds the metric grpc_server_handling_seconds, like etcd's --metrics=extensive.
 	EtcdHistograms bool
+	// Etcd has etcd's further options for etcd-addr.
+	Etcd etcdapi.Options
 	// Phase, if not nil, is called when storage work of a phase begins and when it ends (see sett_phase_seconds). It may block, to
 	// simulate a slow disk.
 	Phase func(phase string, begin bool)

@@ -49,7 +49,7 @@ func (s *Server) newGateway() *http.Server {
 			}
 		},
 	}
-	listener.EnableHTTP2(srv, s.gate.MaxStreams())
+	listener.EnableHTTP2(srv, s.maxStreams())
 	return srv
 }
 
@@ -67,6 +67,9 @@ func (s *Server) route(r *http.Request) *method {
 	}
 	err := status.Error(codes.NotFound, "sett: etcd's API has no such path")
 	if version == "v3" || version == "v3beta" || version == "v3alpha" {
+		if s.cfg.Options.NoGateway {
+			return rejection(status.Error(codes.NotFound, "sett: --enable-grpc-gateway=false has turned this path off"))
+		}
 		m, allowed = s.paths[path], []string{http.MethodPost}
 	} else if m == nil {
 		return nil

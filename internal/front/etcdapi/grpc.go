@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/encoding"
 	protocodec "google.golang.org/grpc/encoding/proto"
-	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
@@ -46,12 +45,9 @@ func (s *Server) newGRPC() *grpc.Server {
 		grpc.ForceServerCodecV2(codec{encoding.GetCodecV2(protocodec.Name)}),
 		grpc.WaitForHandlers(true), grpc.NumStreamWorkers(streamWorkers),
 		grpc.ConnectionTimeout(listener.DefaultHeaderTimeout), grpc.MaxHeaderListSize(metadataBytes), grpc.HeaderTableSize(listener.HeaderTableBytes),
-		grpc.MaxConcurrentStreams(uint32(s.gate.MaxStreams())), grpc.ReadBufferSize(readBufferBytes),
+		grpc.MaxConcurrentStreams(uint32(s.maxStreams())), grpc.ReadBufferSize(readBufferBytes),
 		grpc.StaticStreamWindowSize(listener.StreamWindowBytes), grpc.StaticConnWindowSize(listener.WindowBytes),
-		// Pings come after two hours, as in etcd, because a suspended watcher would miss them. TCP finds dead clients.
-		grpc.KeepaliveParams(keepalive.ServerParameters{MaxConnectionIdle: idleTimeout}),
-		// etcd allows a ping every 5 s. The margin is for delays.
-		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 4 * time.Second, PermitWithoutStream: true}),
+		grpc.KeepaliveParams(s.cfg.Options.pings()), grpc.KeepaliveEnforcementPolicy(s.cfg.Options.pingPolicy()),
 	)
 }
 

@@ -65,7 +65,8 @@ func (ls leaseService) LeaseGrant(ctx context.Context, req *pb.LeaseGrantRequest
 		return nil, rpctypes.ErrGRPCLeaseTTLTooLarge
 	}
 	c := callOf(ctx)
-	l, err := c.Session.Grant(ctx, kv.LeaseID(req.GetID()), time.Duration(max(req.GetTTL(), minLeaseSeconds))*time.Second, kv.Idempotency{})
+	ttl := max(time.Duration(max(req.GetTTL(), minLeaseSeconds))*time.Second, ls.s.cfg.Options.MinLeaseTTL)
+	l, err := c.Session.Grant(ctx, kv.LeaseID(req.GetID()), ttl, kv.Idempotency{})
 	if err != nil {
 		return nil, err
 	}

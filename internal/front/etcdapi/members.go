@@ -86,6 +86,13 @@ func (a adminService) changeMember(ctx context.Context, action kv.RosterAction, 
 
 // MemberAdd adds an unstarted member. This node picks the id, so that the leader recognizes a repeated request.
 func (a adminService) MemberAdd(ctx context.Context, req *pb.MemberAddRequest) (*pb.MemberAddResponse, error) {
+	if req.GetIsLearner() && a.cfg.Options.MaxLearners != nil {
+		a.learners.Lock()
+		defer a.learners.Unlock()
+		if err := a.checkLearners(ctx); err != nil {
+			return nil, err
+		}
+	}
 	m := kv.ListedMember{Number: 1 + rand.Uint64N(math.MaxUint64), PeerURLs: req.GetPeerURLs(), Learner: req.GetIsLearner()}
 	members, err := a.changeMember(ctx, kv.RosterAdd, m)
 	return &pb.MemberAddResponse{Header: a.header(0), Member: &pb.Member{ID: m.Number, PeerURLs: m.PeerURLs, IsLearner: m.Learner}, Members: members}, err

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 
+	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"google.golang.org/grpc"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
@@ -57,6 +58,10 @@ func (s *Server) newPages() map[string]*method {
 		}
 		_, _ = io.WriteString(w, text)
 	})
+	if s.cfg.Options.OpenMetrics {
+		opts := promhttp.HandlerOpts{EnableOpenMetrics: true, MaxRequestsInFlight: 8}
+		add(gate.Operation{Route: "/metrics", Open: true}, promhttp.HandlerFor(s.cfg.Metrics, opts).ServeHTTP)
+	}
 	return pages
 }
 

@@ -56,6 +56,7 @@ type Config struct {
 	// FullServers returns the ids of the servers whose disks are full.
 	FullServers func(ctx context.Context) []string
 	Limits      Limits
+	Options     Options
 	// StoredBytes returns the size that Limits.QuotaBytes bounds. It is called for each write.
 	StoredBytes func() int64
 	// Floor returns the oldest revision that is not compacted for etcd's clients.
@@ -87,6 +88,7 @@ type Server struct {
 
 	alarmBytes atomic.Int64       // the size of the data when the quota last rejected a put, or 0 without that alarm
 	sockets    sync.RWMutex       // locked for reading while a WebSocket is served, so that Shutdown can wait for it
+	learners   sync.Mutex         // held from the count of the learners until one is added
 	methods    map[string]*method // by their paths in gRPC
 
 	grpc                 *grpc.Server

@@ -23,8 +23,13 @@ const (
 // logins translates the flags about passwords and logins.
 func (p *Plan) logins(v values, environ []string) (err error) {
 	if text := cmp.Or(v["bcrypt-cost"], "0"); text != "0" {
-		if p.Login.Cost, err = strconv.Atoi(text); err != nil || p.Login.Cost < 4 || p.Login.Cost > 31 {
+		switch cost, err := strconv.Atoi(text); {
+		case err != nil:
 			return fmt.Errorf("bad value %q for --bcrypt-cost: want 4 to 31; the default is 10", text)
+		case cost < 4 || cost > 31:
+			p.note("--bcrypt-cost=%d is ignored, as in etcd: want 4 to 31; the default is 10", cost)
+		default:
+			p.Login.Cost = cost
 		}
 	}
 	seconds, err := strconv.ParseUint(cmp.Or(v["auth-token-ttl"], "0"), 10, 32)
@@ -41,7 +46,10 @@ func (p *Plan) logins(v values, environ []string) (err error) {
 
 func (p *Plan) authToken(text string) (err error) {
 	kind, list, _ := strings.Cut(text, ",")
-	if list == "" && (kind == "" || kind == "simple") {
+	if text == "" || kind == "simple" {
+		if list != "" {
+			p.note("the options of --auth-token=simple are ignored, as in etcd; --auth-token-ttl sets its time")
+		}
 		return nil
 	}
 	const form = "want simple, or jwt,sign-method=RS256,priv-key=FILE with the further options pub-key=FILE and ttl=5m"
@@ -51,8 +59,12 @@ func (p *Plan) authToken(text string) (err error) {
 	options, keys := map[string]string{}, map[string][]byte{}
 	for option := range strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' }) {
 		name, value, _ := strings.Cut(option, "=")
-		if _, twice := options[name]; twice || !slices.Contains([]string{"sign-method", "priv-key", "pub-key", "ttl"}, name) {
-			return fmt.Errorf("the option %q is unknown or repeated; %s", name, form)
+		if _, twice := options[name]; twice {
+			return fmt.Errorf("the option %q is repeated; %s", name, form)
+		}
+		if !slices.Contains([]string{"sign-method", "priv-key", "pub-key", "ttl"}, name) {
+			p.note("the unknown option %q of --auth-token is ignored, as in etcd; %s", name, form)
+			continue
 		}
 		if options[name] = value; strings.HasSuffix(name, "-key") && value != "" {
 			if keys[name], err = os.ReadFile(value); err != nil {

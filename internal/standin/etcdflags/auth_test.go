@@ -27,17 +27,26 @@ func TestFlagsOfLogins(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	for arg, want := range map[string]string{
-		"--bcrypt-cost=3":                         "4 to 31",
+		"--bcrypt-cost=x":                         "4 to 31",
 		"--auth-token-ttl=5m":                     "seconds",
 		"--auth-token=other":                      "want simple",
 		"--auth-token=jwt":                        "sign-method is missing",
 		"--auth-token=jwt,sign-method=RS256":      "priv-key, pub-key or both",
-		"--auth-token=" + jwt + ",tll=1m":         `"tll"`,
+		"--auth-token=" + jwt + ",priv-key=":      "repeated",
 		"--auth-token=" + jwt + ",ttl=0s":         "no duration",
 		"--auth-token=jwt,pub-key=" + file + "no": file + "no",
 	} {
 		if _, err := Translate([]string{arg}, nil); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", arg, err, want)
+		}
+	}
+}
+
+func TestMistakesThatEtcdToleratesAreLogged(t *testing.T) {
+	jwt := "--auth-token=jwt,sign-method=HS256,priv-key=" + writeFile(t, "secret")
+	for _, arg := range []string{jwt + ",tll=1m", jwt + ",other-key=no", "--auth-token=simple,ttl=1m", "--bcrypt-cost=3"} {
+		if p := translate(t, arg); len(p.Notes) != 1 || !strings.Contains(p.Notes[0], "ignored") || p.Login.Cost != 0 {
+			t.Errorf("%s: %+v with the notes %q", arg, p.Login, p.Notes)
 		}
 	}
 }

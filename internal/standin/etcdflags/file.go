@@ -25,7 +25,10 @@ var fileKeys = map[string]string{
 }
 
 // fileDurations has the translated durations, which a file may give in nanoseconds.
-var fileDurations = []string{"watch-progress-notify-interval", "warning-unary-request-duration", "corrupt-check-time"}
+var fileDurations = []string{
+	"watch-progress-notify-interval", "warning-unary-request-duration", "corrupt-check-time",
+	"grpc-keepalive-min-time", "grpc-keepalive-interval", "grpc-keepalive-timeout",
+}
 
 const wantMapping = `want a mapping of etcd's settings, such as "name: one"`
 
@@ -74,9 +77,7 @@ func (r *fileReader) mapping(n *yaml.Node, section string) error {
 	}
 	slices.SortFunc(inOrder, func(a, b [2]*yaml.Node) int { return cmp.Or(a[0].Line-b[0].Line, a[0].Column-b[0].Column) })
 	for _, e := range inOrder {
-		if err := r.entry(e[0], e[1], section); err != nil {
-			return err
-		}
+		r.fail(r.entry(e[0], e[1], section))
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package etcdflags
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -48,6 +49,7 @@ type Plan struct {
 	// LogOutputs lists "stderr", "stdout" and paths.
 	LogOutputs []string
 	API        API
+	Options    Options
 	// Notes are lines for the log.
 	Notes []string
 	// Stale has the errors in the --initial- flags. They count only for a node without data, because etcd reads these flags
@@ -60,31 +62,41 @@ type Plan struct {
 	mixedPeers bool
 	// lines has "FILE:LINE" for each flag that comes from the configuration file.
 	lines map[string]string
+	// mistakes has the errors after which the translation has gone on.
+	mistakes []error
 }
 
 // Translate reads etcd's arguments, without the program's name, and the environment. It returns flag.ErrHelp for --help.
+// Its error joins all mistakes. The plan is then incomplete, or nil if the flags could not be read.
 func Translate(args, environ []string) (*Plan, error) {
 	p := &Plan{Settings: map[string]string{}, Origins: map[string]string{}, Sockets: map[string][]Socket{}, lines: map[string]string{}}
 	v, err := p.read(args, environ)
 	if err != nil {
-		return nil, err
+		return nil, errors.Join(append(p.mistakes, err)...)
 	}
-	if v["version"] == "true" {
+	if v["version"] == "true" && p.mistakes == nil {
 		return &Plan{Version: true}, nil
 	}
-	err = p.translate(v, environ)
+	p.translate(v, environ)
 	for i, stale := range p.Stale {
 		p.Stale[i] = p.locate(stale)
 	}
-	return p, p.locate(err)
+	return p, errors.Join(p.mistakes...)
 }
 
-func (p *Plan) translate(v values, environ []string) error {
+// fail records a mistake, unless err is nil.
+func (p *Plan) fail(err error) {
+	if err != nil {
+		p.mistakes = append(p.mistakes, err)
+	}
+}
+
+func (p *Plan) translate(v values, environ []string) {
 	known := specs()
 	for _, name := range slices.Sorted(maps.Keys(v)) {
 		switch s := known[name]; {
 		case s.treatment == refused && !s.asksNothing(v[name]):
-			return fmt.Errorf("--%s is not supported: %s", name, s.why)
+			p.fail(p.locate(fmt.Errorf("--%s is not supported: %s", name, s.why)))
 		case s.treatment == ignored && v[name] != "":
 			p.note("--%s is ignored: %s", name, s.why)
 		}
@@ -104,11 +116,13 @@ func (p *Plan) translate(v values, environ []string) error {
 		p.set(setting, flag, v[flag])
 	}
 	p.WALDir = v["wal-dir"]
-	if err := p.logins(v, environ); err != nil {
-		return err
-	}
 	p.logging(v)
-	return cmp.Or(p.clients(v), p.peers(v), p.members(v, name), p.limits(v), p.compaction(v), p.tuning(v), p.api(v))
+	for _, err := range []error{
+		p.logins(v, environ), p.clients(v), p.peers(v), p.members(v, name),
+		p.limits(v), p.compaction(v), p.tuning(v), p.api(v), p.options(v),
+	} {
+		p.fail(p.locate(err))
+	}
 }
 
 func (p *Plan) note(format string, args ...any) {

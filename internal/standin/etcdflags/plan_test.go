@@ -236,3 +236,18 @@ func TestElectionTimeoutAndRevisions(t *testing.T) {
 		t.Errorf("%+v", p)
 	}
 }
+
+func TestAllMistakesAreReported(t *testing.T) {
+	file := writeFile(t, "data-dr: a\nenable-pprof: perhaps\nproxy: readonly\n")
+	for line, want := range map[string][]string{
+		"---a --nmae a --debug yes --proxy on --bcrypt-cost x --max-txn-ops y --name": {
+			"ETCD_PRE_VOTE", "---a", "--nmae", `"yes"`, "-name", "--proxy", "--bcrypt-cost", "--max-txn-ops",
+		},
+		"--auto-tls --config-file " + file: {"ETCD_PRE_VOTE", ":1:", ":2:", "--auto-tls", ":3:"},
+	} {
+		p, err := Translate(strings.Fields(line), []string{"ETCD_PRE_VOTE=perhaps"})
+		if p == nil || err == nil || !slices.EqualFunc(strings.Split(err.Error(), "\n"), want, strings.Contains) {
+			t.Errorf("%s: want a plan and errors about %q, got:\n%v", line, want, err)
+		}
+	}
+}

@@ -2,6 +2,7 @@
 package etcdflags
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -42,7 +43,7 @@ func (p *Plan) read(args, environ []string) (values, error) {
 			p.note("%s is ignored: it is not a setting of etcd", name)
 		default:
 			if err := v.set(s, text); err != nil {
-				return nil, fmt.Errorf("bad value for %s: %w", name, err)
+				p.fail(fmt.Errorf("bad value for %s: %w", name, err))
 			}
 		}
 	}
@@ -55,8 +56,8 @@ func (p *Plan) read(args, environ []string) (values, error) {
 		}
 		define(name, "", func(text string) error { return v.set(s, text) })
 	}
-	if err := fs.Parse(args); err != nil || fs.NArg() > 0 {
-		return nil, explain(fs, err, known)
+	if err := p.parse(fs, args, known); err != nil {
+		return nil, err
 	}
 	path := v["config-file"]
 	if path == "" || v["version"] == "true" {
@@ -70,12 +71,32 @@ func (p *Plan) read(args, environ []string) (values, error) {
 		switch s := known[name]; {
 		case name == "config-file" || v[name] == file[name]:
 		case (s.treatment == protecting || s.treatment == refused) && !s.asksNothing(v[name]):
-			return nil, fmt.Errorf("--%s would have no effect, because --config-file replaces all flags and variables: move it into %s", name, path)
+			p.fail(fmt.Errorf("--%s would have no effect, because --config-file replaces all flags and variables: "+
+				"move it into %s", name, path))
 		default:
 			p.note("--%s is ignored: --config-file replaces all flags and variables", name)
 		}
 	}
 	return file, nil
+}
+
+// parse parses all of args, and records their mistakes. It returns an error if they ask for help or another command.
+func (p *Plan) parse(fs *flag.FlagSet, args []string, known map[string]spec) error {
+	for {
+		err := fs.Parse(args)
+		if err == nil && fs.NArg() == 0 {
+			return nil
+		}
+		mistake := explain(fs, err, known)
+		if errors.Is(mistake, flag.ErrHelp) || err == nil && commands[fs.Arg(0)] != "" {
+			return mistake
+		}
+		p.fail(mistake)
+		args = args[max(1, len(args)-fs.NArg()):]
+		for len(args) > 0 && !strings.HasPrefix(args[0], "-") { // the stray word, or the value of an unknown flag
+			args = args[1:]
+		}
+	}
 }
 
 // commands has the commands of etcd that Sett lacks, and what to do instead.

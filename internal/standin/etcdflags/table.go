@@ -47,9 +47,13 @@ var table = []row{
 	{names: "proxy", treatment: refused, harmless: []string{"off"}, why: "Sett has no proxy mode; run a read replica"},
 
 	{names: "quota-backend-bytes max-txn-ops metrics"},
-	{names: "max-concurrent-streams max-learners", treatment: ignored, why: "Sett's own limits hold"},
+	{names: "max-concurrent-streams max-learners enable-grpc-gateway?"},
+	{names: "grpc-keepalive-min-time grpc-keepalive-interval grpc-keepalive-timeout"},
+	{names: "enable-v2? enable-v2v3", treatment: ignored, why: "Sett lacks etcd's v2 API, so its clients will fail"},
+	{names: "enable-log-rotation? log-rotation-config-json", treatment: ignored,
+		why: "Sett rotates no log file; log to standard error, or use logrotate with copytruncate"},
 	{names: "heartbeat-interval initial-election-tick-advance? pre-vote? raft-read-timeout raft-write-timeout " +
-		"grpc-keepalive-min-time grpc-keepalive-interval grpc-keepalive-timeout socket-reuse-port? socket-reuse-address? " +
+		"socket-reuse-port? socket-reuse-address? " +
 		"peer-skip-client-san-verification? enable-lease-checkpoint? enable-lease-checkpoint-persist? downgrade-check-time",
 		treatment: ignored, why: "Sett has its own rules for elections, leases and connections"},
 	{names: "max-snapshots max-wals backend-bbolt-freelist-type backend-batch-interval " +
@@ -57,10 +61,10 @@ var table = []row{
 		"txn-mode-write-with-shared-buffer? stop-grpc-service-on-defrag?", treatment: ignored, why: "Sett has its own storage, all of it in --data-dir"},
 	{names: "initial-corrupt-check? compact-hash-check-enabled? compact-hash-check-time", treatment: ignored,
 		why: "Sett always verifies its data, and compares it between nodes"},
-	{names: "logger log-package-levels enable-log-rotation? log-rotation-config-json warning-apply-duration " +
+	{names: "logger log-package-levels warning-apply-duration " +
 		"enable-distributed-tracing? distributed-tracing-address distributed-tracing-service-name distributed-tracing-instance-id " +
 		"distributed-tracing-sampling-rate", treatment: ignored, why: "Sett has its own logs and metrics, and the OTEL_ variables configure its traces"},
-	{names: "enable-v2? enable-v2v3 v2-deprecation enable-grpc-gateway? feature-gates client-cert-file " +
+	{names: "v2-deprecation feature-gates client-cert-file " +
 		"client-key-file discovery-fallback discovery-proxy discovery-srv-name discovery-dial-timeout discovery-request-timeout " +
 		"discovery-keepalive-time discovery-keepalive-timeout discovery-insecure-transport? discovery-insecure-skip-tls-verify? discovery-cert " +
 		"discovery-key discovery-cacert discovery-user discovery-password proxy-failure-wait proxy-refresh-interval proxy-dial-timeout " +

@@ -3,6 +3,7 @@ package etcdflags
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"time"
 
@@ -12,7 +13,10 @@ import (
 
 // tuning translates the flags for Raft, the verification of data and profiles. As in etcd, 0 means the default.
 func (p *Plan) tuning(v values) error {
-	if v["enable-pprof"] == "true" {
+	tcp := slices.ContainsFunc(p.Sockets["etcd-addr"], func(s Socket) bool { return !s.Unix })
+	if v["enable-pprof"] == "true" && !tcp {
+		p.note("--enable-pprof opens no TCP port beside Unix sockets; set SETT_DEBUG_ADDR to get one")
+	} else if v["enable-pprof"] == "true" {
 		p.Defaults["debug-addr"] = "127.0.0.1:0"
 	}
 	for _, f := range []struct {

@@ -1,10 +1,12 @@
 package standin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
 	"os"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -51,6 +53,21 @@ func listeners(plan *etcdflags.Plan) map[string]func() (net.Listener, error) {
 		all[setting] = func() (net.Listener, error) { return listenOnAll(sockets, exempt, plan.Certified(setting)) }
 	}
 	return all
+}
+
+// noHTTPAddr is the default of http-addr, which stands for no port.
+const noHTTPAddr = "127.0.0.1:0"
+
+// omitHTTPPort keeps a node from opening http-addr, unless the operator has chosen one. The client URLs serve that API
+// too, and another port would bypass the permissions of a Unix socket or the rules of a firewall. A client URL with
+// port 0 has neither, and no address that the node could advertise instead.
+func omitHTTPPort(plan *etcdflags.Plan, c *config.Config, all map[string]func() (net.Listener, error)) {
+	first := plan.Sockets["etcd-addr"][0]
+	if c.HTTPAddr != noHTTPAddr || !first.Unix && strings.HasSuffix(first.Addr, ":0") {
+		return
+	}
+	c.HTTPAdvertise = cmp.Or(c.EtcdAdvertise, c.EtcdAddr)
+	all["http-addr"] = func() (net.Listener, error) { return listenOnAll(nil, nil, false) }
 }
 
 // listenOnAll returns one listener for all sockets, with the address of the first. If the server has TLS, the connections
@@ -125,7 +142,12 @@ func (s *several) Accept() (net.Conn, error) {
 	}
 }
 
-func (s *several) Addr() net.Addr { return s.all[0].Addr() }
+func (s *several) Addr() net.Addr {
+	if len(s.all) == 0 {
+		return &net.TCPAddr{}
+	}
+	return s.all[0].Addr()
+}
 
 func (s *several) Close() (err error) {
 	s.once.Do(func() {

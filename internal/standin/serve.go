@@ -33,7 +33,7 @@ func LoadPlan(plan *etcdflags.Plan, environ []string) (*config.Loaded, error) {
 		}
 	}
 	// The first of two equal variables holds. The image's data-dir stays, but not its http-addr, which is open to the network.
-	environ = append([]string{"SETT_DEFAULT_HTTP_ADDR=127.0.0.1:0"}, environ...)
+	environ = append([]string{"SETT_DEFAULT_HTTP_ADDR=" + noHTTPAddr}, environ...)
 	for name, value := range plan.Defaults {
 		environ = append(environ, "SETT_DEFAULT_"+strings.ToUpper(strings.ReplaceAll(name, "-", "_"))+"="+value)
 	}
@@ -91,6 +91,8 @@ func Serve(ctx context.Context, p daemon.Process, plan *etcdflags.Plan, loaded *
 	o.Listeners, o.PlainPeers, o.HeartbeatTimeout = listeners(plan), plan.PlainPeers, plan.ElectionTimeout
 	o.ClusterToken, o.KeepsAddr = plan.ClusterToken, plan.KeepsAddr
 	o.SharedDataDir, o.Login = true, plan.Login
+	o.Etcd = plan.Options
+	omitHTTPPort(plan, &loaded.Config, o.Listeners)
 	if o.PeerTLS, err = prepareTLS(plan, &loaded.Config); err != nil {
 		return err
 	}

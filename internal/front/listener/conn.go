@@ -90,6 +90,11 @@ func (c *Conn) Read(p []byte) (int, error) {
 	if err := c.secure(); err != nil {
 		return 0, &net.OpError{Op: "read", Err: err}
 	}
+	if c.frames != nil {
+		if err := c.awaitBacklog(); err != nil {
+			return 0, c.fail(err)
+		}
+	}
 	if c.frames != nil && !c.frames.ledger.grpc.Load() {
 		return c.readFrame(p)
 	}
@@ -117,7 +122,7 @@ func (c *Conn) count(p []byte) error {
 		if c.opening = append(c.opening, p[:n]...); string(c.opening) == Preface {
 			_ = c.SetReadDeadline(time.Time{}) // some releases of Go 1.26 would keep it
 			c.frames, p = newFrameMeter(), p[n:]
-			c.frames.ledger = newLedger(&c.l.Pool.Ledgers, &c.l.Pool.streams)
+			c.frames.ledger = newLedger(c.l.Pool)
 			c.ledger.Store(c.frames.ledger)
 		}
 		if signpost.Asked(c.opening) && c.l.Pool.cfg.Sign != nil {
@@ -186,14 +191,14 @@ func (c *Conn) http2() *ledger {
 	return c.ledger.Load()
 }
 
-// CommonName returns the common name of the client's verified certificate, or "". It is valid after the first Read.
-func (c *Conn) CommonName() string {
+// CommonName returns the common name of the client's certificate, if it is verified. It is valid after the first Read.
+func (c *Conn) CommonName() (name string, verified bool) {
 	if t, ok := c.Conn.(*tlsConn); ok {
 		if chains := t.ConnectionState().VerifiedChains; len(chains) > 0 {
-			return chains[0][0].Subject.CommonName
+			return chains[0][0].Subject.CommonName, true
 		}
 	}
-	return ""
+	return "", false
 }
 
 // SetActive tells an HTTP/1 connection that the headers of a request are complete, or that its response is.
@@ -211,6 +216,17 @@ func (c *Conn) SetActive(active bool) {
 func (c *Conn) Authenticate() {
 	if c.http2() != nil { // a request over HTTP/1 can claim to be HTTP/2
 		c.endCount()
+	}
+}
+
+// AwaitsLogin reports whether a gRPC connection has carried no valid token yet.
+func (c *Conn) AwaitsLogin() bool {
+	select {
+	case <-c.known:
+		return false
+	default:
+		l := c.http2()
+		return l != nil && l.grpc.Load()
 	}
 }
 

@@ -48,9 +48,13 @@ func (t *Takeover) copy(ctx context.Context, n *node.Node) error {
 	if err := t.copyKeys(ctx, session, info); err != nil {
 		return err
 	}
-	plan := setup.NewPlan(setup.Destination{Access: has, Level: info.Level}, changes)
-	if err := plan.Apply(ctx, setup.Local{Session: session}); err != nil {
-		return err
+	for _, c := range setup.NewPlan(setup.Destination{Access: has, Level: info.Level}, changes).Changes {
+		if n.FSM().Info().EtcdID != 0 { // below the fourth feature level, Apply does not check this
+			return nil
+		}
+		if _, err := session.ChangeAccess(ctx, c, kv.Idempotency{}, &kv.Trace{}); err != nil {
+			return fmt.Errorf("copy the users and roles: %w", err)
+		}
 	}
 	if err := renewLeases(ctx, n.Replica().Own(), t.state.Leases); err != nil {
 		return err

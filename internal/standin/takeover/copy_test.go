@@ -84,6 +84,9 @@ func TestNoLeaseRunsDownDuringTheCopy(t *testing.T) {
 func TestLateCopyChangesNothing(t *testing.T) {
 	t.Parallel()
 	over, n := openWaiting(t)
+	if p := n.FSM().TakeoverPermit(); p != "t" {
+		t.Errorf("the permit is %q; it is part of the log's format", p)
+	}
 	ctx, late := t.Context(), n.Replica().UntilOpen()
 	addRole := func(ctx context.Context, name string) error {
 		change := kv.AccessChange{SetPolicy: &kv.Policy{Name: name}}

@@ -75,7 +75,7 @@ func (a authService) Authenticate(ctx context.Context, req *pb.AuthenticateReque
 	x := exchangeOf(ctx)
 	token, err := x.call.Login(ctx, req.GetName(), req.GetPassword())
 	if err == nil {
-		x.conn.authenticate()
+		x.conn.Authenticate()
 	}
 	return &pb.AuthenticateResponse{Header: a.header(0), Token: token}, err
 }

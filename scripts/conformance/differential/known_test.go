@@ -37,7 +37,7 @@ const (
 	differences // their number
 )
 
-// quotes has the words with which docs/etcd/etcd.md describes each difference.
+// quotes has the words with which docs/reference/etcd-differences.md describes each difference.
 var quotes = [differences]string{
 	longKey:            "A put of a key over `max_key_bytes` (4096, at most 28 KiB) fails with `ResourceExhausted`",
 	requestLimits:      "A request may have `max_request_bytes` (32 MiB), and a transaction 100 000 compares",
@@ -54,13 +54,13 @@ var quotes = [differences]string{
 }
 
 func TestToleratedDifferencesAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/etcd/etcd.md")
+	page, err := os.ReadFile("../../../docs/reference/etcd-differences.md")
 	rig.Must(t, err)
 	_, section, _ := strings.Cut(string(page), "\n## Differences from etcd\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	for d, quote := range quotes {
 		if quote == "" || !strings.Contains(section, quote) {
-			t.Errorf("docs/etcd/etcd.md lacks difference %d, %q; document it, or stop tolerating it", d, quote)
+			t.Errorf("etcd-differences.md lacks difference %d, %q; document it, or stop tolerating it", d, quote)
 		}
 	}
 }

@@ -16,65 +16,93 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/status"
 
-	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/node"
 )
 
-// startSmall starts a node whose guards are sized for 512 MiB. The test must not be parallel.
-func startSmall(t *testing.T, change ...func(*config.Config, *node.Options)) *node.Node {
-	t.Helper()
-	defer debug.SetMemoryLimit(debug.SetMemoryLimit(512 << 20))
-	return startNode(t, append(change, steady)...)
-}
-
 // putter returns a function that puts values of a size over many connections, without retries.
-func putter(t *testing.T, n *node.Node, conns, size int) func(ctx context.Context, i int) error {
+func putter(t *testing.T, addr string, conns, size int) func(ctx context.Context, i int) error {
 	t.Helper()
 	stores, value := make([]pb.KVClient, conns), make([]byte, size)
 	for i := range stores {
-		stores[i] = pb.NewKVClient(connect(t, n).ActiveConnection())
+		c, err := grpc.NewClient(addr, grpc.WithTransportCredentials(insecure.NewCredentials()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = c.Close() })
+		stores[i] = pb.NewKVClient(c)
 	}
 	return func(ctx context.Context, i int) error {
 		return errorOf(stores[i%conns].Put(ctx, &pb.PutRequest{Key: fmt.Append(nil, i), Value: value}))
 	}
 }
 
+// startWithin starts a node whose guards are sized for so much memory. The test must not be parallel.
+func startWithin(t *testing.T, memoryBytes int64) *node.Node {
+	t.Helper()
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(memoryBytes))
+	return startNode(t, steady)
+}
+
 // Three API servers have 1000 writes in flight each, on the connections of ten resources.
 func TestBurstOfABigKubernetesSucceedsOnASmallNode(t *testing.T) {
 	long.Test(t)
-	burst(t, 3000, putter(t, startSmall(t), 30, 30<<10))
+	burst(t, 3000, putter(t, startWithin(t, 512<<20).EtcdAddr(), 30, 30<<10))
 }
 
-func TestWritesBeyondTheBacklogAreRejectedWithoutWaiting(t *testing.T) {
-	long.Test(t)
-	var stuck atomic.Bool
-	disk, resume := context.WithTimeout(t.Context(), time.Minute)
-	defer resume()
-	n := startSmall(t, inflightBytes(16<<20), func(_ *config.Config, o *node.Options) {
-		o.Phase = func(phase string, _ bool) {
-			if phase == "apply" && stuck.Load() {
-				<-disk.Done()
+func TestWritesBeyondTheBacklogAreRejected(t *testing.T) {
+	t.Parallel()
+	for name, account := range map[string]func(*gate.Gate) *budget.Account{
+		"memory": func(g *gate.Gate) *budget.Account { return g.Budget.Requests },
+		"slots":  func(g *gate.Gate) *budget.Account { return g.Calls },
+	} {
+		t.Run(name, func(t *testing.T) {
+			const conns, calls = 4, 64
+			const backlogBytes, valueBytes = 1 << 20, 60 << 10
+			store, addr := serveSwitched(t, nil, func(g *gate.Gate) {
+				g.Conns.Backlog.Max = backlogBytes
+				for range 4 { // no call gets any
+					(&budget.Grant{Account: account(g)}).Add(account(g).Capacity() / 2)
+				}
+			})
+			store.ready.Store(true)
+			ctx, cancel := context.WithTimeout(t.Context(), 19*time.Second) // after 20 s, any wait ends in a rejection
+			defer cancel()
+			put, results := putter(t, addr, conns, valueBytes), make(chan error, calls)
+			for i := range calls {
+				go func() { results <- put(ctx, i) }()
 			}
+			for range calls - backlogBytes/valueBytes - conns {
+				if err := <-results; !errors.Is(err, rpctypes.ErrGRPCRequestTooManyRequests) {
+					t.Fatalf("a put beyond the backlog: %v", err)
+				}
+			}
+		})
+	}
+}
+
+func TestStreamsOfRenewalsFitTheMemory(t *testing.T) {
+	long.Test(t)
+	const memoryBytes, fitting = 128 << 20, 2048
+	ctx, c := withinAMinute(t), connect(t, startWithin(t, memoryBytes))
+	renew := func(context.Context, int) error {
+		stream, err := pb.NewLeaseClient(c.ActiveConnection()).LeaseKeepAlive(ctx)
+		if err != nil {
+			return err
 		}
-	})
-	put := putter(t, n, 150, 60<<10)
-	stuck.Store(true)
-	var applied atomic.Int64
-	burst(t, 150*16, func(ctx context.Context, i int) error {
-		err := put(ctx, i) // the first ones time out unless a rejection comes earlier
-		resume()
-		if errors.Is(err, rpctypes.ErrGRPCRequestTooManyRequests) {
-			return nil
-		}
-		applied.Add(1)
-		return err
-	})
-	resp, err := connect(t, n).Get(withinAMinute(t), "", clientv3.WithPrefix(), clientv3.WithCountOnly())
-	if err != nil || resp.Count != applied.Load() || resp.Count == 0 {
-		t.Errorf("%d puts have succeeded, and the keys are %v, %v", applied.Load(), resp, err)
+		_ = stream.Send(&pb.LeaseKeepAliveRequest{ID: 1}) // Recv returns the error
+		return errorOf(stream.Recv())
+	}
+	burst(t, fitting, renew)
+	if err := renew(ctx, 0); status.Code(err) != codes.Unavailable {
+		t.Errorf("one stream more: %v", err)
 	}
 }
 

@@ -45,7 +45,7 @@ func (s *switchedStore) Absent() error {
 }
 
 // serveSwitched serves etcd's API for a store that is not ready yet. secure may be nil.
-func serveSwitched(t *testing.T, secure *tls.Config) (store *switchedStore, addr string) {
+func serveSwitched(t *testing.T, secure *tls.Config, tune ...func(*gate.Gate)) (store *switchedStore, addr string) {
 	t.Helper()
 	r := startNode(t).Replica()
 	store = &switchedStore{Store: r, checked: make(chan struct{})}
@@ -58,6 +58,9 @@ func serveSwitched(t *testing.T, secure *tls.Config) (store *switchedStore, addr
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
+	}
+	for _, f := range tune {
+		f(s.Gate())
 	}
 	var wg sync.WaitGroup
 	wg.Go(func() {

@@ -74,6 +74,12 @@ func (b *batch) applyCommand(cmd []byte, wanted bool) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+	if Permit(c.Permit) == permitTakeover {
+		if b.f.metadata.etcdID != 0 {
+			return rejected(kv.CodeConflict, "another member has completed the takeover"), nil
+		}
+		c.Permit = string(PermitAlways)
+	}
 	if c.Permitted {
 		now := b.f.metadata.tokenTime(b.f.state.Clock)
 		if e := (Access{b.f.metadata.access}).CheckPermit(Permit(c.Permit), now); e != nil {
@@ -94,7 +100,7 @@ func (b *batch) applyCommand(cmd []byte, wanted bool) (Result, error) {
 // run applies c regardless of its permit and its idempotency key.
 func (b *batch) run(c *command.Parsed, wanted bool) (Result, error) {
 	b.body.Buf, b.wanted, b.once, b.author = c.Body, wanted, c.Keyed, c.Author
-	b.view.caller = caller{Access{b.f.metadata.access}, PermitAlways}
+	b.view.caller = caller{Access{b.f.metadata.access}, PermitAlways, b.f.state.Level}
 	if c.Permitted {
 		b.view.caller.permit = Permit(c.Permit)
 	}

@@ -24,7 +24,7 @@ var ours = map[string][]string{
 		"internal/front/dump", "internal/front/etcdauth", "internal/standin", "internal/standin/etcdflags",
 		"internal/state/accessedit", "internal/state/setup", "internal/storage/archive",
 		"internal/storage/badgerdir", "internal/storage/badgerfile", "internal/storage/manifest", "kv", "node",
-		"wire",
+		"wire", "internal/standin/handback", "internal/standin/takeover",
 	},
 	// Lists, verifies and restores chains of backup files.
 	"internal/cli/backups": {
@@ -57,13 +57,22 @@ var ours = map[string][]string{
 	// Runs a node in the place of a member of etcd.
 	"internal/standin": {
 		"config", "internal/base/files", "internal/base/sleep", "internal/cli/daemon", "internal/front/listener",
-		"internal/standin/etcdflags", "internal/standin/takeover", "kv", "node", "peer",
+		"internal/standin/etcdflags", "internal/standin/takeover", "kv", "node", "peer", "engine",
 	},
 	// Continues a cluster of etcd from its data directories.
 	"internal/standin/takeover": {
-		"cluster", "fsm", "internal/base/files", "internal/base/sleep", "internal/cli/etcdimport",
-		"internal/front/etcdauth", "internal/state/setup", "kv", "node", "replica",
+		"cluster", "fsm", "internal/base/sleep", "internal/cli/etcdimport",
+		"internal/front/etcdauth", "internal/standin/datadir", "internal/state/setup", "kv", "node", "replica",
+		"internal/standin/etcdreplay", "internal/state/command", "internal/state/mvcc",
 	},
+	// Passes a data directory between etcd and Sett.
+	"internal/standin/datadir": {"cluster", "internal/base/files", "internal/front/etcdfile", "kv"},
+	// Writes etcd's files from the data of a stopped member.
+	"internal/standin/handback": {
+		"config", "fsm", "internal/front/etcdauth", "internal/front/etcdfile", "internal/standin/datadir", "kv", "node",
+	},
+	// Applies the end of etcd's log in memory.
+	"internal/standin/etcdreplay": {"internal/base/login", "internal/cli/etcdimport", "kv"},
 	// Explains mistyped commands and flags.
 	"internal/cli/cmdline": {"config", "internal/cli/advice"},
 	// Writes the pages of sett man.
@@ -321,18 +330,21 @@ var oursInTests = map[string][]string{
 	},
 	"internal/front/etcdapi": {
 		"client", "config", "internal/cli/etcdimport", "internal/testing/blackbox", "internal/testing/testnode",
-		"node",
+		"node", "internal/base/login",
 	},
 	"peer": {"internal/testing/faultnet"},
 	"internal/standin/takeover": {
 		"internal/front/etcdfile", "internal/testing/blackbox", "internal/testing/faultdisk",
+		"config", "internal/testing/testnode",
+		"internal/standin/handback",
 	},
-	"internal/cli/daemon":    {"internal/testing/testnode"},
-	"internal/standin":       {"internal/testing/testnode"},
-	"internal/cli/rolling":   {"internal/testing/testnode"},
-	"internal/cli/kubebench": {"config", "node", "internal/testing/testnode"},
-	"cluster":                {"internal/testing/faultnet"},
-	"consensus":              {"internal/testing/faultnet"},
+	"internal/standin/datadir": {"internal/testing/faultdisk"},
+	"internal/cli/daemon":      {"internal/testing/testnode"},
+	"internal/standin":         {"internal/testing/testnode"},
+	"internal/cli/rolling":     {"internal/testing/testnode"},
+	"internal/cli/kubebench":   {"config", "node", "internal/testing/testnode"},
+	"cluster":                  {"internal/testing/faultnet"},
+	"consensus":                {"internal/testing/faultnet"},
 	"internal/testing/testcluster": {
 		"engine", "fsm", "httpapi", "internal/cli/backups", "kv", "peer", "replica", "snapshot", "wire",
 	},
@@ -415,6 +427,7 @@ var doors = map[string]map[string]reach{
 	"golang.org/x/sync/errgroup": {
 		"internal/cli/backups": oneFile, "internal/cli/bench": anywhere, "internal/testing/blackbox": oneFile,
 		"internal/testing/testcluster": inTests, "replica": oneFile, "scripts/bench": anywhere,
+		"internal/standin/takeover": oneFile,
 	},
 	"golang.org/x/sync/semaphore": {"consensus": anywhere, "replica": anywhere},
 	"golang.org/x/sys": {
@@ -451,7 +464,8 @@ var doors = map[string]map[string]reach{
 		"cmd/sett": inTests, "internal/cli/etcdimport": anywhere, "internal/cli/kubebench": anywhere,
 		"internal/front/etcdapi": anywhere, "internal/front/etcdauth": anywhere,
 		"internal/front/etcdfile": anywhere, "internal/front/tracing": inTests,
-		"internal/standin/takeover": inTests, "internal/testing/soak": anywhere,
+		"internal/standin/takeover": anywhere, "internal/testing/soak": anywhere,
+		"internal/standin/etcdreplay": anywhere,
 	},
 	"google.golang.org/grpc": {
 		"internal/cli/etcdimport": anywhere, "internal/cli/kubebench": inTests,
@@ -461,6 +475,7 @@ var doors = map[string]map[string]reach{
 		"cmd/sett": inTests, "internal/cli/etcdimport": anywhere, "internal/front/etcdapi": anywhere,
 		"internal/front/etcdfile": anywhere, "internal/front/tracing": inTests,
 		"internal/standin/takeover": anywhere, "internal/storage/badgerfile": oneFile,
+		"internal/standin/etcdreplay": inTests,
 	},
 	"go.etcd.io/bbolt": {
 		"cmd/sett": inTests, "internal/cli/etcdimport": oneFile, "internal/front/etcdfile": inTests,

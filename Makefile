@@ -67,13 +67,17 @@ cross: ## compile sett and the client for macOS and Windows; nothing is run
 run: ## a cluster of three nodes on this machine; Ctrl-C ends it
 	$(GO) run ./cmd/sett dev
 
-check: ## what must hold before a commit, for the packages that the change can reach
+check: style ## what must hold before a commit, for the packages that the change can reach
 	@test -z "$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go'))" || { gofmt -d $$(git ls-files -co --exclude-standard '*.go'); exit 1; }
 	$(GO) mod tidy -diff
 	GO="$(GO)" TMPDIR="$(CHECK_TMPDIR)" bash scripts/check.sh "$(BASE)"
 
 ci: ## every step of .ci/run; it takes an hour
 	bash .ci/run
+
+.PHONY: style
+style: ## the width and the statements of new lines
+	$(GO) run ./scripts/style
 
 lint-workflows: ## actionlint on the workflows for GitHub
 	$(GO) run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12

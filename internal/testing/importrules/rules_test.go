@@ -296,6 +296,7 @@ var ours = map[string][]string{
 		"internal/testing/blackbox", "internal/testing/nocloud", "internal/testing/procs", "kv",
 	},
 	"scripts/image": {},
+	"scripts/style": {},
 	"scripts/smoke": {"internal/testing/procs", "internal/testing/blackbox", "client", "kv"},
 }
 

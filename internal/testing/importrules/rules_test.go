@@ -295,9 +295,10 @@ var ours = map[string][]string{
 		"client", "internal/base/sleep", "internal/cli/bench", "internal/cli/kubebench",
 		"internal/testing/blackbox", "internal/testing/nocloud", "internal/testing/procs", "kv",
 	},
-	"scripts/image": {},
-	"scripts/style": {},
-	"scripts/smoke": {"internal/testing/procs", "internal/testing/blackbox", "client", "kv"},
+	"scripts/image":  {},
+	"scripts/style":  {},
+	"scripts/mutate": {},
+	"scripts/smoke":  {"internal/testing/procs", "internal/testing/blackbox", "client", "kv"},
 }
 
 // oursInTests lists the packages that only the test files of a package may import.

@@ -1,8 +1,7 @@
 version: "2"
 
 run:
-  build-tags: [snapshotbench]
-  timeout: 10m
+  build-tags: [e2e, kube, snapshotbench]
   tests: true
 
 linters:

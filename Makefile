@@ -22,8 +22,11 @@ BASE ?= $(shell git merge-base HEAD '@{upstream}' 2>/dev/null || echo HEAD)
 # The tests of `make check` write and sync much. Their files are in memory if /dev/shm has 8 GiB free and may hold programs.
 CHECK_TMPDIR ?= $(shell [ "$$(df --output=avail -k /dev/shm 2>/dev/null | tail -n 1)" -gt 8388608 ] 2>/dev/null && \
 	! grep -q ' /dev/shm .*noexec' /proc/mounts && echo /dev/shm || echo "$${TMPDIR:-/tmp}")
-# The packages of `make race` and `make lint-packages`.
+# The packages of `make race`, `make test-long` and `make lint-packages`, and the tests of the first two.
 PACKAGES := ./...
+RUN      := .
+# The other modules that have Go files.
+MODULES := scripts/conformance scripts/badger scripts/bench/etcd
 # The suites of `make conformance`, and the server that they test.
 CONFORMANCE        ?= ./...
 CONFORMANCE_SERVER ?= $(CURDIR)/bin/etcd
@@ -70,10 +73,14 @@ run: ## a cluster of three nodes on this machine; Ctrl-C ends it
 check: style ## what must hold before a commit, for the packages that the change can reach
 	@test -z "$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go'))" || { gofmt -d $$(git ls-files -co --exclude-standard '*.go'); exit 1; }
 	$(GO) mod tidy -diff
-	GO="$(GO)" TMPDIR="$(CHECK_TMPDIR)" bash scripts/check.sh "$(BASE)"
+	GO="$(GO)" MODULES="$(MODULES)" TMPDIR="$(CHECK_TMPDIR)" bash scripts/check.sh "$(BASE)"
 
-ci: ## every step of .ci/run; it takes an hour
+ci: ## what CI runs for each change
 	bash .ci/run
+
+.PHONY: ci-full lint-modules race-build
+ci-full: ## all steps of CI at their full size, as every night
+	bash .ci/run --full
 
 .PHONY: style
 style: ## the width and the statements of new lines
@@ -82,25 +89,31 @@ style: ## the width and the statements of new lines
 lint-workflows: ## actionlint on the workflows for GitHub
 	$(GO) run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 
+lint: lint-packages lint-modules ## golangci-lint on all modules, with go vet and staticcheck
+
 # The suites are linted with the flags of `make conformance`, so that Kubernetes is compiled only once.
-lint: lint-packages ## golangci-lint, staticcheck included
-	cd scripts/conformance && CGO_ENABLED=0 GOFLAGS="$(GOFLAGS) -trimpath" ../../$(GOLANGCI) run --build-tags e2e ./...
-	cd scripts/badger && CGO_ENABLED=0 GOFLAGS="$(GOFLAGS) -trimpath" ../../$(GOLANGCI) run .
+lint-modules: $(GOLANGCI)
+	status=0; for module in $(MODULES); do \
+		(cd $$module && CGO_ENABLED=0 GOFLAGS="$(GOFLAGS) -trimpath" "$(CURDIR)/$(GOLANGCI)" run) || status=1; \
+	done; exit $$status
 
 lint-packages: $(GOLANGCI)
 	$(GOLANGCI) run $(PACKAGES)
 
 # The tools have a module of their own, so that they add nothing to Sett's.
 $(GOLANGCI): scripts/tools/go.mod
-	$(GO) -C scripts/tools build -o ../../$(GOLANGCI) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
+	$(GO) -C scripts/tools build -ldflags "-s -w" -o ../../$(GOLANGCI) \
+		github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 
 test: ## the quick tests of every package, as a newcomer runs them
 	$(GO) test ./...
 
 # Many tests wait more than they work, so three packages run at a time. Those of real processes need the machine to themselves.
 test-long: ## all tests at their full size; some need root
-	TEST_LONG=1 $(GO) test -count=1 -p 3 -timeout 20m $$($(GO) list ./... | grep -v /faulttest); others=$$?; \
-	TEST_LONG=1 $(GO) test -count=1 -timeout 20m ./internal/testing/faulttest && exit $$others
+	packages=$$($(GO) list $(PACKAGES)) || exit; status=0; \
+	for group in "$$(echo "$$packages" | grep -v /faulttest)" "$$(echo "$$packages" | grep /faulttest)"; do \
+		[ -z "$$group" ] || TEST_LONG=1 $(GO) test -count=1 -p 3 -timeout 20m -run '$(RUN)' $$group || status=1; \
+	done; exit $$status
 
 seeds: ## every seeded test with 100 seeds, a slow one with ten; SEEDS=N changes the number
 	TMPDIR="$(CHECK_TMPDIR)" bash scripts/seeds.sh
@@ -108,12 +121,17 @@ seeds: ## every seeded test with 100 seeds, a slow one with ten; SEEDS=N changes
 # The real processes of faulttest are built without the detector. The package that takes longest starts first, so that the
 # others run beside it. By default the detector sleeps for a second when a process exits, and some tests start dozens.
 # Its checks of unsafe pointers find no races, and add a quarter to the CPU time of Badger's tests.
-race: export CGO_ENABLED = 1
+RACE_FLAGS := -race -gcflags=all=-d=checkptr=0
+race race-build: export CGO_ENABLED = 1
 race: export GORACE ?= atexit_sleep_ms=0
 race: ## the quick tests under the race detector
 	packages=$$($(GO) list -race $(PACKAGES)) || exit; \
 	packages=$$(echo "$$packages" | grep /testcluster; echo "$$packages" | grep -v -e /testcluster -e /faulttest); \
-	[ -z "$$packages" ] || $(GO) test -race -gcflags=all=-d=checkptr=0 -vet=off -timeout 20m $$packages
+	[ -z "$$packages" ] || $(GO) test $(RACE_FLAGS) -vet=off -timeout 20m -run '$(RUN)' $$packages
+
+# Compiles for `make race`, and runs nothing.
+race-build:
+	$(GO) list $(RACE_FLAGS) -export -test $(PACKAGES) >/dev/null
 
 fault: ## kill -9 on real processes, fifty times
 	TEST_LONG=1 SETT_FAULT_KILLS=50 $(GO) test -count=1 -v -timeout 15m ./internal/testing/faulttest

@@ -10,7 +10,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [ci, soak, seeds, test-long]
+        target: [ci-full, soak, seeds, test-long]
     runs-on: ubuntu-24.04
     timeout-minutes: 300
     steps:
@@ -19,7 +19,7 @@ jobs:
         with: {fetch-depth: 0, persist-credentials: false}
       - uses: actions/setup-go@v6
         with: {go-version: "1.26", check-latest: true, cache: false}
-      # Most faults need root. All targets but ci get new seeds each night.
+      # Most faults need root. All targets but ci-full get new seeds each night.
       - run: sudo env "PATH=$PATH" TEST_SEED=${{ github.run_id }} make ${{ matrix.target }} SOAK='-duration 2h'
   s3:
     runs-on: ubuntu-24.04

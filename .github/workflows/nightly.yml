@@ -10,7 +10,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [ci-full, soak, seeds, test-long]
+        target: [ci-full, soak, seeds, test-long, conformance]
     runs-on: ubuntu-24.04
     timeout-minutes: 300
     steps:

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"fmt"
 	"runtime"
 	"testing"
 	"unsafe"
@@ -37,4 +38,19 @@ func TestCommitFreesTheKeysThatItHasWritten(t *testing.T) {
 		t.Error("the key is still in memory")
 	}
 	runtime.KeepAlive(slots)
+}
+
+// A commit of more than stepKeys keys hashes them in another goroutine.
+func TestDigestOfABigTransaction(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	for _, value := range []string{"first", "second"} {
+		ops := make([]kv.Op, stepKeys+10)
+		for i := range ops {
+			ops[i] = put(fmt.Sprint(i, "/a/k"), value)
+		}
+		m.mustTxn(ops...)
+	}
+	m.mustTxn(kv.Op{Kind: kv.OpDeleteRange, Limit: stepKeys + 5})
+	m.checkDigest()
 }

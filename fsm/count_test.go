@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"runtime"
+	"strings"
 	"testing"
 
 	"github.com/settkv/sett/internal/testing/long"
@@ -108,5 +109,14 @@ func TestCountEndsWithItsContext(t *testing.T) {
 	cancel()
 	if _, err := l.Count(ctx); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestBigRevisionCostsLaterScansOfThePastNothing(t *testing.T) {
+	m := newMachine(t)
+	rev := m.putNumbered("a/%d", 10)
+	m.putNumbered("b/%05d"+strings.Repeat("k", 500), 3000)
+	if n := testing.AllocsPerRun(1, func() { m.count(kv.PrefixRange("a/"), rev) }); n > 1000 { // each decoded change allocates
+		t.Errorf("a count and a scan of ten keys allocate %v times", n)
 	}
 }

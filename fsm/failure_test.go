@@ -6,13 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/internal/testing/crash"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
@@ -62,7 +61,7 @@ func TestRotIsNotServed(t *testing.T) {
 			m.cacheBytes = -1 // a cache would rightly serve its intact copy
 			m.restart()       // flushes everything to tables
 			m.rots.Store(true)
-			flipInTables(t, m.dir, []byte("rot in here"))
+			crash.FlipInTables(t, m.dir, []byte("rot in here"))
 			var fatal error
 			m.cfg.OnFatal = func(err error) { fatal = err }
 			err := use(m)
@@ -70,38 +69,6 @@ func TestRotIsNotServed(t *testing.T) {
 				t.Errorf("%v, the node stops with %v", err, fatal)
 			}
 		})
-	}
-}
-
-// flipInTables changes a bit of text in the open tables of a data store. Badger does not compare its checksums again.
-func flipInTables(t *testing.T, dir string, text []byte) {
-	t.Helper()
-	tables, err := filepath.Glob(filepath.Join(dir, "gen-*", "db", "*.sst"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	flipped := false
-	for _, path := range tables {
-		b, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		at := bytes.Index(b, text)
-		if at < 0 {
-			continue
-		}
-		f, err := os.OpenFile(path, os.O_WRONLY, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, err = f.WriteAt([]byte{b[at] ^ 4}, int64(at))
-		if err := errors.Join(err, f.Close()); err != nil {
-			t.Fatal(err)
-		}
-		flipped = true
-	}
-	if !flipped {
-		t.Fatal("the value is in no table")
 	}
 }
 

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,7 +9,6 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/leasetimer"
 	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
@@ -129,57 +127,6 @@ func (l *leader) keysOf(id kv.LeaseID) (keys []string) {
 	return keys
 }
 
-func TestRenewalExtendsLeaseWithoutCommit(t *testing.T) {
-	t.Parallel()
-	l := newLeader(t)
-	l.must(grantOf(7, 10*time.Second), l.ops(attach("a", 7)))
-	l.pass(9 * time.Second)
-	if a := l.ask(LeaseQuestion{ID: 7}); a.Err != nil || a.Lease.Remaining != time.Second || a.Lease.KeyCount != 1 {
-		t.Fatalf("%+v", a)
-	}
-	if a := l.renew(7); a.Err != nil || a.Logged || a.Lease.Remaining != 10*time.Second || a.Revision != 2 {
-		t.Fatalf("%+v", a)
-	}
-	l.endsAfter(7, 10*time.Second)
-	if a := l.renew(7); kv.AsError(a.Err).Reason != kv.ReasonNoLease || a.Revision != 3 || l.Info().Keys != 0 {
-		t.Fatalf("%+v, %d keys", a, l.Info().Keys)
-	}
-	if s := l.LeaseStats(); s != (LeaseStats{Renewals: 1, Expiries: 1}) {
-		t.Errorf("%+v", s)
-	}
-}
-
-func TestNewLeaderGivesLeasesTheirFullTime(t *testing.T) {
-	t.Parallel()
-	l := newLeader(t)
-	l.must(grantOf(7, time.Minute))
-	l.pass(59 * time.Second)
-	l.renew(7)
-	l.pass(time.Hour) // an outage
-	l.restart()
-	l.elect()
-	l.endsAfter(7, time.Minute)
-}
-
-func TestLongLeaseEndsAtItsStoredTime(t *testing.T) {
-	t.Parallel()
-	l := newLeader(t)
-	l.must(grantOf(7, time.Hour))
-	l.pass(time.Minute)
-	if a := l.renew(7); !a.Logged || a.Lease.Remaining != 59*time.Minute {
-		t.Fatalf("%+v", a)
-	}
-	l.must(EncodeRenew(7))
-	l.pass(30 * time.Minute)
-	l.elect()
-	l.endsAfter(7, 30*time.Minute)
-
-	l.must(grantOf(8, time.Hour))
-	l.pass(2 * time.Hour)
-	l.elect()
-	l.endsAfter(8, 10*time.Second)
-}
-
 func TestOutdatedExpiryIsIgnored(t *testing.T) {
 	t.Parallel()
 	for name, meanwhile := range map[string]func(*leader){
@@ -197,22 +144,6 @@ func TestOutdatedExpiryIsIgnored(t *testing.T) {
 			l.live(7)
 		})
 	}
-}
-
-func TestRenewalWaitsForPendingExpiry(t *testing.T) {
-	t.Parallel()
-	l := newLeader(t)
-	l.must(grantOf(7, time.Second))
-	l.pass(2 * time.Second)
-	cmd := l.decide()
-	l.must(l.ops(attach("a", 7))) // changes the lease's row
-	if a := l.renew(7); !errors.Is(a.Err, kv.ErrNotReady) {
-		t.Fatalf("a lease was renewed while its expiry was on its way: %+v", a)
-	}
-	if again := l.decide(); !bytes.Equal(again, cmd) {
-		t.Errorf("the expiry is retried as %x, not %x", again, cmd)
-	}
-	l.live()
 }
 
 func TestRestoredLeaseRunsOutFromTheSwitch(t *testing.T) {
@@ -274,83 +205,6 @@ func TestLeaseEndDeletesItsKeysInOneRevision(t *testing.T) {
 	if want := []string{"4 delete c", "4 delete d", "4 delete e", "5 expire moved", "5 expire z"}; !slices.Equal(got, want) || l.Info().Keys != 1 {
 		t.Errorf("events %q, want %q; %d keys", got, want, l.Info().Keys)
 	}
-}
-
-// With slow commits, each command finds a lease that has become due since the previous one.
-func TestBigLeaseEndsAmongSmallOnes(t *testing.T) {
-	t.Parallel()
-	l := newLeader(t)
-	const big, small, commit = 99, 3, leasetimer.SweepPeriod * time.Millisecond
-	cmds := [][]byte{grantOf(big, time.Second)}
-	for i := range leasetimer.MaxDueKeys {
-		cmds = append(cmds, l.ops(attach(fmt.Sprint("big/", i), big)))
-	}
-	for id := kv.LeaseID(1); id <= small; id++ {
-		cmds = append(cmds, grantOf(id, time.Second+time.Duration(id-1)*commit), l.ops(attach(id.String(), id)))
-	}
-	l.must(cmds...)
-	l.pass(time.Second + time.Millisecond)
-	for range small {
-		l.must(l.decide())
-		l.pass(commit)
-	}
-	if keys := l.Info().Keys; keys != 0 {
-		t.Errorf("%d keys are left", keys)
-	}
-}
-
-func TestManyLeasesEndInFewCommands(t *testing.T) {
-	t.Parallel()
-	l := newLeader(t)
-	const n = 2*leasetimer.PageLeases + 1
-	var cmds [][]byte
-	for id := kv.LeaseID(1); id <= n; id++ {
-		cmds = append(cmds, grantOf(id, time.Second), l.ops(attach(id.String(), id)))
-	}
-	l.must(cmds...)
-	l.elect()
-	l.pass(2 * time.Second)
-	before := l.index
-	l.live()
-	if info := l.Info(); l.index-before != n/leasetimer.MaxDue+1 || info.Revision != 1+2*n || info.Keys != 0 || info.LiveBytes != 0 {
-		t.Errorf("%d commands, %+v", l.index-before, info)
-	}
-}
-
-func TestShortLeaseEndsAheadOfMass(t *testing.T) {
-	t.Parallel()
-	l := newLeader(t)
-	const mass, together, later = 4 * leasetimer.MaxDue, 10_000, 10_001
-	var cmds [][]byte
-	for id := kv.LeaseID(1); id <= mass; id++ {
-		cmds = append(cmds, grantOf(id, time.Minute))
-	}
-	l.must(cmds...)
-	l.pass(59 * time.Second)
-	l.must(grantOf(together, time.Second), grantOf(later, 2*time.Second))
-	l.pass(time.Millisecond)
-	for _, id := range []kv.LeaseID{together, later} {
-		l.pass(time.Second)
-		if l.must(l.decide()); l.ask(LeaseQuestion{ID: id}).Err == nil {
-			t.Errorf("the lease %d waits behind the others", id)
-		}
-	}
-	l.decide() // a command that fails
-	l.live()
-}
-
-func TestStallOfLeaderEndsNoLease(t *testing.T) {
-	t.Parallel()
-	l := newLeader(t)
-	l.must(grantOf(7, 10*time.Second), grantOf(8, time.Second), grantOf(9, time.Hour))
-	l.pass(3*time.Second + time.Minute)
-	l.PostponeLeases(time.Minute)
-	l.live(7, 9)
-	if a := l.ask(LeaseQuestion{ID: 9}); a.Lease.Remaining != 58*time.Minute+57*time.Second {
-		t.Errorf("a lease that is far from its end was postponed: %+v", a)
-	}
-	l.must(EncodeRevoke(9))
-	l.endsAfter(7, 7*time.Second)
 }
 
 func TestOneTokenLeavesLeasesForOthers(t *testing.T) {
@@ -458,30 +312,5 @@ func TestLeaseLimits(t *testing.T) {
 		if r, err := b.applyCommand(c.cmd, true); err != nil || (r.Err == nil) != (c.want == "") || r.Err != nil && r.Err.Code != c.want {
 			t.Errorf("case %d: %v, %v, want %q", i, r.Err, err, c.want)
 		}
-	}
-}
-
-func TestScrubAndSnapshotFindCorruptLeases(t *testing.T) {
-	t.Parallel()
-	set := mvcc.DataSet(0)
-	for name, c := range map[string]struct{ key, value []byte }{
-		"lost lease":       {set.LeaseKey(7), nil},
-		"lost empty lease": {set.LeaseKey(8), nil},
-		"unreadable lease": {set.LeaseKey(7), []byte{mvcc.LeaseVersion}},
-		"lost index entry": {set.AttachedKey(7, "a"), nil},
-		"stale entry":      {set.AttachedKey(8, "old"), []byte{}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			m := newRotting(t)
-			m.apply(grantOf(7, time.Hour), grantOf(8, time.Hour))
-			m.mustTxn(attach("a", 7))
-			m.must(m.Scrub(t.Context()))
-			m.rot(c.key, c.value)
-			for _, err := range []error{m.Scrub(t.Context()), m.sendUnchecked(newMachine(t))} {
-				if !errors.Is(err, kv.ErrCorruption) {
-					t.Errorf("%v, want corruption", err)
-				}
-			}
-		})
 	}
 }

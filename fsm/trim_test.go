@@ -332,3 +332,27 @@ func TestTrimWithoutRoomWritesNothing(t *testing.T) {
 		t.Errorf("%d commits, and %d bytes of history are left", n, m.state.History)
 	}
 }
+
+// A node that stopped in the middle of a step of a trim is not corrupt.
+func TestScrubWithinATrim(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	var logs []Log
+	for i := range 4 { // one delivery, so that one block contains all changes
+		cmd, err := EncodeTxn(kv.Txn{Then: []kv.Op{put("k", strings.Repeat("v", i))}}, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		logs = append(logs, m.entry(0, cmd))
+	}
+	m.ApplyBatch(logs)
+	m.apply(EncodeCompact(4))
+	tr := trimmer{f: m.FSM, limited: 3}
+	if err := tr.commit([][]byte{mvcc.DataSet(0).HistoryKey("k", 2)}, 0, m.state.Trimmed); err != nil {
+		t.Fatal(err)
+	}
+	m.crash()
+	if err := m.Scrub(context.Background()); err != nil {
+		t.Error(err)
+	}
+}

@@ -1,4 +1,4 @@
-// Package crash copies the files of running databases, so that tests can simulate a crash.
+// Package crash copies and corrupts the files of running databases, so that tests can simulate crashes and bad disks.
 package crash
 
 import (

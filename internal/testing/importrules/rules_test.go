@@ -274,6 +274,10 @@ var ours = map[string][]string{
 	"internal/testing/badgertest": {"internal/testing/check", "internal/storage/dbdir", "internal/testing/crash"},
 	// Simulates crashes.
 	"internal/testing/crash": {},
+	// A state machine without Raft, for the tests of the packages below fsm.
+	"internal/testing/testfsm": {
+		"engine", "fsm", "internal/state/command", "internal/state/mvcc", "internal/testing/check", "kv", "snapshot",
+	},
 	"internal/testing/procs": {},
 	"internal/testing/check": {},
 
@@ -346,6 +350,13 @@ var oursInTests = map[string][]string{
 	"snapshot":                    {"internal/testing/crash"},
 	"fsm":                         {"internal/testing/crash", "internal/base/numbered"},
 	"backup":                      {"internal/storage/dbdir"},
+
+	"internal/state/cost":       {"fsm", "internal/testing/testfsm"},
+	"internal/state/leasetimer": {"fsm", "internal/testing/testfsm"},
+	"internal/state/mvcc":       {"fsm", "internal/testing/testfsm"},
+	"internal/state/integrity": {
+		"fsm", "internal/state/command", "internal/testing/crash", "internal/testing/testfsm", "snapshot",
+	},
 }
 
 // reach is the part of a package that may import a library.
@@ -367,7 +378,7 @@ const everywhere = "*"
 var doors = map[string]map[string]reach{
 	"github.com/hashicorp/raft": {
 		"raftstore": anywhere, "consensus": anywhere, "fsm": oneFile, "snapshot": oneFile, "internal/storage/format1": oneFile, "node": inTests, "internal/testing/testcluster": inTests,
-		"engine": inTests,
+		"engine": inTests, "internal/testing/testfsm": oneFile,
 	},
 	"github.com/BBVA/raft-badger": {"raftstore": anywhere, "internal/storage/format1": oneFile},
 	badger: {

@@ -1,12 +1,14 @@
-package fsm
+package integrity_test
 
 import (
 	"errors"
 	"testing"
 
+	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/integrity"
 	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/internal/testing/testfsm"
 	"github.com/settkv/sett/kv"
 )
 
@@ -17,17 +19,15 @@ type era struct {
 }
 
 // machineAfter returns a machine at the newest feature level that has applied the eras.
-func machineAfter(t *testing.T, eras ...era) *machine {
-	m := newMachine(t)
-	m.apply(EncodeLevel(Level))
+func machineAfter(t *testing.T, eras ...era) *testfsm.Machine {
+	m := testfsm.New(t)
+	m.Apply(fsm.EncodeLevel(fsm.Level))
 	for _, e := range eras {
-		m.index++
-		logs := []Log{m.entry(0, EncodeLead(codec.TimeOf(e.clock)))}
+		m.Index++
+		m.Term = e.term
+		logs := []fsm.Log{m.Entry(0, fsm.EncodeLead(codec.TimeOf(e.clock)))}
 		for range e.writes {
-			logs = append(logs, m.entry(0, mustTxnCommand(t, put("k", "v"))))
-		}
-		for i := range logs {
-			logs[i].Term = e.term
+			logs = append(logs, m.Entry(0, m.Command(put("k", "v"))))
 		}
 		m.ApplyBatch(logs)
 	}
@@ -58,10 +58,9 @@ func TestSnapshotMustContinueTheAppliedEntries(t *testing.T) {
 			t.Parallel()
 			m, leader := machineAfter(t, c.own...), machineAfter(t, c.sent...)
 			var failed error
-			m.cfg.OnFatal = func(err error) { failed = err }
+			m.OnFatal = func(err error) { failed = err }
 			before := m.Info().Revision
-			leader.snapshot()
-			err := m.receive(leader)
+			err := m.Receive(leader.Snapshot(), leader.Send)
 			if c.lost != errors.Is(failed, kv.ErrLostWrites) || c.lost != (err != nil) {
 				t.Fatalf("the install returned %v, and the machine failed with %v", err, failed)
 			}
@@ -69,7 +68,7 @@ func TestSnapshotMustContinueTheAppliedEntries(t *testing.T) {
 			if c.lost {
 				want = before
 			}
-			if s, err := mvcc.DecodeState(m.store.Engine().State()); err != nil || s.Rev != want {
+			if s, err := mvcc.DecodeState(m.Store.Engine().State()); err != nil || s.Rev != want {
 				t.Errorf("the store is at revision %d, want %d: %v", s.Rev, want, err)
 			}
 		})

@@ -1,23 +1,22 @@
-package fsm
+package mvcc_test
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
 
-	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/internal/testing/testfsm"
 	"github.com/settkv/sett/kv"
 )
 
 // The total of all keys must not cost more the more directories there are.
 func TestUsageReadsNoDeeperDirectories(t *testing.T) {
-	m := newMachine(t)
+	m := testfsm.New(t)
 	ops := make([]kv.Op, 2000)
 	for i := range ops {
 		ops[i] = put(fmt.Sprintf("%04d/k", i), "v")
 	}
-	m.mustTxn(ops...)
+	m.Write(ops...)
 	allocations := testing.AllocsPerRun(5, func() { // each counter that is read allocates its name
 		list, next, _, err := m.Usage(kv.UsageQuery{Limit: 10})
 		if err != nil || next != "" || len(list) != 1 || list[0].Keys != uint64(len(ops)) {
@@ -31,16 +30,16 @@ func TestUsageReadsNoDeeperDirectories(t *testing.T) {
 
 func TestKeysWithTheirOwnDirectoriesReadOneCounter(t *testing.T) {
 	t.Parallel()
-	m := newMachine(t)
+	m := testfsm.New(t)
 	ops := make([]kv.Op, 500)
 	for i := range ops {
 		ops[i] = put(fmt.Sprintf("%04d/a/b/k", i), "v")
 	}
 	for _, ops := range [][]kv.Op{ops, {{Kind: kv.OpDeleteRange}}} {
-		m.restart() // forgets the counters
-		before := m.store.Engine().Stats().Reads
-		m.mustTxn(ops...)
-		if reads := m.store.Engine().Stats().Reads - before; int(reads) > 510+len(ops) {
+		m.Restart() // forgets the counters
+		before := m.Store.Engine().Stats().Reads
+		m.Write(ops...)
+		if reads := m.Store.Engine().Stats().Reads - before; int(reads) > 510+len(ops) {
 			t.Errorf("%d operations on 500 keys took %d reads", len(ops), reads)
 		}
 	}
@@ -51,8 +50,9 @@ func TestKeysWithTheirOwnDirectoriesReadOneCounter(t *testing.T) {
 
 func TestUsageOfNamespaces(t *testing.T) {
 	t.Parallel()
-	m := newMachine(t)
-	m.mustTxn(put("/r/p/a/1", "v"), put("/r/p/a/x/2", "v"), put("/r/p/b", "v"), put("/r/p/c/1", strings.Repeat("v", 1000)), put("/r/q/a/1", "v"))
+	m := testfsm.New(t)
+	m.Write(put("/r/p/a/1", "v"), put("/r/p/a/x/2", "v"), put("/r/p/b", "v"),
+		put("/r/p/c/1", strings.Repeat("v", 1000)), put("/r/q/a/1", "v"))
 	for _, tt := range []struct {
 		directory string
 		depth     int
@@ -78,48 +78,5 @@ func TestUsageOfNamespaces(t *testing.T) {
 				t.Errorf("%+v in pages of %d: %s", tt, limit, got)
 			}
 		}
-	}
-}
-
-func TestQuotaOfANamespace(t *testing.T) {
-	t.Parallel()
-	m := newMachine(t)
-	quota := func(keys uint64) []byte {
-		return EncodeQuota(kv.DirectoryQuota{Directory: "/r/p/a/", Quota: kv.Quota{Keys: keys}})
-	}
-	if level := CommandLevel(quota(1)); level != command.ThirdLevel {
-		t.Errorf("the command needs level %d", level)
-	}
-	written := 0
-	next := func() kv.Txn {
-		written++
-		return kv.Txn{Then: []kv.Op{put(fmt.Sprint("/r/p/a/", written), "v")}}
-	}
-	admits := func(n int) {
-		t.Helper()
-		for i := range n + 1 {
-			if _, err := m.txn(next()); errors.Is(err, kv.ErrQuotaExceeded) != (i == n) {
-				t.Fatalf("key %d of %d: %v", i+1, n, err)
-			}
-		}
-		m.mustTxn(put("/r/p/b/1", "v"))
-		m.checkSpace()
-	}
-	uncommitted, _ := EncodeTxn(next(), 0)
-	m.apply(EncodeLevel(command.ThirdLevel))
-	m.apply(uncommitted, quota(3))
-	admits(2)
-	m.restart()
-	m.mustTxn(kv.Op{Kind: kv.OpDeleteRange})
-	admits(3)
-	m.apply(quota(0))
-	m.mustTxn(next().Then...)
-	m.checkSpace()
-	m.apply(quota(5))
-	admits(1)
-	m.restore(1, kv.Item{Key: "/r/p/a/restored", Version: 1})
-	admits(4)
-	if r := m.apply(EncodeRestoreBegin(2, 0), quota(0)); !errors.Is(r[1].Err, kv.ErrConflict) {
-		t.Errorf("during a restore: %v", r[1].Err)
 	}
 }

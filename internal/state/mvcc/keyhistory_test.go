@@ -1,4 +1,4 @@
-package fsm
+package mvcc_test
 
 import (
 	"errors"
@@ -7,18 +7,20 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/internal/testing/testfsm"
 	"github.com/settkv/sett/kv"
 )
 
 // historyOf returns the changes of a key up to rev as text, and the number of their pages.
-func (m *machine) historyOf(key string, rev kv.Revision, limit int) (text string, pages int) {
-	m.t.Helper()
+func historyOf(m *testfsm.Machine, key string, rev kv.Revision, limit int) (text string, pages int) {
+	m.T.Helper()
 	var changes []string
 	for more := true; more; pages++ {
 		h, err := m.History(kv.HistoryQuery{Key: key, Limit: limit, ReadOptions: kv.ReadOptions{Revision: rev}}, nil)
 		if err != nil || len(h.Changes) > limit {
-			m.t.Fatalf("%d changes with the limit %d: %v", len(h.Changes), limit, err)
+			m.T.Fatalf("%d changes with the limit %d: %v", len(h.Changes), limit, err)
 		}
 		for _, e := range h.Changes {
 			changes, rev = append(changes, strings.TrimSpace(fmt.Sprintf("%d %s %.1s", e.Revision, e.Type, e.Item.Value))), e.Revision-1
@@ -30,20 +32,20 @@ func (m *machine) historyOf(key string, rev kv.Revision, limit int) (text string
 
 func TestHistoryListsTheKeptChangesOfOneKey(t *testing.T) {
 	t.Parallel()
-	m := newMachine(t)
+	m := testfsm.New(t)
 	const t0 = 1_000_000
 	expiring := func(value string) kv.Op {
 		return kv.Op{Kind: kv.OpPut, Key: "k", Value: []byte(value), TTL: time.Second}
 	}
 	for _, op := range []kv.Op{put("k", "a"), put("k\x00", "x"), expiring("b"), del("k"), put("kk", "x"), expiring("c")} {
-		m.ApplyBatch([]Log{m.entry(t0, mustTxnCommand(t, op))})
+		m.ApplyBatch([]fsm.Log{m.Entry(t0, m.Command(op))})
 	}
-	m.ApplyBatch([]Log{m.entry(t0+2000, EncodeExpire(MaxExpire))})
-	m.mustTxn(put("k", "d"))
+	m.ApplyBatch([]fsm.Log{m.Entry(t0+2000, fsm.EncodeExpire(fsm.MaxExpire))})
+	m.Write(put("k", "d"))
 	check := func(rev kv.Revision, want string) {
 		t.Helper()
 		for _, limit := range []int{1, 2, 100} {
-			if got, _ := m.historyOf("k", rev, limit); got != want {
+			if got, _ := historyOf(m, "k", rev, limit); got != want {
 				t.Errorf("at revision %d with the limit %d:\n got %s\nwant %s", rev, limit, got, want)
 			}
 		}
@@ -61,7 +63,7 @@ func TestHistoryListsTheKeptChangesOfOneKey(t *testing.T) {
 		{5, "9 put d, 8 expire, 7 put c"},
 		{9, "9 put d"},
 	} {
-		m.apply(EncodeCompact(c.oldest))
+		m.Apply(fsm.EncodeCompact(c.oldest))
 		check(0, c.want)
 		if _, err := m.Trim(t.Context()); err != nil {
 			t.Fatal(err)
@@ -75,11 +77,11 @@ func TestHistoryListsTheKeptChangesOfOneKey(t *testing.T) {
 
 func TestHistoryPagesAreBoundedAndAdmitted(t *testing.T) {
 	t.Parallel()
-	m := newMachine(t)
+	m := testfsm.New(t)
 	for i, size := range []int{mvcc.HistoryPageBytes / 2, mvcc.HistoryPageBytes / 2, mvcc.HistoryPageBytes} {
-		m.mustTxn(put("k", strings.Repeat(fmt.Sprint(i), size)))
+		m.Write(put("k", strings.Repeat(fmt.Sprint(i), size)))
 	}
-	if got, pages := m.historyOf("k", 0, 100); got != "4 put 2, 3 put 1, 2 put 0" || pages != 3 {
+	if got, pages := historyOf(m, "k", 0, 100); got != "4 put 2, 3 put 1, 2 put 0" || pages != 3 {
 		t.Errorf("%s in %d pages", got, pages)
 	}
 	full := errors.New("no memory")

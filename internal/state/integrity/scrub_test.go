@@ -1,4 +1,4 @@
-package fsm
+package integrity_test
 
 import (
 	"bytes"
@@ -11,19 +11,30 @@ import (
 	"time"
 
 	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/testing/crash"
+	"github.com/settkv/sett/internal/testing/testfsm"
 	"github.com/settkv/sett/kv"
 )
+
+// tolerateCorruption is the OnFatal of a test that corrupts the data store.
+func tolerateCorruption(err error) {
+	if !errors.Is(err, engine.ErrCorrupt) {
+		panic(err)
+	}
+}
 
 // A value that has changed on disk since the start is reported as corruption, on which the node acts, and not as a
 // temporary read error.
 func TestScrubReportsCorruption(t *testing.T) {
 	t.Parallel()
-	m := newMachine(t)
+	m := testfsm.New(t)
 	value := strings.Repeat("value", 50)
-	m.mustTxn(put("k", value))
-	m.restart()
-	tables, err := filepath.Glob(filepath.Join(m.dir, "*", "*", "*.sst")) // generation and database
+	m.Write(put("k", value))
+	m.Restart()
+	tables, err := filepath.Glob(filepath.Join(m.Dir, "*", "*", "*.sst")) // generation and database
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,12 +71,12 @@ func TestScrubReportsCorruption(t *testing.T) {
 // The digest does not cover the history.
 func TestScrubReadsHistory(t *testing.T) {
 	t.Parallel()
-	m := newMachine(t)
-	m.mustTxn(put("k", "a value of the past"))
-	m.mustTxn(put("k", ""))
-	m.restart() // flushes everything to tables
-	m.rots.Store(true)
-	flipInTables(t, m.dir, []byte("a value of the past"))
+	m := testfsm.New(t)
+	m.Write(put("k", "a value of the past"))
+	m.Write(put("k", ""))
+	m.Restart() // flushes everything to tables
+	m.OnFatal = tolerateCorruption
+	crash.FlipInTables(t, m.Dir, []byte("a value of the past"))
 	var err error
 	for done := false; !done && err == nil; {
 		_, done, err = m.ScrubStep()
@@ -78,17 +89,17 @@ func TestScrubReadsHistory(t *testing.T) {
 // A corrupt block looks like missing keys. If the expiry index loses keys, this node keeps keys that all others delete.
 func TestScrubFindsLostExpiry(t *testing.T) {
 	t.Parallel()
-	m := newMachine(t)
-	m.mustTxn(kv.Op{Kind: kv.OpPut, Key: "k", TTL: time.Hour})
+	m := testfsm.New(t)
+	m.Write(kv.Op{Kind: kv.OpPut, Key: "k", TTL: time.Hour})
 	if err := m.Scrub(context.Background()); err != nil {
 		t.Fatal(err)
 	}
-	w, err := m.store.Engine().Begin()
+	w, err := m.Store.Engine().Begin()
 	if err != nil {
 		t.Fatal(err)
 	}
 	w.Delete(mvcc.DataSet(0).ExpiryKey(uint64(time.Hour/time.Millisecond), "k"))
-	if err := w.Commit(m.state.Encode()); err != nil {
+	if err := w.Commit(m.Store.Engine().State()); err != nil {
 		t.Fatal(err)
 	}
 	if err := m.Scrub(context.Background()); !errors.Is(err, kv.ErrCorruption) {
@@ -104,40 +115,16 @@ func TestScrubReadsAll(t *testing.T) {
 		"a big value of the past": {Then: []kv.Op{put("k", strings.Repeat("a big value of the past", 1000))}},
 		"\x01k\x01\x07outcome":    {Then: []kv.Op{put("k", "outcome"), {Kind: kv.OpGet, Key: "k"}}, Once: kv.Idempotency{Key: "o"}},
 	} {
-		m := newMachine(t)
-		if _, err := m.txn(tx); err != nil {
-			t.Fatal(err)
-		}
-		m.mustTxn(put("k", ""))
-		m.restart() // flushes everything to tables
-		m.rots.Store(true)
-		flipInTables(t, m.dir, []byte(text))
+		m := testfsm.New(t)
+		cmd, err := fsm.EncodeTxn(tx, 0)
+		check.Must(t, err)
+		m.MustApply(0, cmd)
+		m.Write(put("k", ""))
+		m.Restart() // flushes everything to tables
+		m.OnFatal = tolerateCorruption
+		crash.FlipInTables(t, m.Dir, []byte(text))
 		if err := m.Scrub(context.Background()); !errors.Is(err, engine.ErrCorrupt) {
 			t.Errorf("%q: %v", text, err)
 		}
-	}
-}
-
-// A node that stopped in the middle of a step of a trim is not corrupt.
-func TestScrubWithinATrim(t *testing.T) {
-	t.Parallel()
-	m := newMachine(t)
-	var logs []Log
-	for i := range 4 { // one delivery, so that one block contains all changes
-		cmd, err := EncodeTxn(kv.Txn{Then: []kv.Op{put("k", strings.Repeat("v", i))}}, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
-		logs = append(logs, m.entry(0, cmd))
-	}
-	m.ApplyBatch(logs)
-	m.apply(EncodeCompact(4))
-	tr := trimmer{f: m.FSM, limited: 3}
-	if err := tr.commit([][]byte{mvcc.DataSet(0).HistoryKey("k", 2)}, 0, m.state.Trimmed); err != nil {
-		t.Fatal(err)
-	}
-	m.crash()
-	if err := m.Scrub(context.Background()); err != nil {
-		t.Error(err)
 	}
 }

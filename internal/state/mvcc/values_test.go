@@ -1,21 +1,23 @@
-package fsm
+package mvcc_test
 
 import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/settkv/sett/internal/testing/testfsm"
 )
 
 // TestReadersShareBigValues: many clients read one big value at once. It is in memory once.
 func TestReadersShareBigValues(t *testing.T) {
-	m := newMachine(t)
+	m := testfsm.New(t)
 	want := strings.Repeat("value", 1<<20)
-	m.mustTxn(put("big", want))
+	m.Write(put("big", want))
 	first := make([]*byte, 20)
 	var wg sync.WaitGroup
 	for i := range first {
 		wg.Go(func() {
-			it, _, err := m.Get("big", 0)
+			it, _, err := m.Get("big", 0, nil)
 			if err != nil || string(it.Value) != want {
 				t.Errorf("%d bytes, %v", len(it.Value), err)
 				return
@@ -29,8 +31,8 @@ func TestReadersShareBigValues(t *testing.T) {
 			t.Fatal("the value is in memory more than once")
 		}
 	}
-	m.mustTxn(put("big", want[1:]))
-	if it, _, err := m.Get("big", 0); err != nil || string(it.Value) != want[1:] {
+	m.Write(put("big", want[1:]))
+	if it, _, err := m.Get("big", 0, nil); err != nil || string(it.Value) != want[1:] {
 		t.Errorf("the new value has %d bytes, %v", len(it.Value), err)
 	}
 }

@@ -1,4 +1,4 @@
-package fsm
+package mvcc_test
 
 import (
 	"fmt"
@@ -7,11 +7,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/internal/testing/testfsm"
 	"github.com/settkv/sett/kv"
 )
+
+var put, del = testfsm.Put, testfsm.Delete
 
 // changesInBlocks returns the changes of a range from a revision on, without the index.
 func changesInBlocks(t *testing.T, im *mvcc.Image, from kv.Revision, r kv.Range) (all []mvcc.KeyChange) {
@@ -52,13 +56,16 @@ func TestIndexOfChangesAgreesWithTheDisk(t *testing.T) {
 	t.Parallel()
 	seed := long.Seed(t)
 	t.Logf("seed %d", seed)
-	rng, m := rand.New(rand.NewPCG(seed, 0)), newMachine(t)
+	rng, m := rand.New(rand.NewPCG(seed, 0)), testfsm.New(t)
 	name := func() string { return fmt.Sprintf("%03d", rng.IntN(700)) }
 	padding := strings.Repeat("k", 4000)
+	var index mvcc.ChangeIndex
 	var images []*mvcc.Image
 	for round := range long.Size(40, 200) {
 		if round == 30 {
-			m.restore(1, kv.Item{Key: name(), Value: []byte("v"), Version: 1})
+			load := fsm.NewRestoreLoad(1, 0, 0)
+			check.Must(t, load.Add(&kv.BackupEntry{Item: kv.Item{Key: name(), Value: []byte("v"), Version: 1}}))
+			m.MustApply(0, fsm.EncodeRestoreBegin(1, 0), load.Command(), fsm.EncodeRestoreSwitch(1, 1, 0, [32]byte{1}))
 		}
 		ops := make([]kv.Op, []int{1, 1, 1, 5, 5, 30, 30, 400}[rng.IntN(8)])
 		for i := range ops {
@@ -66,9 +73,9 @@ func TestIndexOfChangesAgreesWithTheDisk(t *testing.T) {
 				ops[i] = del(name() + padding)
 			}
 		}
-		m.mustTxn(ops...)
-		newest, err := m.imageAt(0)
-		check.Must(t, err)
+		m.Write(ops...)
+		newest := m.Image()
+		newest.Index = &index
 		defer newest.Close()
 		images = append(images, newest)
 		for range 4 {
@@ -93,14 +100,5 @@ func TestIndexOfChangesAgreesWithTheDisk(t *testing.T) {
 				t.Fatalf("%q at revision %d, reverse %t, with a seek to %s:\n%v\nwant\n%v", r, im.Rev, reverse, seek, got, want)
 			}
 		}
-	}
-}
-
-func TestBigRevisionCostsLaterScansOfThePastNothing(t *testing.T) {
-	m := newMachine(t)
-	rev := m.putNumbered("a/%d", 10)
-	m.putNumbered("b/%05d"+strings.Repeat("k", 500), 3000)
-	if n := testing.AllocsPerRun(1, func() { m.count(kv.PrefixRange("a/"), rev) }); n > 1000 { // each decoded change allocates
-		t.Errorf("a count and a scan of ten keys allocate %v times", n)
 	}
 }

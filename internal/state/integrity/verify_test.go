@@ -1,24 +1,27 @@
-package fsm
+package integrity_test
 
 import (
 	"errors"
+	"fmt"
 	"io"
-	"log/slog"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/internal/testing/testfsm"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/snapshot"
 )
 
+var put, del = testfsm.Put, testfsm.Delete
+
 // rotting is a machine whose records a test changes behind its back. The changed records have valid checksums, as after a
 // compaction that has read a corrupt block.
 type rotting struct {
-	*machine
+	*testfsm.Machine
 	base  kv.Revision // a full backup was taken at this revision
 	stale []byte      // the first record of the key "changed"
 	fatal chan error
@@ -26,61 +29,53 @@ type rotting struct {
 
 func newRotting(t *testing.T) *rotting {
 	t.Helper()
-	m := &rotting{machine: newMachine(t), fatal: make(chan error, 2)}
-	m.must(m.store.Close())
-	var err error
-	fatal := func(err error) { m.fatal <- err }
-	m.store, err = snapshot.OpenStore(snapshot.StoreConfig{Dir: m.dir, Engine: engine.Config{MinFreeBytes: 1 << 20}, OnFatal: fatal})
-	m.must(err)
-	m.FSM, err = Open(Config{Store: m.store, Origin: m.origin, Logger: slog.New(slog.DiscardHandler), OnFatal: fatal})
-	m.must(err)
-	m.redeliver()
+	m := &rotting{Machine: testfsm.New(t), fatal: make(chan error, 2)}
+	m.OnFatal = func(err error) { m.fatal <- err }
 
-	m.base = m.mustTxn(put("old", "1"), put("changed", "1"), put("deleted", "1")).Revision
+	m.base = m.Write(put("old", "1"), put("changed", "1"), put("deleted", "1")).Revision
 	m.stale = m.stored(mvcc.DataSet(0).CurrentKey("changed"))
 	m.must(m.backUp(0, 0))
-	_, _, err = m.Label() // stores the digest, which an older version does not do again before it sends a snapshot
+	_, _, err := m.Label() // stores the digest, which an older version does not do again before it sends a snapshot
 	m.must(err)
-	m.mustTxn(put("changed", "2"), del("deleted"))
-	m.mustTxn(put("big", strings.Repeat("v", 2*mvcc.InlineBytes)))
-	m.mustTxn(kv.Op{Kind: kv.OpPut, Key: "lease", TTL: time.Hour})
+	m.Write(put("changed", "2"), del("deleted"))
+	m.Write(put("big", strings.Repeat("v", 2*mvcc.InlineBytes)))
+	m.Write(kv.Op{Kind: kv.OpPut, Key: "lease", TTL: time.Hour})
 	return m
 }
 
 func (m *rotting) must(err error) {
-	m.t.Helper()
+	m.T.Helper()
 	if err != nil {
-		m.t.Fatal(err)
+		m.T.Fatal(err)
 	}
 }
 
 func (m *rotting) stored(key []byte) []byte {
-	m.t.Helper()
-	im, err := m.read()
-	m.must(err)
+	m.T.Helper()
+	im := m.Image()
 	defer im.Close()
 	v, found, err := im.Reader.Get(key)
 	if err != nil || !found {
-		m.t.Fatalf("%q: found %v, %v", key, found, err)
+		m.T.Fatalf("%q: found %v, %v", key, found, err)
 	}
 	return v
 }
 
 // rot replaces a stored value; nil deletes it.
 func (m *rotting) rot(key, value []byte) {
-	m.t.Helper()
-	w, err := m.store.Engine().Begin()
+	m.T.Helper()
+	w, err := m.Store.Engine().Begin()
 	m.must(err)
 	if value == nil {
 		w.Delete(key)
 	} else {
 		w.Set(key, value)
 	}
-	m.must(w.Commit(m.state.Encode()))
+	m.must(w.Commit(m.Store.Engine().State()))
 }
 
 func (m *rotting) firstPiece(key string) mvcc.PieceName {
-	m.t.Helper()
+	m.T.Helper()
 	rec, err := mvcc.DecodeRecord(m.stored(mvcc.DataSet(0).CurrentKey(key)))
 	m.must(err)
 	return rec.Runs[0].Piece(0)
@@ -106,32 +101,28 @@ func (m *rotting) backUp(since, rev kv.Revision) error {
 
 // send reads the snapshot as raft does for a follower.
 func (m *rotting) send() error {
-	l, eng, err := m.Label()
-	m.must(err)
-	m.must(commitLabel(m.store, l, eng))
-	_, rc, err := openSnapshot(m.store)
-	if err != nil {
-		return err
-	}
-	defer rc.Close()
-	_, err = io.Copy(io.Discard, rc)
-	return err
+	m.Snapshot()
+	return m.Send(io.Discard)
+}
+
+func backupAt(since, rev kv.Revision) kv.BackupQuery {
+	return kv.BackupQuery{Since: since, ReadOptions: kv.ReadOptions{Revision: rev}}
 }
 
 // sendUnchecked sends the content to another machine without a check, as older versions do.
-func (m *rotting) sendUnchecked(to *machine) error {
-	r, err := m.store.Engine().Read()
+func (m *rotting) sendUnchecked(to *testfsm.Machine) error {
+	r, err := m.Store.Engine().Read()
 	m.must(err)
 	defer r.Close()
-	l := snapshot.Label{Index: m.index, Term: 1, Configuration: testConfiguration(), ConfigurationIndex: 1, Applied: m.index, State: m.staging.Encode()}
-	sink, err := labelSink(to.store, l)
-	m.must(err)
-	_, err = snapshot.WriteStream(sink, snapshot.Header{Label: l}, r)
-	m.must(err)
-	if err := sink.Close(); err != nil {
-		return err
+	l := snapshot.Label{
+		Index: m.Index, Term: 1, Configuration: testfsm.Configuration(), ConfigurationIndex: 1,
+		Applied: m.Index, State: new(command.Staging).Encode(),
 	}
-	return restoreSink(to, sink.ID())
+	return to.Receive(l, func(w io.Writer) error {
+		_, err := snapshot.WriteStream(w, snapshot.Header{Label: l}, r)
+		m.must(err)
+		return nil
+	})
 }
 
 func TestCorruptionDoesNotSpread(t *testing.T) {
@@ -160,7 +151,7 @@ func TestCorruptionDoesNotSpread(t *testing.T) {
 			"past":        func(m *rotting) error { return m.backUp(0, m.base) },
 			"incremental": func(m *rotting) error { return m.backUp(m.base, 0) },
 			"send":        (*rotting).send,
-			"receive":     func(m *rotting) error { return m.sendUnchecked(newMachine(m.t)) },
+			"receive":     func(m *rotting) error { return m.sendUnchecked(testfsm.New(m.T)) },
 		} {
 			// The quick tests try one reader for each kind of corruption.
 			if c.failed != "" && !strings.Contains(long.Size(first, c.failed), name) {
@@ -191,8 +182,62 @@ func TestScrubFindsAStaleRecordAfterARestart(t *testing.T) {
 	t.Parallel()
 	m := newRotting(t)
 	m.rot(mvcc.DataSet(0).CurrentKey("changed"), m.stale)
-	m.restart()
+	m.Restart()
 	if err := m.Scrub(t.Context()); !errors.Is(err, kv.ErrCorruption) {
 		t.Errorf("the result is %v, want corruption", err)
+	}
+}
+
+func TestScrubAndSnapshotFindCorruptLeases(t *testing.T) {
+	t.Parallel()
+	set := mvcc.DataSet(0)
+	for name, c := range map[string]struct{ key, value []byte }{
+		"lost lease":       {set.LeaseKey(7), nil},
+		"lost empty lease": {set.LeaseKey(8), nil},
+		"unreadable lease": {set.LeaseKey(7), []byte{mvcc.LeaseVersion}},
+		"lost index entry": {set.AttachedKey(7, "a"), nil},
+		"stale entry":      {set.AttachedKey(8, "old"), []byte{}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newRotting(t)
+			m.Apply(testfsm.Grant(7, time.Hour), testfsm.Grant(8, time.Hour))
+			m.Write(testfsm.Attach("a", 7))
+			m.must(m.Scrub(t.Context()))
+			m.rot(c.key, c.value)
+			for _, err := range []error{m.Scrub(t.Context()), m.sendUnchecked(testfsm.New(t))} {
+				if !errors.Is(err, kv.ErrCorruption) {
+					t.Errorf("%v, want corruption", err)
+				}
+			}
+		})
+	}
+}
+
+// A backup sends nothing while it compares its entries with the digest. If that took a lookup for each later change, the
+// client would give up on the backup of an old pin.
+func TestBackupOfThePastLooksUpEachKeyOnce(t *testing.T) {
+	t.Parallel()
+	const keys, rounds = 10, 50
+	m := newRotting(t)
+	var past kv.Revision
+	for round := range rounds {
+		// The keys "lock" and "old" exist in every other round; only "old" exists at the revision of the backup.
+		ops := []kv.Op{put("lock", ""), del("old")}
+		if round%2 == 0 {
+			ops = []kv.Op{del("lock"), put("old", "")}
+		}
+		for i := range keys {
+			ops = append(ops, put(fmt.Sprint("key", i), fmt.Sprint(round)))
+		}
+		if rev := m.Write(ops...).Revision; round == 0 {
+			past = rev
+		}
+	}
+	m.Write(del("key0"), put("key0", "again"), put("old", "again"))
+
+	before := m.Store.Engine().Stats().Reads
+	m.must(m.backUp(0, past))
+	if reads := m.Store.Engine().Stats().Reads - before; reads > 5*keys {
+		t.Errorf("%d lookups for %d keys that changed %d times each", reads, keys, rounds)
 	}
 }

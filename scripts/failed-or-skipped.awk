@@ -6,7 +6,7 @@
 /^=== (RUN|PAUSE|CONT|NAME) / { test = $3; next }
 /^ *--- (PASS|FAIL|SKIP): / {
   if ($2 == "FAIL:") printf "%s\n%s", $0, logs[$3]
-  if (/^--- PASS/ && substr($4, 2) + 0 >= 10) print "slow:", $3, $4
+  if (/^--- PASS/ && substr($4, 2) + 0 >= 5) print "slow:", $3, $4
   if ($2 == "SKIP:" && long != "" && logs[$3] ~ /: a long test; /) {
     split($3, path, "/")
     postponed[path[1]]

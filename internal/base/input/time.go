@@ -37,7 +37,7 @@ func Time(s string, now time.Time) (time.Time, error) {
 	return p.First, err
 }
 
-// TimePeriod parses a moment in one of the spellings of docs/reference/times.md. Without a zone it is in that of now, and must
+// TimePeriod parses a moment as docs/reference/times.md spells it. Without a zone it is in now's zone, and must
 // occur there exactly once. "now" and a duration before now give a [Counted] time. A bare number is rejected,
 // because it could be a revision.
 func TimePeriod(s string, now time.Time) (Period, error) {

@@ -78,8 +78,8 @@ func pattern(output []string) *regexp.Regexp {
 	return regexp.MustCompile(b.String())
 }
 
-// TestAPIExamples runs the commands of docs/reference/api.md on a new cluster, in order and in one shell. Each must print the
-// documented output.
+// TestAPIExamples runs the commands of docs/reference/api.md on a new cluster, in order and in one shell. Each must
+// print the documented output.
 func TestAPIExamples(t *testing.T) {
 	t.Parallel()
 	checkPage(t, "reference/api.md", 30, func() []string { return newClusterOf(t, mustBinary(t)).URLs() })

@@ -18,7 +18,8 @@ import (
 	"github.com/settkv/sett/scripts/conformance/rig"
 )
 
-// TestRoundTrip runs the commands of docs/etcd/migrating.md. They replace three members of etcd by the server under test, and go back.
+// TestRoundTrip runs the commands of docs/etcd/migrating.md. They replace three members of etcd by the server
+// under test, and go back.
 func TestRoundTrip(t *testing.T) {
 	s := isolate(t, "kubeadm", "kube-apiserver", "etcd", "etcdctl", "etcdutl")
 	if s == nil {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
 
 	"github.com/settkv/sett/scripts/conformance/rig"
 )
@@ -86,6 +87,16 @@ func testUnequalMembers(t *testing.T, r release) {
 	s.expect("in the majority", s.data, data)
 	s.members = append(s.members, ahead)
 	s.spawn(r.etcd, ahead)
-	s.awaitAll()
+	s.ctl("put a 3")
+	data = s.data(current)
+	ctx, cancel = context.WithTimeout(t.Context(), 5*time.Second)
+	defer cancel()
+	read := &pb.RangeRequest{Key: []byte("uncommitted"), Serializable: true}
+	if got, _ := ahead.Range(ctx, read, grpc.WaitForReady(true)); got.GetCount() > 0 {
+		t.Fatal("the former leader serves a write that the cluster lacks")
+	}
+	// The leader has skipped its compaction, because it was sending a snapshot. The manual's remedy is a restart.
+	s.stop()
+	s.start(r.etcd)
 	s.expect("with the former leader", s.data, data)
 }

@@ -171,7 +171,7 @@ func TestHandBackHasTheWholeLog(t *testing.T) {
 	long.Test(t)
 	s := newStandIns(t, 1)
 	dir, keyFile := s.dirs[0], filepath.Join(t.TempDir(), "key")
-	check.Must(t, os.WriteFile(keyFile, []byte(strings.Repeat("ab", 32)), 0o600))
+	check.Must(t, os.WriteFile(keyFile, []byte(strings.Repeat("ab", 16)), 0o600))
 	s.user, s.environ = "root", []string{"SETT_BADGER_ENCRYPTION_KEY_FILE=" + keyFile}
 	s.write(0, member{applied: 10})
 	s.start(0)

@@ -75,7 +75,11 @@ func TestOpenFindsTheOwner(t *testing.T) {
 			log.write(t, d.LogDir())
 		}
 	}
-	const pending, byOldVersion, fenced = 0, 1, 2
+	const (
+		pending = iota
+		byOldVersion
+		fenced
+	)
 	for _, c := range []struct {
 		name        string
 		state       int

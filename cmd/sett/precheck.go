@@ -32,7 +32,6 @@ The exit code is 1 if something would stop the move.`,
 	envFile := cmd.Flags().String("env-file", "", "read etcd's variables from this environment file")
 	manifest := cmd.Flags().String("manifest", "", "read etcd's flags and variables from this manifest of a pod")
 	out := a.outputFlag(cmd)
-	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usagef("%w; etcd's flags follow a --", err) })
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if dash := cmd.ArgsLenAtDash(); dash != 1 && (dash >= 0 || len(args) != 1) {
 			return usagef("want one file of etcdctl snapshot save, and then -- and etcd's flags")

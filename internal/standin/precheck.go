@@ -60,7 +60,7 @@ func checkSettings(r *takeover.Report, plan *etcdflags.Plan, environ []string) *
 		}
 		before := len(plan.Settings)
 		maps.DeleteFunc(plan.Settings, func(name, _ string) bool {
-			return strings.Contains(err.Error(), name+" ("+plan.Origins[name]+")")
+			return strings.Contains(err.Error(), name+" (from "+plan.Origins[name]+")")
 		})
 		if len(plan.Settings) == before {
 			r.Changes = append(r.Changes, plan.Notes...)

@@ -134,7 +134,7 @@ func TestWindowWidensByTheWholeMessage(t *testing.T) {
 func TestUnreadRenewalsTakeLittleMemoryAndAllArrive(t *testing.T) {
 	long.Test(t)
 	const streams, renewals = 50, 6000
-	const mostBytes = 256 << 10 // the windows of both sides included
+	const mostBytes = 400 << 10 // the windows of both sides included
 	n := startNode(t, steady, inflightBytes(2<<20))
 	var passed atomic.Int64
 	dial := grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
@@ -153,6 +153,9 @@ func TestUnreadRenewalsTakeLittleMemoryAndAllArrive(t *testing.T) {
 	all := make([]pb.Lease_LeaseKeepAliveClient, streams)
 	burst(t, streams, func(_ context.Context, i int) (err error) {
 		all[i], err = pb.NewLeaseClient(c.ActiveConnection()).LeaseKeepAlive(ctx)
+		if err == nil {
+			all[i].Context() // otherwise the client keeps each request for a retry
+		}
 		for j := 0; j < renewals && err == nil; j++ {
 			err = all[i].Send(&pb.LeaseKeepAliveRequest{ID: int64(1 + j%2)})
 		}

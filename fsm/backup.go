@@ -21,6 +21,20 @@ const maxBackup = kv.MaxPinTTL
 // Invariant (corruption does not spread): a backup whose entries do not match the key count and the digest ends with a
 // corruption error, and the node stops.
 func (f *FSM) Backup(q kv.BackupQuery, node string) (kv.Backup, error) {
+	return f.BackupWithin(q, node, nil)
+}
+
+// BackupWithin is like Backup, and h admits the values.
+func (f *FSM) BackupWithin(q kv.BackupQuery, node string, h *budget.Hold) (kv.Backup, error) {
+	return f.openBackup(q, node, backupOptions{hold: h})
+}
+
+type backupOptions struct {
+	hold   *budget.Hold
+	leases bool // a full backup begins with all leases
+}
+
+func (f *FSM) openBackup(q kv.BackupQuery, node string, o backupOptions) (kv.Backup, error) {
 	im, err := f.imageAt(q.Revision)
 	if err != nil {
 		return nil, err
@@ -31,22 +45,19 @@ func (f *FSM) Backup(q kv.BackupQuery, node string) (kv.Backup, error) {
 		im.Close()
 		return nil, err
 	case q.Since != 0:
-		return b.ofChanges(im)
+		return b.ofChanges(im, o.hold)
 	}
 	b.got = integrity.NewTally(im)
 	b.header.Keys, b.header.Bytes = im.State.Keys, im.State.Live // both estimates are those of the newest revision
-	return &fullBackup{backup: b, scanner: f.scanHeld(im, kv.Scan{})}, nil
+	full := &fullBackup{backup: b, scanner: f.scanHeld(im, kv.Scan{}), inLeases: o.leases}
+	full.Admit(o.hold)
+	return full, nil
 }
 
 // BackupWithLeases starts a full backup of the newest revision that begins with all leases, in the unsigned order of their ids.
 // h admits its values.
 func (f *FSM) BackupWithLeases(node string, h *budget.Hold) (kv.Backup, error) {
-	b, err := f.Backup(kv.BackupQuery{}, node)
-	if full, ok := b.(*fullBackup); ok {
-		full.Admit(h)
-		full.inLeases = true
-	}
-	return b, err
+	return f.openBackup(kv.BackupQuery{}, node, backupOptions{hold: h, leases: true})
 }
 
 // backup is what all kinds of backup have in common. It compares their entries with the digest in memory.
@@ -193,10 +204,11 @@ type changesBackup struct {
 }
 
 // ofChanges returns b as an incremental backup, which owns im.
-func (b *backup) ofChanges(im *mvcc.Image) (kv.Backup, error) {
+func (b *backup) ofChanges(im *mvcc.Image, h *budget.Hold) (kv.Backup, error) {
 	since := b.header.Base
 	b.got = b.f.backedUp.Find(since, b.want.Generation)
 	c := &changesBackup{backup: b, walk: mvcc.NewWalk(since, im.Rev, b.f.reopen)}
+	c.Admit(h)
 	c.walk.Image, c.walk.Opened = im, time.Now()
 	// The number of changed keys is unknown. Overwritten values count for the bytes.
 	first, firstErr := im.WrittenAt(since)

@@ -40,11 +40,15 @@ func logOf(l *raft.Log) Log {
 	return Log{Index: l.Index, Term: l.Term, Data: l.Data, Configuration: l.Type == raft.LogConfiguration}
 }
 
-// entryLog is a RaftLog whose entries can be read.
-type entryLog interface{ Logs() raft.LogStore }
+// EntryLog is a RaftLog whose entries can be read. With such a log, Open replays the entries that the data contains, so
+// that the server can send a snapshot before its next commit.
+type EntryLog interface {
+	RaftLog
+	Logs() raft.LogStore
+}
 
 // readEntries returns up to limit of the entries from first to last. It leaves out the types that Raft does not deliver.
-func readEntries(log entryLog, first, last uint64, limit int) ([]Log, error) {
+func readEntries(log EntryLog, first, last uint64, limit int) ([]Log, error) {
 	var out []Log
 	for i := first; i <= last && len(out) < limit; i++ {
 		var l raft.Log

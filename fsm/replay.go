@@ -12,7 +12,7 @@ const replayEntries = 16
 // Invariant (no commit before a quorum): a server can send a snapshot as soon as it has started. Raft delivers these entries
 // only after the next commit, and that commit may need the follower that waits for the snapshot.
 func (f *FSM) replayLocked() error {
-	log, ok := f.cfg.Log.(entryLog)
+	log, ok := f.cfg.Log.(EntryLog)
 	if !ok {
 		return nil
 	}

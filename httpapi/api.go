@@ -10,35 +10,14 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/settkv/sett/internal/base/backend"
 	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/internal/front/listener"
-	"github.com/settkv/sett/kv"
 )
 
-type (
-	// Session executes the operations of one caller, and rejects what the caller may not do. Package replica implements it.
-	Session interface{ gate.Backend }
-	// Limits bound the requests and bytes a second, and the open watches and connections, of each token and each address.
-	Limits gate.Limits
-)
-
-// Store describes the cluster and this node.
-type Store interface {
-	gate.Store
-	Cluster(ctx context.Context) kv.ClusterInfo
-	// Leader returns the leader that this node knows. AwaitLeader waits until it knows a leader with an HTTP address.
-	Leader() (l kv.LeaderInfo, ok bool)
-	AwaitLeader(ctx context.Context) (kv.LeaderInfo, error)
-	// StorageStats describes this node's databases. It reads their directories, but no data.
-	StorageStats() kv.StorageStats
-	// Live returns the reason why the process should be restarted, or nil if it is healthy.
-	Live() error
-	// Ready returns the readiness checks in the order in which they are shown. The node is ready if all are OK.
-	Ready() []kv.Check
-	// Revision returns the newest revision that this node has applied.
-	Revision() kv.Revision
-}
+// Limits bound the requests and bytes a second, and the open watches and connections, of each token and each address.
+type Limits gate.Limits
 
 // Config configures a Server. ID, Store, and Login or Gate are required; every other field has a default.
 type Config struct {
@@ -109,15 +88,28 @@ func (c Config) withDefaults() Config {
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	c.Metrics = cmp.Or(c.Metrics, prometheus.NewRegistry())
 	if c.Gate == nil {
-		login := func(ctx context.Context, token string) (gate.Backend, error) { return c.Login(ctx, token) }
-		c.Gate = gate.New(gate.Config{
-			Store: c.Store, Login: login, Limits: gate.Limits(c.Limits), MaxInflightBytes: c.MaxInflightBytes, Budget: c.Budget, MaxWatches: c.MaxWatches,
-			Audit: c.Audit, HashAuditKeys: c.HashAuditKeys, Logger: c.Logger, SlowRequest: c.SlowRequest, TrustedProxies: c.TrustedProxies,
-			Conns: listener.Config{MaxConns: c.MaxConns, HeaderTimeout: c.HeaderTimeout, ProgressTimeout: c.ProgressTimeout},
-		})
+		c.Gate = gate.New(c.gateConfig())
 	}
 	c.WatchProgress = cmp.Or(c.WatchProgress, 5*time.Second)
 	c.HeaderTimeout = cmp.Or(c.HeaderTimeout, listener.DefaultHeaderTimeout)
 	c.ProgressTimeout = cmp.Or(c.ProgressTimeout, listener.DefaultProgressTimeout)
 	return c
+}
+
+// gateConfig returns the configuration of the gate for a server that was given none.
+func (c Config) gateConfig() gate.Config {
+	return gate.Config{
+		Store: completeStore(c.Store),
+		Login: func(ctx context.Context, token string) (backend.Session, error) {
+			s, err := c.Login(ctx, token)
+			if err != nil {
+				return nil, err
+			}
+			return completeSession(s), nil
+		},
+		Limits: gate.Limits(c.Limits), TrustedProxies: c.TrustedProxies,
+		MaxInflightBytes: c.MaxInflightBytes, Budget: c.Budget, MaxWatches: c.MaxWatches,
+		Audit: c.Audit, HashAuditKeys: c.HashAuditKeys, Logger: c.Logger, SlowRequest: c.SlowRequest,
+		Conns: listener.Config{MaxConns: c.MaxConns, HeaderTimeout: c.HeaderTimeout, ProgressTimeout: c.ProgressTimeout},
+	}
 }

@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/settkv/sett/internal/base/arrival"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -79,7 +78,7 @@ func (b *envelope) read() ([]line, error) {
 		return nil, err
 	}
 	// The calls don't inherit the deadline of the batch. Each has its own parameter timeout.
-	b.shared = x.r.WithContext(arrival.Now(x.r.Context()))
+	b.shared = new(*x.r)
 	b.shared.ProtoMajor = 1 // the connection of HTTP/2 counts the batch, and not its calls
 	lines, values := make([]line, 0, n), 0
 	for text := range bytes.SplitSeq(body, []byte{'\n'}) {

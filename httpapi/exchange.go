@@ -164,7 +164,7 @@ func (x *exchange) step(f func() error) {
 }
 
 func (x *exchange) finish() {
-	if x.part != nil && x.part.rest != nil {
+	if x.part != nil && x.part.postponed() {
 		return
 	}
 	if x.ctx != nil {
@@ -263,8 +263,11 @@ func (x *exchange) describe() {
 	if leader, _ := x.s.cfg.Store.Leader(); leader.ID != "" {
 		x.setHeader(headerLeader, leader.ID)
 	}
-	if s, ok := x.s.cfg.Store.(interface{ FeatureLevel() uint64 }); ok && !isRead(x.r) {
-		x.setHeader(headerLevel, strconv.FormatUint(s.FeatureLevel(), 10))
+	if isRead(x.r) {
+		return
+	}
+	if level := x.s.gate.Store().FeatureLevel(); level != 0 {
+		x.setHeader(headerLevel, strconv.FormatUint(level, 10))
 	}
 }
 

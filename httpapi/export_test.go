@@ -1,10 +1,12 @@
 package httpapi
 
 import (
+	"context"
 	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/settkv/sett/internal/base/backend"
 	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/internal/front/listener"
@@ -60,4 +62,18 @@ func (s *Server) Parameters() map[string][]string {
 // UseScratch lets the server sort snapshots for etcd in dir.
 func (s *Server) UseScratch(dir string) {
 	s.gate.Scratch.Dir, s.gate.Scratch.Available = dir, func() int64 { return 1 << 30 }
+}
+
+// NodeGate returns the gate that New would make, but wired as in a node: without the adapter for other modules.
+func (c Config) NodeGate() *gate.Gate {
+	cfg := c.gateConfig()
+	cfg.Store = c.Store.(backend.Store)
+	cfg.Login = func(ctx context.Context, token string) (backend.Session, error) {
+		s, err := c.Login(ctx, token)
+		if err != nil {
+			return nil, err
+		}
+		return s.(backend.Session), nil
+	}
+	return gate.New(cfg)
 }

@@ -112,6 +112,7 @@ func fixtureOf(t testing.TB, n *node.Node, change ...func(*Config)) *fixture {
 	}
 	f.budget = budget.New(cmp.Or(cfg.MaxInflightBytes, 64<<20))
 	cfg.Budget = f.budget
+	cfg.Gate = cfg.NodeGate()
 	f.srv = httpapi.New(cfg)
 	t.Cleanup(func() {
 		if err := f.srv.Close(); err != nil {

@@ -163,16 +163,28 @@ func (x *exchange) writeKey(ctx context.Context, op kv.Op, respond func(kv.OpRes
 		return err
 	}
 	t := kv.Txn{If: conds, Then: []kv.Op{op}, Once: x.once(op.Value)}
+	begun, err := x.session.Begin(ctx, t)
+	if err != nil {
+		return err
+	}
+	w := keyWrite{Write: begun, op: &t.Then[0], respond: respond}
 	if p := x.part; p != nil && p.inTurn {
-		p.stage(t, func() error { return x.executeKey(ctx, t, respond) })
+		p.postpone(w)
 		return nil
 	}
-	return x.executeKey(ctx, t, respond)
+	return x.finishKey(ctx, &w)
 }
 
-// executeKey executes the transaction of writeKey, and responds.
-func (x *exchange) executeKey(ctx context.Context, t kv.Txn, respond func(kv.OpResult) error) error {
-	result, err := x.session.Txn(ctx, t)
+// keyWrite is a write that writeKey has begun.
+type keyWrite struct {
+	gate.Write
+	op      *kv.Op
+	respond func(kv.OpResult) error
+}
+
+// finishKey waits for the result of w, and responds.
+func (x *exchange) finishKey(ctx context.Context, w *keyWrite) error {
+	result, err := w.Result(ctx)
 	switch {
 	case err != nil:
 		return err
@@ -184,14 +196,14 @@ func (x *exchange) executeKey(ctx context.Context, t kv.Txn, respond func(kv.OpR
 		e.CurrentRevision = result.FailedRevision
 		return e
 	}
-	op, r := &t.Then[0], result.Ops[0]
+	op, r := w.op, result.Ops[0]
 	if op.Kind != kv.OpDelete {
 		x.setHeader(headerETag, etag(r.ModRevision))
 	}
 	if op.Previous {
 		return x.writeItem(r.Previous)
 	}
-	return respond(r)
+	return w.respond(r)
 }
 
 // readValue reads a body that is the value of key.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/settkv/sett/internal/base/staged"
+	"github.com/settkv/sett/internal/base/backend"
 	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
@@ -58,11 +58,11 @@ type part struct {
 	result wire.BatchLine
 	// header replaces result.Headers once a handler has asked for a map.
 	header http.Header
-	// inTurn is set if other calls wait for the goroutine that begins this one. A write then sets rest to what is left to do
-	// once it has its transaction, and staged if the leader has admitted that.
+	// inTurn is set if other calls wait for the goroutine that begins this one. A write is then postponed once it has
+	// passed the gate. staged is its first attempt, if the leader has admitted one.
 	inTurn bool
-	rest   func() error
-	staged staged.Txn
+	write  keyWrite
+	staged backend.Staged
 }
 
 // begin executes a call. If inTurn is set, it stops before a write would wait for the leader, and returns the part to resume.
@@ -84,32 +84,34 @@ func (b *envelope) begin(l *line, inTurn bool) (unfinished *part) {
 	p.x.ResponseWriter, p.x.ctl, p.x.s, p.x.r, p.x.part = p, &p.ctl, s, &p.r, p
 	p.x.body.eof.Store(len(l.Body) == 0)
 	p.x.serve(l.route, gate.Request{Remote: batch.Remote, Proxy: batch.Proxy, Token: batch.Token, Within: batch})
-	if p.rest == nil {
+	if !p.postponed() {
 		return nil
 	}
 	return p
 }
 
-// stage leaves the execution of t to rest.
-func (p *part) stage(t kv.Txn, rest func() error) {
+// postpone leaves the result of w to resume.
+func (p *part) postpone(w keyWrite) {
 	if p.x.call.Timeout >= writesInTurn { // a shorter one could expire while the batch waits for another write
-		p.staged = p.x.session.Stage(t)
+		p.staged = w.Stage()
 	}
-	p.rest = rest
+	p.write = w
 }
+
+func (p *part) postponed() bool { return p.write.op != nil }
 
 // resume ends a call that begin has returned.
 func (p *part) resume() {
 	defer p.release()
-	rest := p.rest
-	p.rest = nil
-	p.x.step(rest)
+	w := p.write
+	p.write = keyWrite{}
+	p.x.step(func() error { return p.x.finishKey(p.x.ctx, &w) })
 }
 
 // release frees p if its call has ended. It must be deferred. A call whose response was aborted gets no result.
 func (p *part) release() {
 	_ = recover() // exchange.step has logged any panic other than http.ErrAbortHandler
-	if p.rest != nil {
+	if p.postponed() {
 		return
 	}
 	b := p.b

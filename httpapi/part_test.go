@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -14,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/base/staged"
+	"github.com/settkv/sett/internal/base/backend"
 	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
@@ -80,12 +81,36 @@ func TestHashOfRequestIsStable(t *testing.T) {
 	wantStatuses(t, f.batch(t, []string{`{"method":"PUT","path":"` + path + `","headers":{"Idempotency-Key":"k","content-type":"a/b","If-None-Match":"*"},"body":"v"}`}), 409)
 }
 
-// heldTxn is a staged write that succeeds once done is closed.
-type heldTxn struct{ done <-chan struct{} }
+func TestLeaderStagesTheWritesOfABatch(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	batches := 0
+	eventually(t, "a write is staged", func() bool { // a batch that is slow to begin stages nothing
+		wantStatuses(t, f.batch(t, []string{`{"method":"POST","path":"/v1/kv/n?op=incr"}`}), 200)
+		batches++
+		return f.store.staged.Load() > 0
+	})
+	if n := f.store.value("n"); n != fmt.Sprint(batches) {
+		t.Errorf("%d increments gave %s", batches, n)
+	}
+}
 
-func (heldTxn) Propose() {}
+// heldWrite is a write of the node whose result is withheld until done is closed.
+type heldWrite struct {
+	backend.Write
+	backend.Staged
+	done <-chan struct{}
+}
 
-func (h heldTxn) Await(ctx context.Context) bool {
+func (h *heldWrite) Stage() backend.Staged {
+	h.Staged = h.Write.Stage()
+	if h.Staged == nil {
+		return nil
+	}
+	return h
+}
+
+func (h *heldWrite) released(ctx context.Context) bool {
 	select {
 	case <-h.done:
 		return true
@@ -94,34 +119,26 @@ func (h heldTxn) Await(ctx context.Context) bool {
 	}
 }
 
-func (h heldTxn) Result(ctx context.Context) (kv.TxnResult, error) {
-	if !h.Await(ctx) {
+func (h *heldWrite) Await(ctx context.Context) bool { return h.released(ctx) && h.Staged.Await(ctx) }
+
+func (h *heldWrite) Result(ctx context.Context) (kv.TxnResult, error) {
+	res, err := h.Write.Result(ctx)
+	if !h.released(ctx) {
 		return kv.TxnResult{}, kv.Unknown(nil, "timed out")
 	}
-	return kv.TxnResult{Succeeded: true, Ops: []kv.OpResult{{}}}, nil
+	return res, err
 }
 
-// holdWrites returns a fixture in which writes of the key "quick" succeed at once, and all others once held has ended.
+// holdWrites returns a fixture in which writes of the key "slow" succeed only once held has ended.
 func holdWrites(held context.Context, t *testing.T, audit *slog.Logger) *fixture {
 	t.Helper()
-	now := make(chan struct{})
-	close(now)
-	f := sharedFixture(t, func(c *Config) {
-		c.Gate = gate.New(gate.Config{
-			Audit: audit, Store: c.Store, Login: func(ctx context.Context, token string) (gate.Backend, error) { return c.Login(ctx, token) },
-			Stage: func(_ context.Context, _ gate.Backend, txn kv.Txn, _ *kv.Trace) staged.Txn {
-				if txn.Then[0].Key == "quick" {
-					return heldTxn{now}
-				}
-				return heldTxn{held.Done()}
-			},
-		})
-	})
-	f.store.onTxn = func(ctx context.Context, txn kv.Txn) (kv.TxnResult, error) { // for writes that are not staged
+	f := newFixture(t, func(c *Config) { c.Audit = audit })
+	f.store.set(kv.Item{Key: "quick"}, kv.Item{Key: "slow"})
+	f.store.wrapWrite = func(w backend.Write, txn kv.Txn) backend.Write {
 		if txn.Then[0].Key == "quick" {
-			return heldTxn{now}.Result(ctx)
+			return w
 		}
-		return heldTxn{held.Done()}.Result(ctx)
+		return &heldWrite{Write: w, done: held.Done()}
 	}
 	return f
 }

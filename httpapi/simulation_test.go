@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/settkv/sett/internal/base/backend"
 	"github.com/settkv/sett/internal/testing/faultnet"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
@@ -127,6 +128,10 @@ func (b *bridge) outside(call func()) {
 func (b *bridge) Now(context.Context) (now time.Time, err error) {
 	b.outside(func() { now, err = b.store.Now(context.Background()) })
 	return now, err
+}
+
+func (b *bridge) Begin(_ *backend.Call, t kv.Txn, w *kv.Trace) backend.Write {
+	return backend.WriteFunc(func(ctx context.Context) (kv.TxnResult, error) { return b.Txn(ctx, t, w) })
 }
 
 func (b *bridge) Txn(ctx context.Context, t kv.Txn, w *kv.Trace) (r kv.TxnResult, err error) {

@@ -22,10 +22,7 @@ const (
 
 // clusterID returns the id of this node's cluster, or "" if it has none or the Store does not tell it.
 func (s *Server) clusterID() string {
-	if store, ok := s.cfg.Store.(interface{ ClusterID() string }); ok {
-		return store.ClusterID()
-	}
-	return ""
+	return s.gate.Store().ClusterID()
 }
 
 // stamped returns rest, a scan at rev whose first result is next, with a stamp in its bound. It returns rest unchanged if no

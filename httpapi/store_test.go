@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/base/backend"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
 	"github.com/settkv/sett/replica"
@@ -36,6 +37,8 @@ type store struct {
 	onGet   func(ctx context.Context, key string, o kv.ReadOptions) (kv.Item, kv.Revision, error)
 	onScan  func(ctx context.Context, q kv.Scan, o kv.ReadOptions) (kv.Scanner, error)
 	onWatch func(ctx context.Context, w kv.Watch) (kv.Watcher, error)
+	// wrapWrite decorates the node's writes.
+	wrapWrite func(backend.Write, kv.Txn) backend.Write
 
 	// The zero value of each of these leaves the node's behaviour as it is.
 	fail         error // of every operation
@@ -52,6 +55,7 @@ type store struct {
 	pin string // see withPin
 
 	watchers atomic.Int64
+	staged   atomic.Int64 // writes
 	mu       sync.Mutex
 	txns     []kv.Txn
 	reads    []kv.ReadOptions
@@ -200,18 +204,45 @@ func (s *store) StorageStats() kv.StorageStats {
 	return s.Replica.StorageStats()
 }
 
-func (s *store) Txn(ctx context.Context, t kv.Txn, w *kv.Trace) (kv.TxnResult, error) {
-	if s.fail != nil {
-		return kv.TxnResult{}, s.fail
+// Begin returns the node's own write, unless a fault or onTxn may replace the result.
+func (s *store) Begin(call *backend.Call, t kv.Txn, w *kv.Trace) backend.Write {
+	own := recordedWrite{s.session.Begin(call, t, w), s, t, w}
+	switch {
+	case s.wrapWrite != nil:
+		return s.wrapWrite(own, t)
+	case s.fail == nil && s.onTxn == nil:
+		return own
 	}
-	if s.onTxn != nil {
+	return backend.WriteFunc(func(ctx context.Context) (kv.TxnResult, error) {
+		if s.fail != nil {
+			return kv.TxnResult{}, s.fail
+		}
 		if r, err := s.onTxn(ctx, t); !errors.Is(err, errGoOn) {
 			return r, err
 		}
+		return own.Result(ctx)
+	})
+}
+
+type recordedWrite struct {
+	backend.Write
+	s     *store
+	txn   kv.Txn
+	trace *kv.Trace
+}
+
+func (w recordedWrite) Stage() backend.Staged {
+	staged := w.Write.Stage()
+	if staged != nil {
+		w.s.staged.Add(1)
 	}
-	record(s, &s.txns, t)
-	defer s.relabel(w)
-	return s.session.Txn(ctx, t, w)
+	return staged
+}
+
+func (w recordedWrite) Result(ctx context.Context) (kv.TxnResult, error) {
+	record(w.s, &w.s.txns, w.txn)
+	defer w.s.relabel(w.trace)
+	return w.Write.Result(ctx)
 }
 
 func (s *store) Get(ctx context.Context, key string, o kv.ReadOptions, admit kv.Admit, w *kv.Trace) (kv.Item, kv.Revision, error) {

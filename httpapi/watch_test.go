@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/base/backend"
 	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/kv"
 )
@@ -355,7 +356,7 @@ func TestSlowWatcherStaysUntilItsMemoryIsNeeded(t *testing.T) {
 			simulate(t, n, func(t *testing.T, s *simulation) {
 				sw := newScriptedWatcher()
 				s.store.onWatch = func(ctx context.Context, _ kv.Watch) (kv.Watcher, error) {
-					return sw, budget.From(ctx).Keep(int64(len(e.Item.Value)))
+					return sw, backend.CallOf(ctx).Hold.Keep(int64(len(e.Item.Value)))
 				}
 				s.start(t)
 				c := s.dial(t)

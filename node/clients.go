@@ -9,13 +9,11 @@ import (
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/httpapi"
+	"github.com/settkv/sett/internal/base/backend"
 	"github.com/settkv/sett/internal/base/budget"
-	"github.com/settkv/sett/internal/base/staged"
 	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/internal/front/listener"
 	"github.com/settkv/sett/internal/front/tracing"
-	"github.com/settkv/sett/kv"
-	"github.com/settkv/sett/replica"
 )
 
 // serveClients starts the front ends, with at most conns connections together.
@@ -23,9 +21,13 @@ func (n *Node) serveClients(ports listeners, conns int, memory *budget.Budget) {
 	store := n.replica.Load()
 	httpLog := n.log.With("component", "http")
 	shared := gate.New(gate.Config{
-		Store: store, Login: func(ctx context.Context, token string) (gate.Backend, error) { return store.Session(ctx, token) },
-		Stage:            stage,
-		LoginByName:      func(ctx context.Context, name string) (gate.Backend, error) { return store.SessionOf(ctx, name) },
+		Store: store,
+		Login: func(ctx context.Context, token string) (backend.Session, error) {
+			return store.Session(ctx, token)
+		},
+		LoginByName: func(ctx context.Context, name string) (backend.Session, error) {
+			return store.SessionOf(ctx, name)
+		},
 		Limits:           gate.Limits{Requests: int64(n.cfg.LimitRequests), Bytes: n.cfg.LimitBytes, Watches: n.cfg.LimitWatches, Connections: n.cfg.LimitConnections},
 		MaxInflightBytes: n.cfg.MaxInflightBytes, Budget: memory, Logger: httpLog, SlowRequest: n.cfg.SlowRequest,
 		Audit: n.auditLog, HashAuditKeys: n.cfg.AuditKeys == config.AuditHash, TrustedProxies: n.cfg.TrustedProxies,
@@ -69,12 +71,4 @@ func (n *Node) tracer() gate.Tracer {
 		return nil
 	}
 	return n.traces
-}
-
-// stage is gate.Config.Stage for the sessions of a replica.
-func stage(ctx context.Context, b gate.Backend, t kv.Txn, w *kv.Trace) staged.Txn {
-	if s, ok := b.(*replica.Session); ok {
-		return s.Stage(ctx, t, w)
-	}
-	return nil
 }

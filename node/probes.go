@@ -10,6 +10,7 @@ import (
 
 	"github.com/settkv/sett/httpapi"
 	"github.com/settkv/sett/internal/front/etcdapi"
+	"github.com/settkv/sett/internal/front/httprules"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/replica"
 )
@@ -96,3 +97,7 @@ func (p *probes) close() {
 		p.serving.Wait()
 	}
 }
+
+// The probes get a node through released interfaces, which can't grow. Without this one, a learner would pass etcd's
+// check non_learner.
+var _, _ httprules.Member = started{}, (*replica.Replica)(nil)

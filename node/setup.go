@@ -12,15 +12,10 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// setupBackup is a backup that may have the setup of its cluster. Setup returns the newest one that was read so far, or nil.
-type setupBackup interface {
-	Setup() *manifest.Setup
-}
-
 // restoreWithSetup restores b into the new cluster of one that this node is.
 func (n *Node) restoreWithSetup(ctx context.Context, b kv.BackupFiles) (res kv.Restored, err error) {
 	newest := func() *manifest.Setup { return nil }
-	if b, ok := b.(setupBackup); ok {
+	if b, ok := b.(manifest.SetupFiles); ok {
 		newest = b.Setup
 	}
 	own := n.replica.Load().Own()

@@ -119,7 +119,9 @@ func (n *Node) openStores(ctx context.Context) (err error) {
 		return err
 	}
 	n.fsm, err = fsm.Open(fsm.Config{
-		Store: n.store, Log: n.logs, ServerID: n.identity.ServerID, Origin: rand.Uint64(), Logger: n.log.With("component", "fsm"),
+		Log:   fsm.EntryLog(n.logs), // a plain RaftLog would not be replayed
+		Store: n.store, ServerID: n.identity.ServerID, Origin: rand.Uint64(),
+		Logger:  n.log.With("component", "fsm"),
 		OnFatal: n.fatal, OnLevel: n.state.RaiseFeatureLevel, Phase: n.phase,
 	})
 	if err != nil {

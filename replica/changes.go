@@ -6,14 +6,15 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/base/author"
+	"github.com/settkv/sett/internal/base/backend"
 	"github.com/settkv/sett/internal/base/undo"
 	"github.com/settkv/sett/kv"
 )
 
 // author returns the author of the caller's writes. It is zero while the feature level allows none.
-func (s *Session) author(ctx context.Context) (a author.Author) {
+func (s *Session) author(call backend.Call) (a author.Author) {
 	if s.r.fsm.RecordsAuthors() {
-		a = author.Of(ctx)
+		a = call.Author
 		a.Name = cmp.Or(s.name, a.Name)
 	}
 	return a

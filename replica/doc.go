@@ -6,9 +6,10 @@
 // from an error:
 //
 //   - retry.go finds the leader and contains the only retry loop. access.go checks permissions.
-//   - write.go encodes commands. onleader.go runs on the leader: it checks commands and proposes them. Before that,
+//   - txn.go executes a transaction, alone or in a batch.
+//   - write.go sends commands. onleader.go runs on the leader: it checks commands and proposes them. Before that,
 //     admit.go reserves memory and disk space, which diskbudget.go tracks for all voters.
-//   - read.go waits until this node may serve a read. watch.go does the same for watches.
+//   - read.go waits until this node may serve a read, with readindex.go. watch.go does the same for watches.
 //   - restore.go replaces all data by a backup. members.go changes the cluster. status.go describes this node.
 //   - jobs.go connects the background jobs of internal/state/maintenance.
 //

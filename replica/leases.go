@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/base/backend"
 	"github.com/settkv/sett/kv"
 )
 
@@ -57,7 +58,7 @@ func (s *Session) Revoke(ctx context.Context, id kv.LeaseID, once kv.Idempotency
 	if err := s.r.mayExist(ctx, id); err != nil {
 		return s.r.Revision(), false, err
 	}
-	cmd, err := s.withKey(ctx, fsm.EncodeBy(s.author(ctx), fsm.EncodeRevoke(id)), once)
+	cmd, err := s.withKey(ctx, fsm.EncodeBy(s.author(backend.CallOf(ctx)), fsm.EncodeRevoke(id)), once)
 	if err != nil {
 		return 0, false, err
 	}

@@ -4,8 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/settkv/sett/internal/base/arrival"
-	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/internal/base/backend"
 	"github.com/settkv/sett/kv"
 )
 
@@ -31,7 +30,7 @@ func (s *Session) Scan(ctx context.Context, q kv.Scan, o kv.ReadOptions, w *kv.T
 	if err != nil {
 		return nil, err
 	}
-	scan.Admit(budget.From(ctx))
+	scan.Admit(backend.CallOf(ctx).Hold)
 	return &guardedScanner{s.r.skew().shownScanner(scan), guard{session: s, allowed: allowed}}, nil
 }
 
@@ -53,7 +52,7 @@ func (s *Session) List(ctx context.Context, q kv.Scan, o kv.ReadOptions, w *kv.T
 	if err != nil {
 		return nil, err
 	}
-	l.Admit(budget.From(ctx))
+	l.Admit(backend.CallOf(ctx).Hold)
 	return &guardedListing{guardedScanner{s.r.skew().shownScanner(l), guard{session: s, allowed: allowed}}, l}, nil
 }
 
@@ -64,12 +63,9 @@ func (s *Session) Backup(ctx context.Context, q kv.BackupQuery, w *kv.Trace) (kv
 	if err := s.prepare(ctx, has(kv.PermissionSnapshots), o, w); err != nil {
 		return nil, err
 	}
-	b, err := s.r.fsm.Backup(q, s.r.cfg.ID)
+	b, err := s.r.fsm.BackupWithin(q, s.r.cfg.ID, backend.CallOf(ctx).Hold)
 	if err != nil {
 		return nil, err
-	}
-	if b, ok := b.(interface{ Admit(*budget.Hold) }); ok {
-		b.Admit(budget.From(ctx))
 	}
 	return &guardedBackup{s.r.skew().shownBackup(b), guard{session: s, allowed: has(kv.PermissionSnapshots)}}, nil
 }
@@ -150,7 +146,7 @@ func (r *Replica) prepare(ctx context.Context, o kv.ReadOptions, w *kv.Trace) er
 	// Two kinds of read need not wait any longer. One is a stale read without further options. The other is a
 	// linearizable read, if this node has applied a read index that it requested after the read arrived: that index
 	// covers all writes that were acknowledged before.
-	came, asked := arrival.Time(ctx), r.caughtUp.Load()
+	came, asked := backend.CallOf(ctx).ArrivedBy(), r.caughtUp.Load()
 	if asked != nil && (o == kv.ReadOptions{Consistency: kv.Stale} || o == kv.ReadOptions{} && came.Before(*asked)) {
 		return r.serving()
 	}

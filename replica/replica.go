@@ -14,12 +14,18 @@ import (
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/consensus"
 	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/base/backend"
 	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/internal/base/login"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/state/maintenance"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
+)
+
+var (
+	_ backend.Store   = (*Replica)(nil)
+	_ backend.Session = (*Session)(nil)
 )
 
 // Disk describes this node's disks and the databases on them.

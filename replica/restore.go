@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/base/backend"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
 )
@@ -73,7 +74,8 @@ func (s *Session) restore(ctx context.Context, b kv.BackupFiles, exact bool, w *
 	}
 	s.r.saveChanges(ctx)
 	defer s.r.saveChanges(ctx)
-	res, err := s.restoreStep(ctx, fsm.EncodeBy(s.author(ctx), encodeSwitch(id, loads, rev, b.SHA256())), w)
+	by := s.author(backend.CallOf(ctx))
+	res, err := s.restoreStep(ctx, fsm.EncodeBy(by, encodeSwitch(id, loads, rev, b.SHA256())), w)
 	if err != nil {
 		// After the abort, the restore is either complete or will never be.
 		var aborted error

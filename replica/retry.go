@@ -47,33 +47,31 @@ type leadership interface {
 // Invariant (no blind repetition): a request whose outcome is unknown is retried only if it has an idempotency
 // key, or if applying it twice has the same effect. Otherwise it could be applied twice.
 func (r *Replica) onLeader(ctx context.Context, how retryPolicy, do func(context.Context, kv.LeaderInfo) error) error {
-	return r.onLeaderAfter(ctx, how, nil, do)
+	return r.retry(ctx, how, func() (bool, error) { return r.tryLeader(ctx, do) })
 }
 
-// onLeaderAfter is onLeader for a request whose first attempt may have begun. Unless begun is nil, it returns the error of that attempt.
-func (r *Replica) onLeaderAfter(ctx context.Context, how retryPolicy, begun func() error, do func(context.Context, kv.LeaderInfo) error) error {
+// tryLeader calls do if a leader is known. final is set if this node will never know one.
+func (r *Replica) tryLeader(ctx context.Context, do func(context.Context, kv.LeaderInfo) error) (final bool, _ error) {
+	if leader, ok := r.leadership.Leader(); ok {
+		return false, do(ctx, leader)
+	}
+	e := r.errNoLeader()
+	return e.Final, e
+}
+
+// retry is the loop of onLeader. It makes at least one attempt, and none after a final one.
+func (r *Replica) retry(ctx context.Context, how retryPolicy, attempt func() (final bool, err error)) error {
 	pause, unknown := firstPause, false
 	for {
 		changed := r.leadership.LeaderChanged()
-		var err error
-		if begun != nil {
-			err, begun = begun(), nil
-		} else if leader, ok := r.leadership.Leader(); ok {
-			err = do(ctx, leader)
-		} else {
-			e := r.errNoLeader()
-			err = e
-			if e.Final {
-				return settle(err, how, unknown)
-			}
-		}
+		final, err := attempt()
 		lost := errors.Is(err, kv.ErrOutcomeUnknown) && how != atMostOnce && how != harmless
 		unknown = unknown || lost
 		if lost && kv.AsError(err).Reason == kv.ReasonForgotten { // the state machine would say the same again
 			return err
 		}
 		again := lost || retryable(err) || how == harmless || how == patient && errors.Is(err, kv.ErrOverloaded)
-		if err == nil || !again || !r.awaitLeader(ctx, changed, pause) {
+		if err == nil || final || !again || !r.awaitLeader(ctx, changed, pause) {
 			return settle(err, how, unknown)
 		}
 		pause = min(2*pause, lastPause)

@@ -177,19 +177,6 @@ func TestOnlySafeRequestsAreRepeated(t *testing.T) {
 	}
 }
 
-func TestStagedAttemptCountsAfterItsLeaderIsGone(t *testing.T) {
-	for _, how := range []retryPolicy{atMostOnce, keyed} {
-		synctest.Test(t, func(t *testing.T) {
-			r, _, _ := newAsker("")
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			defer cancel()
-			if err := r.onLeaderAfter(ctx, how, func() error { return kv.Unknown(nil, "x") }, nil); kv.AsError(err).Outcome != kv.OutcomeUnknown {
-				t.Errorf("policy %d: %v", how, err)
-			}
-		})
-	}
-}
-
 // TestLaterRejectionKeepsOutcomeUnknown: if an attempt may have been applied, the rejection of a later one does
 // not make the outcome "not applied". Only the state machine can say so, because it knows both attempts by
 // their key.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/fsm"
-	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/internal/base/backend"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
 )
@@ -27,6 +27,11 @@ const (
 //
 // The watch ends within a second after the caller has lost the permission for it.
 func (s *Session) Watch(ctx context.Context, w kv.Watch) (kv.Watcher, error) {
+	return s.WatchDozing(ctx, w)
+}
+
+// WatchDozing is Watch for the front ends of this module, which can wait without a goroutine.
+func (s *Session) WatchDozing(ctx context.Context, w kv.Watch) (backend.Dozer, error) {
 	r := s.r
 	allowed := func(s *Session) error {
 		err := s.in(kv.PermissionWatch, w.Range)
@@ -60,7 +65,7 @@ func (s *Session) Watch(ctx context.Context, w kv.Watch) (kv.Watcher, error) {
 	if err != nil {
 		return nil, err
 	}
-	watcher.Admit(budget.From(ctx))
+	watcher.Admit(backend.CallOf(ctx).Hold)
 	return &guardedWatcher{Watcher: watcher, guard: guard{session: s, allowed: allowed}, cancel: func(error) {}, attributed: w.Attributed}, nil
 }
 
@@ -92,7 +97,7 @@ func (g *guardedWatcher) Close() {
 	g.Watcher.Close()
 }
 
-// Doze lets a caller wait without a goroutine. See gate.Dozer.
+// Doze lets a caller wait without a goroutine. See backend.Dozer.
 func (g *guardedWatcher) Doze(ctx context.Context, resume func()) bool {
 	life := g.session.r.watchLife() // before holds, as in Next
 	g.dozes = true

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/internal/base/backend"
 	"github.com/settkv/sett/kv"
 )
 
@@ -15,7 +15,7 @@ func (s *Session) WholeBackup(ctx context.Context, w *kv.Trace) (kv.Backup, kv.A
 	if err := s.prepare(ctx, has(kv.PermissionSnapshots), kv.ReadOptions{}, w); err != nil {
 		return nil, kv.AccessState{}, err
 	}
-	b, err := s.r.fsm.BackupWithLeases(s.r.cfg.ID, budget.From(ctx))
+	b, err := s.r.fsm.BackupWithLeases(s.r.cfg.ID, backend.CallOf(ctx).Hold)
 	if err != nil {
 		return nil, kv.AccessState{}, err
 	}

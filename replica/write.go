@@ -4,67 +4,13 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/base/budget"
-	"github.com/settkv/sett/internal/base/numbered"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
 )
-
-// Txn executes the transaction t and returns the state machine's result. If the result contains a Revision
-// beside an error, the decision was made at that revision.
-func (s *Session) Txn(ctx context.Context, t kv.Txn, w *kv.Trace) (kv.TxnResult, error) {
-	c, err := s.txnCommand(ctx, t)
-	if err != nil {
-		return kv.TxnResult{}, err
-	}
-	return s.executeTxn(ctx, c, w)
-}
-
-// txnCommand encodes t with the idempotency key that is stored for the caller.
-func (s *Session) txnCommand(ctx context.Context, t kv.Txn) (c command, err error) {
-	received, err := s.r.receivedAt(t.Once)
-	if err != nil {
-		return c, err
-	}
-	key := t.Once.Key
-	if _, ok := numbered.Parse(key); ok {
-		key = "" // the state machine ties a sequence to its token, so the key needs neither the token's name nor an alias
-	} else if t.Once, err = s.once(ctx, t.Once); err != nil {
-		return c, err
-	}
-	by := s.author(ctx)
-	if by.Cause != kv.CauseUndo { // an undo has its expiry times from the state machine
-		t = s.r.skew().storedTxn(t)
-	}
-	c = command{txn: t, big: readsValues(&t), encode: func() ([]byte, error) {
-		cmd, err := fsm.EncodeTxnBy(t, received, by)
-		return s.alias(key, cmd), err
-	}}
-	c.body, err = c.encode()
-	return c, err
-}
-
-// executeTxn executes the result of txnCommand.
-func (s *Session) executeTxn(ctx context.Context, c command, w *kv.Trace) (kv.TxnResult, error) {
-	t := c.txn
-	hold, err := s.r.reserveResult(budget.From(ctx), &t)
-	if err != nil {
-		return kv.TxnResult{}, err
-	}
-	res, err := s.command(ctx, func(s *Session) error { return s.txn(&t) }, c, txnRetryPolicy(&t), w)
-	if hold != nil && hold.Resize(res.ItemBytes()) != nil {
-		return kv.TxnResult{}, errDropped()
-	}
-	if got, want := len(res.Txn.Ops), len(t.Branch(res.Txn.Succeeded)); err == nil && got != want {
-		err = fmt.Errorf("the state machine returned %d results for %d operations", got, want)
-	}
-	s.r.skew().showResult(&res.Txn)
-	return res.Txn, err
-}
 
 // Compact discards the history before rev, except the part that pins hold.
 func (s *Session) Compact(ctx context.Context, rev kv.Revision, w *kv.Trace) (kv.Compaction, error) {
@@ -187,13 +133,11 @@ func readsValues(t *kv.Txn) bool {
 type command struct {
 	txn  kv.Txn // the decoded command, if it is a transaction
 	body []byte
-	// encode, if not nil, returns body again. body can then be freed while the command is applied.
-	encode func() ([]byte, error)
+	// encode, if not nil, makes body from txn again. body can then be freed while the command is applied.
+	encode func(kv.Txn) ([]byte, error)
 	big    bool // whether the response may be big
 	// permit is that of the caller. It is nil for the leader's background jobs.
 	permit *fsm.Permit
-	// begun, if not nil, waits for a first attempt that was proposed already.
-	begun func() (fsm.Result, error)
 }
 
 // take returns the command for one attempt. c keeps no reference to a body that it can encode again.
@@ -203,7 +147,7 @@ func (c *command) take() (attempt command, err error) {
 		return attempt, nil
 	}
 	if c.body == nil {
-		attempt.body, err = c.encode()
+		attempt.body, err = c.encode(c.txn)
 	}
 	c.body = nil
 	return attempt, err
@@ -212,35 +156,40 @@ func (c *command) take() (attempt command, err error) {
 // command lets the leader propose c if allowed accepts the caller, and returns the state machine's result. An error in
 // the result is also returned as err.
 func (s *Session) command(ctx context.Context, allowed func(*Session) error, c command, how retryPolicy, w *kv.Trace) (res fsm.Result, err error) {
-	var begun func() error
-	if c.begun != nil {
-		begun = func() (err error) {
-			if res, err = c.begun(); err == nil && res.Err != nil {
-				return res.Err
-			}
-			return err
-		}
-	}
-	err = s.r.onLeaderAfter(ctx, how, begun, func(ctx context.Context, leader kv.LeaderInfo) error {
-		now, err := s.allow(ctx, allowed)
-		if err != nil {
-			return err
-		}
-		w.By, c.permit = leader.ID, &now.permit
-		attempt, err := c.take()
-		if err != nil {
-			return err
-		}
-		if s.r.leads(leader) {
-			res, err = s.r.propose(ctx, attempt, w)
-		} else {
-			res, err = s.r.forward(ctx, leader, attempt, w)
-		}
-		if err == nil && res.Err != nil {
-			err = res.Err
+	err = s.r.onLeader(ctx, how, func(ctx context.Context, leader kv.LeaderInfo) error {
+		attempt, err := s.authorize(ctx, allowed, &c)
+		if err == nil {
+			res, err = s.r.send(ctx, leader, attempt, w)
 		}
 		return err
 	})
+	return res, err
+}
+
+// authorize returns c for one attempt, with the caller's permit, if allowed accepts the caller.
+func (s *Session) authorize(ctx context.Context, allowed func(*Session) error, c *command) (command, error) {
+	now, err := s.allow(ctx, allowed)
+	if err != nil {
+		return command{}, err
+	}
+	c.permit = &now.permit
+	return c.take()
+}
+
+// send makes one attempt to execute c at the leader, which may be this node.
+func (r *Replica) send(ctx context.Context, leader kv.LeaderInfo, c command, w *kv.Trace) (fsm.Result, error) {
+	w.By = leader.ID
+	if r.leads(leader) {
+		return decided(r.propose(ctx, c, w))
+	}
+	return decided(r.forward(ctx, leader, c, w))
+}
+
+// decided returns a rejection by the state machine as an error too.
+func decided(res fsm.Result, err error) (fsm.Result, error) {
+	if err == nil && res.Err != nil {
+		return res, res.Err
+	}
 	return res, err
 }
 

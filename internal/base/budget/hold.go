@@ -25,17 +25,6 @@ func (b *Budget) Hold(token string) Hold {
 	return Hold{b: b, small: Grant{Account: b.small, Token: token}, big: Grant{Account: b.values, Token: token}}
 }
 
-type holdKey struct{}
-
-// With returns a context whose reads are admitted by h.
-func With(ctx context.Context, h *Hold) context.Context { return context.WithValue(ctx, holdKey{}, h) }
-
-// From returns the hold of ctx, or nil.
-func From(ctx context.Context) *Hold {
-	h, _ := ctx.Value(holdKey{}).(*Hold)
-	return h
-}
-
 // Within makes Keep, Next and Resize wait for memory before they fail. They give up shortly before the deadline of ctx.
 func (h *Hold) Within(ctx context.Context) { h.within = ctx }
 

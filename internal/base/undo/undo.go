@@ -4,6 +4,8 @@ package undo
 
 import (
 	"context"
+	"errors"
+	"iter"
 
 	"github.com/settkv/sett/kv"
 )
@@ -17,6 +19,25 @@ type Plan struct {
 	// complete, for its earlier attempts too. The replica sets both.
 	Pin   func(ctx context.Context) error
 	Unpin func(ctx context.Context)
+}
+
+var errStopped = errors.New("the loop over the steps has ended")
+
+// Steps is Each as an iterator. An error is the last thing that it yields, with a nil step.
+func (p *Plan) Steps(ctx context.Context) iter.Seq2[*Step, error] {
+	return func(yield func(*Step, error) bool) {
+		more := true
+		err := p.Each(ctx, func(s *Step) error {
+			more = more && yield(s, nil)
+			if !more {
+				return errStopped
+			}
+			return nil
+		})
+		if err != nil && more {
+			yield(nil, err)
+		}
+	}
 }
 
 // Step is the part of a plan for one key. It is valid until visit returns.

@@ -68,6 +68,9 @@ func (c *Chain) WithSetup(ctx context.Context, tee io.Writer, use func(kv.Backup
 	return c.setup, err
 }
 
+// node.RestoreOffline restores users and settings only from files of this type.
+var _ manifest.SetupFiles = setupBackup{}
+
 type setupBackup struct {
 	kv.BackupFiles
 	chain *Chain

@@ -15,6 +15,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 
+	"github.com/settkv/sett/internal/base/backend"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/internal/front/httprules"
@@ -27,7 +28,7 @@ const acceptPause = 100 * time.Millisecond
 
 // Store describes the cluster and this node.
 type Store interface {
-	gate.Store
+	backend.Store
 	Cluster(ctx context.Context) kv.ClusterInfo
 	Leader() (l kv.LeaderInfo, ok bool)
 	Live() error

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/settkv/sett/internal/base/backend"
 	"github.com/settkv/sett/internal/front/etcdapi"
 	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/kv"
@@ -50,7 +51,7 @@ func serveSwitched(t *testing.T, secure *tls.Config) (store *switchedStore, addr
 	r := startNode(t).Replica()
 	store = &switchedStore{Store: r, checked: make(chan struct{})}
 	log := slog.New(slog.DiscardHandler)
-	login := func(ctx context.Context, token string) (gate.Backend, error) { return r.Session(ctx, token) }
+	login := func(ctx context.Context, token string) (backend.Session, error) { return r.Session(ctx, token) }
 	s := etcdapi.New(etcdapi.Config{
 		Store: store, Gate: gate.New(gate.Config{Store: store, Login: login, Logger: log}),
 		TLS: secure, Metrics: prometheus.NewRegistry(), Logger: log,

@@ -10,34 +10,11 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// userBackend has the operations on users. Like extendedBackend, it can't be part of Backend.
-type userBackend interface {
-	AccessState(ctx context.Context, w *kv.Trace) (kv.AccessState, error)
-	OwnAccess(ctx context.Context, w *kv.Trace) ([]kv.Policy, []kv.Token, error)
-	HashPassword(ctx context.Context, password string) (string, error)
-	UserMay(ctx context.Context, p kv.Permission) error
-}
-
-// userStore is a Store at which users can log in.
-type userStore interface {
-	Login(ctx context.Context, from, name, password string) (token string, err error)
-	AuthStatus(ctx context.Context) (enabled bool, revision uint64, err error)
-}
-
-func errNoUsers() error { return kv.Errorf(kv.CodeNotFound, "this server has no users") }
-
-func (c *Call) users() (b userBackend, unsupported error) {
-	if b, ok := c.backend.(userBackend); ok {
-		return b, nil
-	}
-	return nil, errNoUsers()
-}
-
 // Login exchanges a user's password for a token. The call is an open one.
 func (c *Call) Login(ctx context.Context, name, password string) (token string, err error) {
 	c.record.target = name
-	err = c.withoutToken(ctx, func(ctx context.Context, store userStore) error {
-		token, err = store.Login(ctx, addressOf(c.Remote), name, password)
+	err = c.withoutToken(ctx, func(ctx context.Context) error {
+		token, err = c.g.cfg.Store.Login(ctx, addressOf(c.Remote), name, password)
 		return err
 	})
 	return token, err
@@ -45,19 +22,15 @@ func (c *Call) Login(ctx context.Context, name, password string) (token string, 
 
 // AuthStatus reports whether requests need a token, and the revision of the kv.AccessState. The call is an open one.
 func (c *Call) AuthStatus(ctx context.Context) (enabled bool, revision uint64, err error) {
-	err = c.withoutToken(ctx, func(ctx context.Context, store userStore) error {
-		enabled, revision, err = store.AuthStatus(ctx)
+	err = c.withoutToken(ctx, func(ctx context.Context) error {
+		enabled, revision, err = c.g.cfg.Store.AuthStatus(ctx)
 		return err
 	})
 	return enabled, revision, err
 }
 
 // withoutToken runs f, which may wait. An open call has no slot, so it counts among those of awaitLogin.
-func (c *Call) withoutToken(ctx context.Context, f func(context.Context, userStore) error) error {
-	store, ok := c.g.cfg.Store.(userStore)
-	if !ok {
-		return c.settle(errNoUsers())
-	}
+func (c *Call) withoutToken(ctx context.Context, f func(context.Context) error) error {
 	select {
 	case c.g.logins <- struct{}{}:
 		defer func() { <-c.g.logins }()
@@ -66,24 +39,17 @@ func (c *Call) withoutToken(ctx context.Context, f func(context.Context, userSto
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout) // the client's deadline may be far away
 	defer cancel()
-	return c.settle(f(ctx, store))
+	return c.settle(f(ctx))
 }
 
 // UserMay returns an error if the caller is a user who lacks a permission on the cluster.
 func (s Session) UserMay(ctx context.Context, p kv.Permission) error {
-	b, err := s.c.users()
-	if err == nil {
-		err = b.UserMay(s.c.bound(ctx), p)
-	}
-	return s.c.settle(err)
+	return s.c.settle(s.c.backend.UserMay(s.c.bound(ctx), p))
 }
 
 // HashPassword returns the hash of a password, for the change that follows.
 func (s Session) HashPassword(ctx context.Context, password string) (hash string, err error) {
-	b, err := s.c.users()
-	if err == nil {
-		hash, err = b.HashPassword(s.c.bound(ctx), password)
-	}
+	hash, err = s.c.backend.HashPassword(s.c.bound(ctx), password)
 	return hash, s.c.settle(err)
 }
 
@@ -99,18 +65,16 @@ func (s Session) Access(ctx context.Context) (policies []kv.Policy, tokens []kv.
 
 // AccessState is Access with the hashes of the passwords.
 func (s Session) AccessState(ctx context.Context) (kv.AccessState, error) {
-	b, unsupported := s.c.users()
-	return run(s.read, "", unsupported, func() (kv.AccessState, error) {
+	return run(s.read, "", nil, func() (kv.AccessState, error) {
 		s.c.Audited = true
-		return b.AccessState(s.c.bound(ctx), &s.c.Trace)
+		return s.c.backend.AccessState(s.c.bound(ctx), &s.c.Trace)
 	})
 }
 
 // OwnAccess returns the caller's token and its policies. It needs no permission.
 func (s Session) OwnAccess(ctx context.Context) (policies []kv.Policy, tokens []kv.Token, err error) {
-	b, unsupported := s.c.users()
-	err = s.read("", unsupported, func() error {
-		policies, tokens, err = b.OwnAccess(s.c.bound(ctx), &s.c.Trace)
+	err = s.read("", nil, func() error {
+		policies, tokens, err = s.c.backend.OwnAccess(s.c.bound(ctx), &s.c.Trace)
 		return err
 	})
 	return policies, tokens, err
@@ -140,4 +104,9 @@ func (g *Gate) describeChange(c kv.AccessChange) slog.Attr {
 		return slog.String("range", strings.Join(words, " "))
 	}
 	return slog.Attr{}
+}
+
+// Identity describes the caller.
+func (s Session) Identity(ctx context.Context) (kv.Identity, error) {
+	return run(s.read, "", nil, func() (kv.Identity, error) { return s.c.backend.Identity(s.c.bound(ctx)) })
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"time"
 
 	"github.com/settkv/sett/kv"
 )
@@ -32,19 +31,13 @@ func (s Session) Status() kv.Status {
 	return st
 }
 
-// collector is a Store that can ask the other nodes for their status.
-type collector interface {
-	Health(ctx context.Context) kv.ClusterHealth
-}
-
 // Health collects the status of all members. It returns nil if the Store can't do that. As in Status, only callers with the
 // permission debug see the hashes of the digests, and the activity.
 func (s Session) Health(ctx context.Context) *kv.ClusterHealth {
-	store, ok := s.c.g.cfg.Store.(collector)
-	if !ok {
+	h := s.c.g.cfg.Store.Health(ctx)
+	if !h.Quorum && h.Reason == "" && h.Nodes == nil {
 		return nil
 	}
-	h := store.Health(ctx)
 	if s.c.backend.May(expired, kv.PermissionDebug) != nil {
 		for i, n := range h.Nodes {
 			h.Nodes[i].Activity = nil
@@ -77,35 +70,6 @@ func (s Session) Maintain(ctx context.Context, p kv.Permission) error {
 // Snapshot makes this node take a Raft snapshot.
 func (s Session) Snapshot(ctx context.Context) (index uint64, err error) {
 	return run(s.write, "", nil, func() (uint64, error) { return s.c.backend.Snapshot(s.c.bound(ctx)) })
-}
-
-// Compact removes the history below rev that no pin holds.
-func (s Session) Compact(ctx context.Context, rev kv.Revision) (kv.Compaction, error) {
-	invalid := require(rev > 0, "a compaction needs a revision: the oldest one to keep")
-	return run(s.write, fmt.Sprint(rev), invalid, func() (kv.Compaction, error) { return s.c.backend.Compact(s.c.bound(ctx), rev, &s.c.Trace) })
-}
-
-// Pin holds the history from rev on for ttl.
-func (s Session) Pin(ctx context.Context, rev kv.Revision, ttl time.Duration, once kv.Idempotency) (kv.Pin, error) {
-	invalid := cmp.Or(require(rev > 0, "a pin needs a revision: the oldest one to keep"), require(ttl >= kv.MinTTL && ttl <= kv.MaxPinTTL,
-		fmt.Sprintf("a pin needs a ttl of %s to %s, not %s", kv.MinTTL, kv.FormatDuration(kv.MaxPinTTL), kv.FormatDuration(ttl))))
-	return run(s.write, fmt.Sprint(rev), cmp.Or(invalid, CheckIdempotencyKey(once.Key)), func() (p kv.Pin, err error) {
-		p, s.c.Replayed, err = s.c.backend.Pin(s.c.bound(ctx), rev, ttl, once, &s.c.Trace)
-		return p, err
-	})
-}
-
-// Unpin ends a pin.
-func (s Session) Unpin(ctx context.Context, id string, once kv.Idempotency) error {
-	return s.write(id, CheckIdempotencyKey(once.Key), func() (err error) {
-		s.c.Replayed, err = s.c.backend.Unpin(s.c.bound(ctx), id, once, &s.c.Trace)
-		return err
-	})
-}
-
-// Pins returns the pins.
-func (s Session) Pins(ctx context.Context, o kv.ReadOptions) ([]kv.Pin, error) {
-	return run(s.read, "", nil, func() ([]kv.Pin, error) { return s.c.backend.Pins(s.c.bound(ctx), o, &s.c.Trace) })
 }
 
 // SetSettings changes cluster settings.

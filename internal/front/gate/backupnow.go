@@ -10,10 +10,9 @@ import (
 // the client waits.
 func (s Session) BackupNow(ctx context.Context) (kv.SavedBackup, error) {
 	c := s.c
-	b, unsupported := c.extended()
-	return run(s.write, "", unsupported, func() (kv.SavedBackup, error) {
+	return run(s.write, "", nil, func() (kv.SavedBackup, error) {
 		begin, _ := c.bound(ctx).Deadline()
-		saved, err := b.BackupNow(c.ctx, begin, &c.Trace)
+		saved, err := c.backend.BackupNow(c.attach(c.ctx), begin, &c.Trace)
 		c.Revision = saved.Revision
 		return saved, err
 	})

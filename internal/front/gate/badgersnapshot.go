@@ -5,7 +5,6 @@ import (
 	"context"
 	"io"
 
-	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/internal/storage/badgerfile"
 	"github.com/settkv/sett/kv"
 )
@@ -28,7 +27,7 @@ func (s Session) BadgerSnapshot(ctx context.Context, o kv.ReadOptions) (*BadgerS
 	defer measured.Close()
 	// The second backup begins now, while the first holds the history of their revision.
 	same := kv.BackupQuery{ReadOptions: kv.ReadOptions{Revision: c.Revision, Consistency: kv.Stale}}
-	data, err := c.backend.Backup(budget.With(c.bound(ctx), &c.Hold), same, &kv.Trace{})
+	data, err := c.backend.Backup(c.bound(ctx), same, &kv.Trace{})
 	if err != nil {
 		return nil, c.settle(err)
 	}

@@ -6,9 +6,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/settkv/sett/internal/base/author"
+	"github.com/settkv/sett/internal/base/backend"
 	"github.com/settkv/sett/internal/base/budget"
-	"github.com/settkv/sett/internal/base/staged"
 	"github.com/settkv/sett/kv"
 )
 
@@ -75,17 +74,16 @@ type Call struct {
 
 	g       *Gate
 	ctx     context.Context // ends when the client is gone
-	backend Backend         // nil without a valid token
+	backend backend.Session // nil without a valid token
 	names   []string        // of the clients whose limits the call counts for
 	slot    budget.Grant    // among the calls in flight
 	memory  budget.Grant    // of the request
 	cleanup []func()
 	in, out flow
 	record  record
-	span    Span       // nil unless the call is traced
-	carries bool       // see Carry
-	staged  staged.Txn // from Stage until Txn
-	author  author.Author
+	span    Span         // nil unless the call is traced
+	carries bool         // see Carry
+	about   backend.Call // what the backend learns about the call
 }
 
 // Begin begins a call. ctx ends when the client is gone; it has no timeout. The caller must call End.
@@ -96,6 +94,10 @@ func (g *Gate) Begin(ctx context.Context, r Request) *Call {
 // BeginIn is Begin in the memory of c, which must be new or have ended. It returns c.
 func (g *Gate) BeginIn(ctx context.Context, c *Call, r Request) *Call {
 	*c = Call{Request: r, Start: time.Now(), Timeout: DefaultTimeout, g: g, ctx: ctx, memory: budget.Grant{Account: g.Budget.Requests}}
+	c.about.Author.Name, c.about.Hold = Host(r.Remote), &c.Hold
+	if r.Within != nil && r.Within.carries {
+		c.about.Arrived = r.Within.about.Arrived
+	}
 	c.startSpan()
 	return c
 }
@@ -200,12 +202,6 @@ func (c *Call) awaitLogin(ctx context.Context) error {
 	default:
 		return budget.Overloaded()
 	}
-}
-
-// writing returns a context for the call's writes. The backend records the client's address as their author, unless it has a token.
-func (c *Call) writing(ctx context.Context) context.Context {
-	c.author.Name = Host(c.Remote)
-	return author.With(ctx, &c.author)
 }
 
 // Authenticated reports whether the caller had a valid token at the login, or needed none.

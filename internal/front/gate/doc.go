@@ -10,10 +10,10 @@
 //
 // History, Backup and Restore count no bytes for the limits, so only a front end that is Metered may offer them.
 //
-// Permissions are decided by the Backend, which also holds them against tokens that end during a call.
+// Permissions are decided by the backend, which also holds them against tokens that end during a call.
 //
 // Invariants:
-//   - Invariant (no blind repetition): a Session calls its Backend once for each operation, or once for each part of a bulk
-//     load or a paged delete. Only the Backend retries.
+//   - Invariant (no blind repetition): a Session calls its backend once for each operation, or once for each part of
+//     a bulk load or a paged delete. Only the backend retries.
 //   - Invariant (honest outcome): a failed write is reported as not applied only if its error says so or its code implies it.
 package gate

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/internal/front/etcdauth"
 	"github.com/settkv/sett/internal/front/etcdfile"
 	"github.com/settkv/sett/kv"
@@ -20,11 +19,6 @@ const (
 	// etcdSnapshotStall is how long a client may take no data before it loses its snapshot.
 	etcdSnapshotStall = 2 * time.Minute
 )
-
-// wholeBackend is the part of a node's backend that EtcdSnapshot needs.
-type wholeBackend interface {
-	WholeBackup(ctx context.Context, w *kv.Trace) (kv.Backup, kv.AccessState, error)
-}
 
 // EtcdSnapshot is a snapshot in etcd's format. It is valid until its call ends.
 type EtcdSnapshot struct {
@@ -39,7 +33,7 @@ func (s Session) EtcdSnapshot(ctx context.Context) (*EtcdSnapshot, error) {
 	c, snap := s.c, &EtcdSnapshot{c: s.c}
 	err := s.read("", nil, func() error {
 		c.Audited = true
-		return snap.build(budget.With(c.bound(ctx), &c.Hold))
+		return snap.build(c.bound(ctx))
 	})
 	if err != nil {
 		return nil, err
@@ -53,8 +47,7 @@ func (s Session) EtcdSnapshot(ctx context.Context) (*EtcdSnapshot, error) {
 
 func (e *EtcdSnapshot) build(ctx context.Context) error {
 	c, g := e.c, e.c.g
-	backend, ok := c.backend.(wholeBackend)
-	if !ok || g.Scratch.Available == nil {
+	if g.Scratch.Available == nil {
 		return kv.Errorf(kv.CodeNotFound, "this server does not support the operation")
 	}
 	if err := c.backend.May(ctx, kv.PermissionSnapshots); err != nil { // before the call takes a turn
@@ -67,7 +60,7 @@ func (e *EtcdSnapshot) build(ctx context.Context) error {
 	}
 	leave := sync.OnceFunc(func() { <-g.etcdSnapshots })
 	c.cleanup = append(c.cleanup, leave)
-	data, access, err := backend.WholeBackup(ctx, &c.Trace)
+	data, access, err := c.backend.WholeBackup(ctx, &c.Trace)
 	if err != nil {
 		return err
 	}

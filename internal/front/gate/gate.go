@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/settkv/sett/internal/base/backend"
 	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/internal/base/seldom"
-	"github.com/settkv/sett/internal/base/staged"
 	"github.com/settkv/sett/internal/front/etcdfile"
 	"github.com/settkv/sett/internal/front/listener"
 	"github.com/settkv/sett/internal/front/top"
@@ -40,14 +40,12 @@ const (
 
 // Config configures a Gate. Store and Login are required.
 type Config struct {
-	Store Store
+	Store backend.Store
 	// Login returns the backend for the bearer of a token, which may be empty.
-	Login func(ctx context.Context, token string) (Backend, error)
+	Login func(ctx context.Context, token string) (backend.Session, error)
 	// LoginByName returns the backend for the token with a name. It is required if a front end sets Request.Certificate.
-	LoginByName func(ctx context.Context, name string) (Backend, error)
-	// Stage, if not nil, admits a transaction for a backend, or returns nil if that needs Backend.Txn. ctx has ended, so nothing waits.
-	Stage  func(ctx context.Context, b Backend, t kv.Txn, w *kv.Trace) staged.Txn
-	Limits Limits
+	LoginByName func(ctx context.Context, name string) (backend.Session, error)
+	Limits      Limits
 	// TrustedProxies are the networks whose word about a client's address counts.
 	TrustedProxies []netip.Prefix
 	// MaxInflightBytes bounds the number of calls in flight, and the default Budget. Default 64 MiB.
@@ -123,6 +121,9 @@ func New(cfg Config) *Gate {
 	g.stalls.need = g.need
 	return g
 }
+
+// Store returns the store behind the gate.
+func (g *Gate) Store() backend.Store { return g.cfg.Store }
 
 // MemoryBytes returns the memory of the node, or 0 if it is unknown.
 func (g *Gate) MemoryBytes() int64 { return g.cfg.MemoryBytes }

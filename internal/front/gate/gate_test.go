@@ -16,6 +16,7 @@ import (
 
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/httpapi"
+	"github.com/settkv/sett/internal/base/backend"
 	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/front/gate"
@@ -56,7 +57,9 @@ type rig struct {
 
 func newRig(t *testing.T, n *node.Node, cfg gate.Config) rig {
 	cfg.Store = n.Replica()
-	cfg.Login = func(ctx context.Context, token string) (gate.Backend, error) { return n.Replica().Session(ctx, token) }
+	cfg.Login = func(ctx context.Context, token string) (backend.Session, error) {
+		return n.Replica().Session(ctx, token)
+	}
 	g := gate.New(cfg)
 	return rig{g, t, httpapi.New(httpapi.Config{ID: "n1", Store: n.Replica(), Gate: g})}
 }

@@ -12,10 +12,10 @@ import (
 // Grant creates a lease. With the id 0 the cluster chooses one.
 func (s Session) Grant(ctx context.Context, id kv.LeaseID, ttl time.Duration, once kv.Idempotency) (l kv.Lease, err error) {
 	c := s.c
-	b, unsupported := c.extended()
-	err = s.write(id.String(), cmp.Or(kv.CheckLeaseTTL(ttl), CheckIdempotencyKey(once.Key), unsupported), func() error {
+	err = s.write(id.String(), cmp.Or(kv.CheckLeaseTTL(ttl), CheckIdempotencyKey(once.Key)), func() error {
 		c.note(top.Use{Writes: 1})
-		if l, c.Revision, c.Replayed, err = b.Grant(c.bound(ctx), id, ttl, once, &c.Trace); err == nil {
+		l, c.Revision, c.Replayed, err = c.backend.Grant(c.bound(ctx), id, ttl, once, &c.Trace)
+		if err == nil {
 			c.record.target = l.ID.String()
 		}
 		return err
@@ -26,10 +26,9 @@ func (s Session) Grant(ctx context.Context, id kv.LeaseID, ttl time.Duration, on
 // Renew gives a lease its full time again. It is audited only if it is rejected.
 func (s Session) Renew(ctx context.Context, id kv.LeaseID) (l kv.Lease, err error) {
 	c := s.c
-	b, unsupported := c.extended()
-	err = s.do(false, id.String(), unsupported, func() error {
+	err = s.do(false, id.String(), nil, func() error {
 		c.note(top.Use{Writes: 1})
-		l, c.Revision, err = b.Renew(c.bound(ctx), id, &c.Trace)
+		l, c.Revision, err = c.backend.Renew(c.bound(ctx), id, &c.Trace)
 		return err
 	})
 	return l, err
@@ -38,10 +37,9 @@ func (s Session) Renew(ctx context.Context, id kv.LeaseID) (l kv.Lease, err erro
 // Revoke ends a lease and deletes its keys.
 func (s Session) Revoke(ctx context.Context, id kv.LeaseID, once kv.Idempotency) error {
 	c := s.c
-	b, unsupported := c.extended()
-	return s.write(id.String(), cmp.Or(CheckIdempotencyKey(once.Key), unsupported), func() (err error) {
+	return s.write(id.String(), CheckIdempotencyKey(once.Key), func() (err error) {
 		c.note(top.Use{Writes: 1})
-		c.Revision, c.Replayed, err = b.Revoke(c.writing(c.bound(ctx)), id, once, &c.Trace)
+		c.Revision, c.Replayed, err = c.backend.Revoke(c.bound(ctx), id, once, &c.Trace)
 		return err
 	})
 }
@@ -49,9 +47,8 @@ func (s Session) Revoke(ctx context.Context, id kv.LeaseID, once kv.Idempotency)
 // Lease describes a lease, with its keys if keys is set.
 func (s Session) Lease(ctx context.Context, id kv.LeaseID, keys bool) (l kv.Lease, err error) {
 	c := s.c
-	b, unsupported := c.extended()
-	err = s.do(false, id.String(), unsupported, func() error {
-		l, c.Revision, err = b.Lease(c.bound(ctx), id, keys, c.admitResponseMemory, &c.Trace)
+	err = s.do(false, id.String(), nil, func() error {
+		l, c.Revision, err = c.backend.Lease(c.bound(ctx), id, keys, c.admitResponseMemory, &c.Trace)
 		return err
 	})
 	return l, err
@@ -61,9 +58,8 @@ func (s Session) Lease(ctx context.Context, id kv.LeaseID, keys bool) (l kv.Leas
 // their spelling.
 func (s Session) Leases(ctx context.Context, after kv.LeaseID, limit int) (list []kv.Lease, more bool, err error) {
 	c := s.c
-	b, unsupported := c.extended()
-	err = s.do(false, after.String(), cmp.Or(checkLimit(limit), unsupported), func() error {
-		list, more, c.Revision, err = b.Leases(c.bound(ctx), after, limit, &c.Trace)
+	err = s.do(false, after.String(), checkLimit(limit), func() error {
+		list, more, c.Revision, err = c.backend.Leases(c.bound(ctx), after, limit, &c.Trace)
 		return err
 	})
 	return list, more, err

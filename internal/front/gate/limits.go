@@ -166,8 +166,9 @@ func errLimit(name, what string, wait time.Duration) *kv.Error {
 
 // Carry turns an admitted call into the envelope of other calls. Each of those counts for the limits by itself, so Carry gives
 // back the envelope's request, and n of its bytes that they will count again.
+// All of the calls must have arrived completely.
 func (c *Call) Carry(n int) {
-	c.carries = true
+	c.carries, c.about.Arrived = true, time.Now()
 	if l := c.g.cfg.Limits; l.Requests > 0 || l.Bytes > 0 {
 		c.g.clients.each(c.names, func(u *client, now time.Time) {
 			u.requests.take(now, -1)

@@ -46,7 +46,7 @@ func (s Session) part(ctx context.Context, ops []kv.Op, once kv.Idempotency) (re
 	if err := s.admitTxnMemory(ctx, t); err != nil {
 		return res, err
 	}
-	res, err = c.backend.Txn(c.writing(ctx), t, &c.Trace)
+	res, err = c.backend.Begin(&c.about, t, &c.Trace).Result(c.attach(ctx))
 	c.noteTxn(&t, &res, err != nil)
 	if once.Key == "" && errors.Is(err, kv.ErrOutcomeUnknown) { // the backend advises a retry with a key that the client doesn't know
 		return res, kv.Unknown(err, "the last batch may have been applied: the leader's response was lost")

@@ -36,11 +36,7 @@ func (s Session) Restore(file io.Reader, exact bool) (res kv.Restored, err error
 func (c *Call) restore(file io.Reader, exact bool) (res kv.Restored, err error) {
 	restore := c.backend.Restore
 	if exact {
-		b, unsupported := c.extended()
-		if unsupported != nil {
-			return res, unsupported
-		}
-		restore = b.RestoreExactly
+		restore = c.backend.RestoreExactly
 	}
 	if err := c.Grow(restoreBytes); err != nil {
 		return res, err
@@ -55,7 +51,7 @@ func (c *Call) restore(file io.Reader, exact bool) (res kv.Restored, err error) 
 	if meter.BackupFiles, err = backup.NewReader(meter); err != nil {
 		return res, err
 	}
-	return restore(c.writing(c.ctx), meter, &c.Trace)
+	return restore(c.attach(c.ctx), meter, &c.Trace)
 }
 
 // upload reads a file until the gate drains.

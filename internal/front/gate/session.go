@@ -4,32 +4,38 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"time"
 
-	"github.com/settkv/sett/internal/base/budget"
-	"github.com/settkv/sett/internal/base/staged"
+	"github.com/settkv/sett/internal/base/backend"
 	"github.com/settkv/sett/internal/front/top"
 	"github.com/settkv/sett/kv"
 )
 
-// Session executes the operations of an admitted call. Its methods are those of Backend, with the rules, the limits and the
-// audit record added. They set the call's Revision, Replayed and Trace, and their errors are those of Call.Explain.
+// Session executes the operations of an admitted call. Its methods are those of backend.Session, with the rules, the
+// limits and the audit record added. They set the call's Revision, Replayed and Trace, and their errors are those of
+// Call.Explain.
 type Session struct{ c *Call }
 
-// do begins a new record, after it has written that of an earlier operation. Then it calls f unless the arguments are invalid.
-func (s Session) do(write bool, target string, invalid error, f func() error) error {
-	c := s.c
+// beginOperation begins a new audit record, after it has written the record of an earlier operation.
+func (c *Call) beginOperation(write bool, target string) {
 	if c.record.begun {
 		c.audit()
 		c.noteSent(0, true)
 		c.record, c.Revision = record{}, 0
 	}
-	c.Write, c.record.begun, c.record.target = write, true, target
+	c.Write = write
+	c.record.begun, c.record.target = true, target
+}
+
+// do begins an operation, and calls f unless the arguments are invalid.
+func (s Session) do(write bool, target string, invalid error, f func() error) error {
+	s.c.beginOperation(write, target)
 	if invalid != nil {
-		return c.settle(invalid)
+		return s.c.settle(invalid)
 	}
-	return c.settle(f())
+	return s.c.settle(f())
 }
 
 func (s Session) write(target string, invalid error, f func() error) error {
@@ -43,14 +49,18 @@ func (s Session) read(key string, invalid error, f func() error) error {
 	return err
 }
 
-// bound gives ctx the call's Timeout unless it has a deadline. Otherwise a client could hold its slot for ever.
+// attach returns a context that describes the call to the backend.
+func (c *Call) attach(ctx context.Context) context.Context { return backend.With(ctx, &c.about) }
+
+// bound is like attach, and gives ctx the call's Timeout unless ctx has a deadline. Otherwise a client could hold its
+// slot for ever.
 func (c *Call) bound(ctx context.Context) context.Context {
-	if _, ok := ctx.Deadline(); ok {
-		return ctx
+	if _, ok := ctx.Deadline(); !ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, c.Timeout)
+		c.cleanup = append(c.cleanup, cancel)
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
-	c.cleanup = append(c.cleanup, cancel)
-	return ctx
+	return c.attach(ctx)
 }
 
 // Get reads one key.
@@ -84,40 +94,6 @@ func (s Session) View(ctx context.Context, t kv.Txn, o kv.ReadOptions) (res kv.T
 		return err
 	})
 	return res, err
-}
-
-// Txn executes a transaction as a write; read-only ones belong to View. It rounds the TTLs in t up to whole milliseconds.
-func (s Session) Txn(ctx context.Context, t kv.Txn) (res kv.TxnResult, err error) {
-	c := s.c
-	t.Patient = false // only parts may wait, and exceed max_request_bytes
-	err = s.write("", CheckIdempotencyKey(t.Once.Key), func() error {
-		if c.staged != nil {
-			res, err = c.staged.Result(c.bound(ctx))
-			c.staged = nil
-		} else if err = s.admitTxnMemory(ctx, t); err == nil {
-			res, err = c.backend.Txn(budget.With(c.writing(c.bound(ctx)), &c.Hold), t, &c.Trace)
-		} else {
-			return err
-		}
-		c.Revision, c.Replayed = res.Revision, res.Replayed
-		if err == nil && c.record.listed {
-			c.ListOps(executed(&t, &res))
-		}
-		s.chargeResult(&res)
-		c.noteTxn(&t, &res, err != nil)
-		return err
-	})
-	return res, err
-}
-
-// Stage does the part of Txn that comes before the proposal, for a Metered call. It returns nil, and has no effect, if that would wait or
-// fail. The caller must propose a result that is not nil, and must then call Txn with the same t in either case.
-func (s Session) Stage(t kv.Txn) staged.Txn {
-	c := s.c
-	if t.Patient = false; c.Metered && c.g.cfg.Stage != nil && CheckIdempotencyKey(t.Once.Key) == nil && s.admitTxnMemory(expired, t) == nil {
-		c.staged = c.g.cfg.Stage(c.writing(expired), c.backend, t, &c.Trace)
-	}
-	return c.staged
 }
 
 // admitTxnMemory checks t against the rules. Unless the front end has done so, it names t in the audit record and
@@ -198,4 +174,8 @@ func require(ok bool, rule string) error {
 		return nil
 	}
 	return kv.Errorf(kv.CodeInvalidArgument, "%s", rule)
+}
+
+func checkLimit(limit int) error {
+	return require(limit >= 1 && limit <= kv.MaxRangeLimit, fmt.Sprintf("the limit is 1 to %d", kv.MaxRangeLimit))
 }

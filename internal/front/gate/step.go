@@ -3,7 +3,6 @@ package gate
 import (
 	"context"
 
-	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/kv"
 )
 
@@ -55,7 +54,7 @@ func (s Session) Follow(ctx context.Context, q kv.Watch, f func(kv.Watcher) erro
 		c.flowUntil(ctx, &c.out)
 		start, cancel := context.WithTimeout(ctx, c.Timeout)
 		defer cancel()
-		w, err = c.backend.Watch(budget.With(start, &c.Hold), q)
+		w, err = c.backend.Watch(c.attach(start), q)
 		return err
 	})
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"math"
 
+	"github.com/settkv/sett/internal/base/backend"
 	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/kv"
 )
@@ -21,7 +22,8 @@ func (s Session) Scan(ctx context.Context, q kv.Scan, o kv.ReadOptions) (sc kv.S
 	c := s.c
 	err = s.read(q.Range.Start, q.Range.Check(), func() error {
 		c.noteRange(q.Range)
-		if sc, err = c.backend.Scan(budget.With(c.bound(ctx), &c.Hold), q, o, &c.Trace); err == nil {
+		sc, err = c.backend.Scan(c.bound(ctx), q, o, &c.Trace)
+		if err == nil {
 			c.Revision = sc.Revision()
 		}
 		return err
@@ -65,10 +67,10 @@ func (s Session) List(ctx context.Context, q kv.Scan, o kv.ReadOptions, stream b
 	if !q.Range.Empty() {
 		invalid = q.Range.Check()
 	}
-	b, unsupported := c.extended()
-	err = s.read(q.Range.Start, cmp.Or(invalid, unsupported), func() error {
+	err = s.read(q.Range.Start, invalid, func() error {
 		c.noteRange(q.Range)
-		if l, err = b.List(budget.With(c.bound(ctx), &c.Hold), q, o, &c.Trace); err != nil {
+		l, err = c.backend.List(c.bound(ctx), q, o, &c.Trace)
+		if err != nil {
 			return err
 		}
 		c.Revision = l.Revision()
@@ -134,7 +136,9 @@ func (m *meteredScanner) Err() error { return cmp.Or(m.err, m.Scanner.Err()) }
 // Peek returns the name of the first result of q at the revision of the last Scan, or nil. That scanner keeps its value.
 func (s Session) Peek(ctx context.Context, q kv.Scan, o kv.ReadOptions) (*kv.ScanEntry, error) {
 	q.KeysOnly, o.Revision = true, s.c.Revision
-	sc, err := s.c.backend.Scan(s.c.bound(ctx), q, o, &kv.Trace{})
+	unheld := s.c.about
+	unheld.Hold = nil // a second scanner would drop the value of the first from the hold
+	sc, err := s.c.backend.Scan(backend.With(s.c.bound(ctx), &unheld), q, o, &kv.Trace{})
 	if err != nil {
 		return nil, s.c.settle(err)
 	}
@@ -151,7 +155,8 @@ func (s Session) Backup(ctx context.Context, q kv.BackupQuery) (b kv.Backup, err
 	c := s.c
 	err = s.read("", nil, func() error {
 		c.Audited = true
-		if b, err = c.backend.Backup(budget.With(c.bound(ctx), &c.Hold), q, &c.Trace); err != nil {
+		b, err = c.backend.Backup(c.bound(ctx), q, &c.Trace)
+		if err != nil {
 			return err
 		}
 		return c.streamFrom(b, backupBytes)
@@ -178,7 +183,8 @@ func (s Session) Watch(ctx context.Context, q kv.Watch) (w kv.Watcher, life cont
 			defer cancel()
 		}
 		c.noteRange(q.Range)
-		if w, err = c.backend.Watch(budget.With(ctx, &c.Hold), q); err == nil {
+		w, err = c.openWatch(c.attach(ctx), q)
+		if err == nil {
 			c.Revision, life = w.Revision(), c.ctx
 			if q.Stream == 0 {
 				life = c.stream(&c.out)
@@ -188,12 +194,23 @@ func (s Session) Watch(ctx context.Context, q kv.Watch) (w kv.Watcher, life cont
 		}
 		return err
 	})
-	if err != nil || c.Metered {
-		return w, life, err
-	}
-	d, _ := w.(Dozer)
-	return meteredWatcher{w, d, c}, life, nil
+	return w, life, err
 }
+
+// openWatch returns the backend's watcher. For a call that is not Metered, the result is a Dozer.
+func (c *Call) openWatch(ctx context.Context, q kv.Watch) (kv.Watcher, error) {
+	if c.Metered {
+		return c.backend.Watch(ctx, q)
+	}
+	d, err := c.backend.WatchDozing(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	return meteredWatcher{d, c}, nil
+}
+
+// Dozer is a watcher that can wait without a goroutine.
+type Dozer = backend.Dozer
 
 // countAsWatch makes the call count as a watch, instead of a call in flight, until it ends. Unless it is light,
 // it counts as a feed too.
@@ -219,15 +236,13 @@ func (c *Call) countAsWatch(light bool) error {
 }
 
 // meteredWatcher counts the bytes of each batch if the front end does not count them itself.
-// It has a Dozer if the backend is a node.
 type meteredWatcher struct {
-	kv.Watcher
 	Dozer
 	c *Call
 }
 
 func (m meteredWatcher) Next(ctx context.Context) (kv.WatchBatch, error) {
-	b, err := m.Watcher.Next(ctx)
+	b, err := m.Dozer.Next(ctx)
 	if err != nil {
 		return b, cmp.Or(m.c.g.Stopping(), err)
 	}
@@ -236,15 +251,4 @@ func (m meteredWatcher) Next(ctx context.Context) (kv.WatchBatch, error) {
 		n += sizeOf(&e.Item) + sizeOf(e.Previous)
 	}
 	return b, m.c.Sending(n)
-}
-
-// Dozer is a kv.Watcher that can wait without a goroutine, whose stack takes more memory than all the rest of a watch.
-type Dozer interface {
-	kv.Positioner
-	// Doze reports whether Next would only wait. If so, resume is called once when that may no longer hold; it must not
-	// block. Until then the watcher counts as one whose Next waits. Whoever ends ctx must then call Rouse. After the
-	// first call of Doze, Next returns the zero batch instead of waiting for a change.
-	Doze(ctx context.Context, resume func()) bool
-	// Rouse resumes the watcher if it dozes. Any goroutine may call it.
-	Rouse()
 }

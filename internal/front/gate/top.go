@@ -17,10 +17,9 @@ func (g *Gate) OwnTop(depth int) kv.Top { return g.top.Report(depth) }
 func (s Session) Top(ctx context.Context, q kv.TopQuery) (kv.Top, error) {
 	c := s.c
 	q.Depth, q.Limit = cmp.Or(q.Depth, kv.DefaultTopDepth), cmp.Or(q.Limit, kv.DefaultTopLimit)
-	b, unsupported := c.extended()
 	invalid := require(q.Depth >= 1 && q.Depth <= kv.MaxTopDepth && q.Limit >= 1 && q.Limit <= kv.MaxTopLimit,
 		fmt.Sprintf("the depth is 1 to %d, and the limit 1 to %d", kv.MaxTopDepth, kv.MaxTopLimit))
-	return run(s.read, "", cmp.Or(invalid, unsupported), func() (kv.Top, error) {
+	return run(s.read, "", invalid, func() (kv.Top, error) {
 		ctx := c.bound(ctx)
 		if err := c.backend.May(ctx, kv.PermissionDebug); err != nil {
 			return kv.Top{}, err

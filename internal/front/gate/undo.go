@@ -25,11 +25,7 @@ func (s Session) Now(ctx context.Context) (time.Time, error) {
 // RevisionAt returns the newest revision that was made by the time of day at. It prepares another operation of the
 // call, and so has no audit record of its own.
 func (s Session) RevisionAt(ctx context.Context, at time.Time, o kv.ReadOptions) (kv.Revision, error) {
-	b, unsupported := s.c.extended()
-	if unsupported != nil {
-		return 0, unsupported
-	}
-	rev, err := b.RevisionAt(s.c.bound(ctx), at, o, &s.c.Trace)
+	rev, err := s.c.backend.RevisionAt(s.c.bound(ctx), at, o, &s.c.Trace)
 	return rev, s.c.beforeWrite(err)
 }
 
@@ -45,9 +41,8 @@ func (c *Call) beforeWrite(err error) error {
 
 // Changes returns a page of the revisions that q selects. The call must be Metered.
 func (s Session) Changes(ctx context.Context, q kv.ChangesQuery) (kv.Changes, error) {
-	b, unsupported := s.c.extended()
-	return run(s.read, "", cmp.Or(q.Check(), unsupported), func() (kv.Changes, error) {
-		page, err := b.Changes(s.c.bound(ctx), q, s.c.admitResponseMemory, &s.c.Trace)
+	return run(s.read, "", q.Check(), func() (kv.Changes, error) {
+		page, err := s.c.backend.Changes(s.c.bound(ctx), q, s.c.admitResponseMemory, &s.c.Trace)
 		s.c.Revision = page.Revision
 		return page, err
 	})
@@ -58,10 +53,10 @@ func (s Session) Changes(ctx context.Context, q kv.ChangesQuery) (kv.Changes, er
 // The call must be Metered. ctx bounds only the start.
 func (s Session) Undo(ctx context.Context, q kv.Undo, begin func(kv.UndoResult), report func(kv.UndoKey) error) (kv.UndoResult, error) {
 	c := s.c
-	b, unsupported := c.extended()
 	var plan undo.Plan
-	err := s.read("", cmp.Or(q.Check(), unsupported), func() (err error) {
-		if plan, err = b.PlanUndo(c.bound(ctx), q, &c.Trace); err != nil {
+	err := s.read("", q.Check(), func() (err error) {
+		plan, err = c.backend.PlanUndo(c.bound(ctx), q, &c.Trace)
+		if err != nil {
 			return err
 		}
 		if q.Author == "" {
@@ -77,7 +72,7 @@ func (s Session) Undo(ctx context.Context, q kv.Undo, begin func(kv.UndoResult),
 	life := c.stream(&c.out)
 	begin(u.result)
 	err = s.do(!q.DryRun, "", nil, func() error {
-		c.in.paced, c.author.Cause = true, kv.CauseUndo
+		c.in.paced, c.about.Author.Cause = true, kv.CauseUndo
 		return u.explain(u.run(life))
 	})
 	return u.result, err
@@ -105,8 +100,13 @@ func (u *undoing) run(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := u.plan.Each(ctx, u.add); err != nil {
-		return err
+	for step, err := range u.plan.Steps(ctx) {
+		if err == nil {
+			err = u.add(step)
+		}
+		if err != nil {
+			return err
+		}
 	}
 	if err := u.commit(); err != nil {
 		return err
@@ -119,17 +119,19 @@ func (u *undoing) run(ctx context.Context) error {
 
 // preview reports the keys that would be skipped, and in a dry run the others too. It writes nothing.
 func (u *undoing) preview(ctx context.Context) error {
-	err := u.plan.Each(ctx, func(step *undo.Step) error {
-		if u.q.DryRun || step.Action == kv.UndoSkip {
-			return u.done(step.UndoKey)
+	for step, err := range u.plan.Steps(ctx) {
+		if err == nil && (u.q.DryRun || step.Action == kv.UndoSkip) {
+			err = u.done(step.UndoKey)
 		}
-		return nil
-	})
-	if err == nil && u.q.Strict && u.result.Skipped > 0 {
+		if err != nil {
+			return u.s.c.beforeWrite(err)
+		}
+	}
+	if u.q.Strict && u.result.Skipped > 0 {
 		return kv.NotApplied(kv.CodePreconditionFailed,
 			"nothing was changed, because the undo is strict and would skip %d of its keys", u.result.Skipped)
 	}
-	return u.s.c.beforeWrite(err)
+	return nil
 }
 
 func errChangedMeanwhile() error {

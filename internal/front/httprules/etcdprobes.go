@@ -16,6 +16,12 @@ type Health interface {
 	Ready() []kv.Check
 }
 
+// Member is the Health of a node that runs.
+type Member interface {
+	Health
+	Nonvoter() bool
+}
+
 // etcdChecks has etcd's checks by their paths. Each returns why it fails, or "".
 var etcdChecks = map[string]func(Health) string{
 	"/livez/serializable_read": whyNotLive,
@@ -26,7 +32,7 @@ var etcdChecks = map[string]func(Health) string{
 	"/readyz/serializable_read": func(h Health) string { return FirstFailure(h.Ready(), "leader") },
 	"/readyz/linearizable_read": func(h Health) string { return FirstFailure(h.Ready()) },
 	"/readyz/non_learner": func(h Health) string {
-		if member, ok := h.(interface{ Nonvoter() bool }); !ok {
+		if member, ok := h.(Member); !ok {
 			return FirstFailure(h.Ready()) // the node starts or stops
 		} else if member.Nonvoter() {
 			return "this member is a learner"

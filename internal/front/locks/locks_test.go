@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/base/backend"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/internal/front/locks"
@@ -43,7 +44,8 @@ func newRig(t *testing.T) *rig {
 	t.Parallel()
 	n := testnode.Start(t)
 	r := &rig{Session: n.Replica().Own(), t: t, replica: n.Replica()}
-	r.gate = gate.New(gate.Config{Store: n.Replica(), Login: func(context.Context, string) (gate.Backend, error) { return r, nil }})
+	login := func(context.Context, string) (backend.Session, error) { return r, nil }
+	r.gate = gate.New(gate.Config{Store: n.Replica(), Login: login})
 	for id := kv.LeaseID(1); id <= 9; id++ {
 		r.must(func(s gate.Session) error {
 			_, err := s.Grant(t.Context(), id, time.Hour, kv.Idempotency{})
@@ -74,11 +76,19 @@ func (r *rig) Lease(
 }
 
 func (r *rig) Watch(ctx context.Context, q kv.Watch) (kv.Watcher, error) {
+	return r.WatchDozing(ctx, q)
+}
+
+func (r *rig) WatchDozing(ctx context.Context, q kv.Watch) (backend.Dozer, error) {
 	defer r.watches.Add(1)
 	if f := r.beforeWatch.Swap(nil); f != nil {
 		(*f)()
 	}
-	return r.Session.Watch(ctx, q)
+	return r.Session.WatchDozing(ctx, q)
+}
+
+func (r *rig) Begin(_ *backend.Call, t kv.Txn, w *kv.Trace) backend.Write {
+	return backend.WriteFunc(func(ctx context.Context) (kv.TxnResult, error) { return r.Txn(ctx, t, w) })
 }
 
 func (r *rig) Txn(ctx context.Context, t kv.Txn, w *kv.Trace) (kv.TxnResult, error) {

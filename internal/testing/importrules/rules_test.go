@@ -76,23 +76,24 @@ var ours = map[string][]string{
 	"node": {
 		"backup", "backup/schedule", "backup/target", "cluster", "config", "consensus", "engine", "fsm",
 		"httpapi", "internal/base/budget", "internal/base/files", "internal/base/login", "internal/base/seldom",
-		"internal/base/sleep", "internal/base/staged", "internal/front/etcdapi", "internal/front/etcdfile",
+		"internal/base/sleep", "internal/base/backend", "internal/front/etcdapi", "internal/front/etcdfile",
 		"internal/front/gate", "internal/front/listener", "internal/front/tracing", "internal/state/setup",
+		"internal/front/httprules",
 		"internal/storage/format1", "internal/storage/manifest", "kv", "peer", "raftstore", "replica", "snapshot",
 	},
 
 	// Offers the whole store on every node.
 	"internal/state/maintenance": {"kv", "fsm", "cluster", "internal/base/sleep"},
 	"replica": {
-		"cluster", "consensus", "fsm", "internal/base/arrival", "internal/base/author", "internal/base/budget",
-		"internal/base/login", "internal/base/numbered", "internal/base/sleep", "internal/base/staged",
+		"cluster", "consensus", "fsm", "internal/base/author", "internal/base/budget",
+		"internal/base/login", "internal/base/numbered", "internal/base/sleep", "internal/base/backend",
 		"internal/base/undo", "internal/state/maintenance", "kv", "peer",
 	},
 
 	// The API, its client and the configuration. None of them imports another.
 	"httpapi": {
-		"backup", "internal/base/arrival", "internal/base/budget", "internal/base/deadline",
-		"internal/base/staged", "internal/front/console", "internal/front/dump", "internal/front/gate",
+		"backup", "internal/base/undo", "internal/base/budget", "internal/base/deadline",
+		"internal/base/backend", "internal/front/console", "internal/front/dump", "internal/front/gate",
 		"internal/front/httprules", "internal/front/listener", "internal/front/locks",
 		"internal/storage/badgerfile", "kv", "wire",
 	},
@@ -107,8 +108,8 @@ var ours = map[string][]string{
 	"internal/front/listener": {"kv", "internal/base/seldom"},
 	// The limits, the rules and the audit log of all front ends.
 	"internal/front/gate": {
-		"backup", "internal/base/author", "internal/base/budget", "internal/base/seldom", "internal/base/sleep",
-		"internal/base/staged", "internal/base/undo", "internal/front/etcdauth", "internal/front/etcdfile",
+		"backup", "internal/base/budget", "internal/base/seldom", "internal/base/sleep",
+		"internal/base/backend", "internal/base/undo", "internal/front/etcdauth", "internal/front/etcdfile",
 		"internal/front/listener", "internal/front/top", "internal/storage/badgerfile", "kv",
 	},
 	// Counts the busiest prefixes, keys and clients.
@@ -121,7 +122,7 @@ var ours = map[string][]string{
 	"internal/front/etcdapi": {
 		"internal/base/budget", "internal/base/sleep", "internal/front/etcdauth", "internal/front/etcdfile",
 		"internal/front/gate", "internal/front/httprules", "internal/front/listener", "internal/front/locks",
-		"kv",
+		"internal/base/backend", "kv",
 	},
 	// Converts between etcd's users and roles, and tokens and policies.
 	"internal/front/etcdauth": {"kv"},
@@ -239,9 +240,8 @@ var ours = map[string][]string{
 	"internal/base/login":         {"kv", "internal/base/sleep"},
 	"internal/base/files":         {},
 	"internal/base/yamlfile":      {},
-	"internal/base/arrival":       {},
 	"internal/base/deadline":      {},
-	"internal/base/staged":        {"kv"},
+	"internal/base/backend":       {"kv", "internal/base/author", "internal/base/budget", "internal/base/undo"},
 	"internal/base/author":        {"kv"},
 	"internal/base/undo":          {"kv"},
 	"internal/base/numbered":      {},
@@ -309,10 +309,10 @@ var oursInTests = map[string][]string{
 	},
 	everywhere:               {"internal/testing/long", "internal/testing/nocloud", "internal/testing/check", "internal/testing/procs", "internal/testing/property"},
 	"internal/front/tracing": {"config", "node", "internal/testing/testnode"},
-	"internal/front/locks":   {"replica", "internal/base/sleep", "internal/testing/testnode"},
+	"internal/front/locks":   {"replica", "internal/base/backend", "internal/base/sleep", "internal/testing/testnode"},
 	"internal/front/gate":    {"config", "httpapi", "node", "internal/testing/testnode"},
 	"httpapi": {
-		"client", "config", "internal/base/undo", "internal/testing/faultnet", "internal/testing/testnode",
+		"client", "config", "internal/testing/faultnet", "internal/testing/testnode",
 		"node", "replica",
 	},
 	"internal/front/etcdapi": {

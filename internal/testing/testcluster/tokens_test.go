@@ -205,6 +205,8 @@ func TestEveryOperationNeedsAPermission(t *testing.T) {
 		switch name {
 		case "Caller", "Err", "Identity", "Leases", "OwnAccess", "UserMay": // they describe only the caller
 			continue
+		case "Begin": // Txn returns its result
+			continue
 		case "Stage": // it leaves the error to Txn
 			if session.Stage(t.Context(), kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: "k"}}}, &kv.Trace{}) != nil {
 				t.Error("a put was staged without a permission")

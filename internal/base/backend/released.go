@@ -1,4 +1,4 @@
-package gate
+package backend
 
 import (
 	"context"
@@ -7,14 +7,11 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// Backend executes the operations of one caller, and rejects what the caller may not do. Every node offers all of it. All
-// methods are safe for concurrent use and return when their context ends. Each error is a *kv.Error, whose outcome says
-// whether a write was applied. The *kv.Trace is never nil.
-//
-// The contexts of Scan, Backup, Watch and Txn carry the response's part of the memory budget, which admits their values.
-type Backend interface {
-	// Get reads one key. It returns the revision at which the result is valid, also together with kv.ErrNotFound. It calls
-	// admit before it reads the value, and returns its error.
+// ReleasedSession has the methods that Session shares with httpapi.Session. Other modules implement that interface, so
+// ReleasedSession must not change.
+type ReleasedSession interface {
+	// Get reads one key. It returns the revision at which the result is valid, also together with kv.ErrNotFound.
+	// It calls admit before it reads the value, and returns its error.
 	Get(ctx context.Context, key string, o kv.ReadOptions, admit kv.Admit, w *kv.Trace) (kv.Item, kv.Revision, error)
 	// Scan reads a range at one revision. The caller must close the scanner. ctx bounds only the start.
 	Scan(ctx context.Context, q kv.Scan, o kv.ReadOptions, w *kv.Trace) (kv.Scanner, error)
@@ -22,25 +19,24 @@ type Backend interface {
 	Backup(ctx context.Context, q kv.BackupQuery, w *kv.Trace) (kv.Backup, error)
 	// Restore replaces all data by the content of b, which it reads to its end. If it fails, the old data stays.
 	Restore(ctx context.Context, b kv.BackupFiles, w *kv.Trace) (kv.Restored, error)
-	// View evaluates t, which must be read-only, at one revision. The result names that revision. It calls admit before it
-	// reads each item, and returns its error.
+	// View evaluates t, which must be read-only, at one revision. The result names that revision. It calls admit
+	// before it reads each item, and returns its error.
 	View(ctx context.Context, t kv.Txn, o kv.ReadOptions, admit kv.Admit, w *kv.Trace) (kv.TxnResult, error)
 	// Watch follows changes. The caller must close the watcher. ctx bounds only the start.
 	Watch(ctx context.Context, w kv.Watch) (kv.Watcher, error)
-	// Txn executes t. If it fails and the result's Revision is not zero, the transaction was decided at that revision.
-	Txn(ctx context.Context, t kv.Txn, w *kv.Trace) (kv.TxnResult, error)
 
 	// Compact removes the history below rev that no pin holds.
 	Compact(ctx context.Context, rev kv.Revision, w *kv.Trace) (kv.Compaction, error)
 	// Pin holds the history from rev on for ttl, and Unpin ends a pin. replayed reports whether the result, which may be
 	// an error, is that of an earlier request with the same idempotency key.
-	Pin(ctx context.Context, rev kv.Revision, ttl time.Duration, once kv.Idempotency, w *kv.Trace) (p kv.Pin, replayed bool, err error)
+	Pin(ctx context.Context, rev kv.Revision, ttl time.Duration, once kv.Idempotency, w *kv.Trace) (
+		p kv.Pin, replayed bool, err error)
 	Unpin(ctx context.Context, id string, once kv.Idempotency, w *kv.Trace) (replayed bool, err error)
 	// Pins returns the pins in the order of their creation. It ignores o.Revision.
 	Pins(ctx context.Context, o kv.ReadOptions, w *kv.Trace) ([]kv.Pin, error)
 	// SetSettings changes some cluster settings and returns all settings in force.
 	SetSettings(ctx context.Context, c kv.SettingsChange, w *kv.Trace) (kv.ClusterSettings, error)
-	// Usage returns the usage of the directories of q, and the name at which the next page starts, or "" after the last.
+	// Usage returns the usage of the directories of q, and the start of the next page, or "" after the last.
 	Usage(ctx context.Context, q kv.UsageQuery, w *kv.Trace) (list []kv.Usage, next string, rev kv.Revision, err error)
 	Quotas(ctx context.Context, w *kv.Trace) ([]kv.DirectoryQuota, error)
 	SetQuota(ctx context.Context, q kv.DirectoryQuota, w *kv.Trace) error
@@ -68,8 +64,8 @@ type Backend interface {
 	Caller() string
 }
 
-// Store describes this node.
-type Store interface {
+// ReleasedStore has the methods that Store shares with httpapi.Store. It must not change either.
+type ReleasedStore interface {
 	Status() kv.Status
 	// Absent returns the reason why this node serves only the probes, or nil if it is part of its cluster.
 	Absent() error

@@ -154,7 +154,7 @@ func (unsupported) RestoreExactly(context.Context, kv.BackupFiles, *kv.Trace) (k
 	return kv.Restored{}, errUnsupported()
 }
 
-func (unsupported) WholeBackup(context.Context, *kv.Trace) (kv.Backup, kv.AccessState, error) {
+func (unsupported) WholeBackupAt(context.Context, kv.Consistency, *kv.Trace) (kv.Backup, kv.AccessState, error) {
 	return nil, kv.AccessState{}, errUnsupported()
 }
 

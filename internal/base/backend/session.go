@@ -34,8 +34,8 @@ type Extensions interface {
 	CompactOnce(ctx context.Context, rev kv.Revision, w *kv.Trace) (kv.Compaction, kv.Revision, error)
 	// CompactAll removes all history that no pin holds.
 	CompactAll(ctx context.Context, w *kv.Trace) (kv.Compaction, error)
-	// WholeBackup reads a backup that begins with all leases, together with the tokens and policies.
-	WholeBackup(ctx context.Context, w *kv.Trace) (kv.Backup, kv.AccessState, error)
+	// WholeBackupAt reads a backup that begins with all leases, together with the tokens and policies.
+	WholeBackupAt(ctx context.Context, level kv.Consistency, w *kv.Trace) (kv.Backup, kv.AccessState, error)
 	// BackupNow saves a full backup at the backup target. It waits for a leader until begin.
 	BackupNow(ctx context.Context, begin time.Time, w *kv.Trace) (kv.SavedBackup, error)
 

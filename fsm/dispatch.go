@@ -27,6 +27,8 @@ var appliers = [...]func(*batch, *codec.Decoder) (Result, error){
 	command.KindRestore:     (*batch).applyRestore,
 	command.KindAccess:      applying(codec.FromJSON[kv.AccessChange], (*batch).changeAccess),
 	command.KindQuota:       deciding(command.DecodeQuota, (*batch).setQuota),
+	command.KindPolicyIf:    applying(command.DecodeIf(codec.FromJSON[kv.AccessChange]), (*batch).changePolicyIf),
+	command.KindQuotaIf:     deciding(command.DecodeIf(command.DecodeQuota), (*batch).setQuotaIf),
 	command.KindBackups:     applying(codec.FromJSON[command.Backups], (*batch).recordBackups),
 	command.KindPastTxn:     (*batch).applyTxn,
 	command.KindCompactOnce: applying((*codec.Decoder).Revision, (*batch).compactOnce),

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/settkv/sett/internal/base/expect"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -36,6 +37,7 @@ func (s *Server) getPolicy(ctx context.Context, x *exchange) error {
 	name := x.pathID(policyPrefix)
 	policies, _, err := x.session.Access(ctx)
 	if i := slices.IndexFunc(policies, func(p kv.Policy) bool { return p.Name == name }); i >= 0 {
+		x.setTag(expect.PolicyTag(&policies[i]))
 		return x.writeJSON(http.StatusOK, wire.NewPolicy(policies[i]))
 	}
 	return cmp.Or(err, error(kv.Errorf(kv.CodeNotFound, "there is no policy %s", quote(name))))
@@ -60,7 +62,7 @@ func (s *Server) putPolicy(ctx context.Context, x *exchange) error {
 	if err != nil {
 		return err
 	}
-	return x.changeAccess(ctx, body, kv.AccessChange{SetPolicy: &p})
+	return x.changePolicy(ctx, body, kv.AccessChange{SetPolicy: &p})
 }
 
 func (s *Server) putToken(ctx context.Context, x *exchange) error {
@@ -77,7 +79,7 @@ func (s *Server) putToken(ctx context.Context, x *exchange) error {
 }
 
 func (s *Server) deletePolicy(ctx context.Context, x *exchange) error {
-	return x.changeAccess(ctx, nil, kv.AccessChange{DropPolicy: x.pathID(policyPrefix)})
+	return x.changePolicy(ctx, nil, kv.AccessChange{DropPolicy: x.pathID(policyPrefix)})
 }
 
 func (s *Server) deleteToken(ctx context.Context, x *exchange) error {
@@ -105,6 +107,23 @@ func (s *Server) postEnable(ctx context.Context, x *exchange) error {
 
 func (x *exchange) changeAccess(ctx context.Context, body []byte, c kv.AccessChange) error {
 	return x.writeDone(x.session.ChangeAccess(ctx, c, x.once(body)))
+}
+
+// changePolicy sets or drops a policy, with the request's precondition.
+func (x *exchange) changePolicy(ctx context.Context, body []byte, c kv.AccessChange) error {
+	cond, err := x.tagCondition()
+	if err != nil {
+		return err
+	}
+	if cond != nil {
+		err = x.session.ChangePolicyIf(ctx, *cond, c, x.once(body))
+	} else {
+		err = x.session.ChangeAccess(ctx, c, x.once(body))
+	}
+	if err == nil && c.SetPolicy != nil {
+		x.setTag(expect.PolicyTag(c.SetPolicy))
+	}
+	return x.writeDone(err)
 }
 
 // getWhoami serves GET /v1/auth/whoami. It describes the caller's token.

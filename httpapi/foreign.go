@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/base/backend"
+	"github.com/settkv/sett/internal/base/expect"
 	"github.com/settkv/sett/internal/base/undo"
 	"github.com/settkv/sett/kv"
 )
@@ -202,4 +203,16 @@ func (unsupported) Login(context.Context, string, string, string) (string, error
 
 func (unsupported) AuthStatus(context.Context) (bool, uint64, error) {
 	return false, 0, errNoUsers()
+}
+
+func (unsupported) ChangePolicyIf(
+	context.Context, expect.Condition, kv.AccessChange, kv.Idempotency, *kv.Trace,
+) (bool, error) {
+	return false, errUnsupported()
+}
+
+func (unsupported) SetQuotaIf(
+	context.Context, expect.Condition, kv.DirectoryQuota, kv.Idempotency, *kv.Trace,
+) (bool, error) {
+	return false, errUnsupported()
 }

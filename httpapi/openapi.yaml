@@ -1227,9 +1227,15 @@ paths:
       tags: [ranges]
       operationId: getQuotas
       summary: All quotas
+      parameters:
+        - name: prefix
+          in: query
+          description: lists only the quota of this directory, and sends its ETag if it has one
+          schema: {type: string}
       responses:
         "200":
           description: The quotas, by directory
+          headers: {ETag: {$ref: "#/components/headers/Tag"}}
           content:
             application/json:
               schema: {type: object, required: [quotas], additionalProperties: false, properties: {quotas: {type: array, items: {$ref: "#/components/schemas/DirectoryQuota"}}}}
@@ -1244,18 +1250,22 @@ paths:
       tags: [ranges]
       operationId: setQuota
       summary: Replace the quota of a directory
+      description: With If-Match or If-None-Match, an Idempotency-Key counts, and a retry gets the first response.
       parameters:
+        - {$ref: "#/components/parameters/if-tag"}
+        - {$ref: "#/components/parameters/if-absent"}
         - {$ref: "#/components/parameters/ignored-key"}
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: "#/components/schemas/DirectoryQuota"}}}
       responses:
-        "204": {description: The quota is in force}
+        "204": {description: The quota is in force, headers: {ETag: {$ref: "#/components/headers/Tag"}}}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "409": {$ref: "#/components/responses/Conflict"}
+        "412": {$ref: "#/components/responses/TagFailed"}
         "413": {$ref: "#/components/responses/TooLarge"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "500": {$ref: "#/components/responses/Internal"}
@@ -1297,6 +1307,7 @@ paths:
       responses:
         "200":
           description: The policy
+          headers: {ETag: {$ref: "#/components/headers/Tag"}}
           content: {application/json: {schema: {$ref: "#/components/schemas/Policy"}}}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
@@ -1311,17 +1322,20 @@ paths:
       operationId: putPolicy
       summary: Create or replace a policy
       parameters:
+        - {$ref: "#/components/parameters/if-tag"}
+        - {$ref: "#/components/parameters/if-absent"}
         - {$ref: "#/components/parameters/idempotency-key"}
       requestBody:
         required: true
         content: {application/json: {schema: {$ref: "#/components/schemas/PolicyForm"}}}
       responses:
-        "204": {description: The quota is in force}
+        "204": {description: The policy is in force, headers: {ETag: {$ref: "#/components/headers/Tag"}}}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "409": {$ref: "#/components/responses/Conflict"}
+        "412": {$ref: "#/components/responses/TagFailed"}
         "413": {$ref: "#/components/responses/TooLarge"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "500": {$ref: "#/components/responses/Internal"}
@@ -1332,6 +1346,7 @@ paths:
       operationId: deletePolicy
       summary: Remove a policy
       parameters:
+        - {$ref: "#/components/parameters/if-tag"}
         - {$ref: "#/components/parameters/idempotency-key"}
       responses:
         "204": {description: The policy does not exist any more}
@@ -1340,6 +1355,7 @@ paths:
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "409": {$ref: "#/components/responses/Conflict"}
+        "412": {$ref: "#/components/responses/TagFailed"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "500": {$ref: "#/components/responses/Internal"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -1991,6 +2007,16 @@ components:
     request-id: {name: Sett-Request-Id, in: header, description: is echoed in the response and in the node's log, schema: {type: string, maxLength: 128}}
     if-match: {name: If-Match, in: header, description: "a revision in quotes, also as a weak tag or with a proxy's suffix such as -gzip, or *", schema: {type: string}, example: '"42"'}
     if-none-match: {name: If-None-Match, in: header, description: "revisions in quotes, or *", schema: {type: string}}
+    if-tag:
+      name: If-Match
+      in: header
+      description: the ETag of the policy or the quota, or * for any; needs feature level 4
+      schema: {type: string}
+    if-absent:
+      name: If-None-Match
+      in: header
+      description: creates, and never replaces; needs feature level 4
+      schema: {type: string, enum: ["*"]}
     idempotency-key:
       name: Idempotency-Key
       in: header
@@ -2011,6 +2037,7 @@ components:
 
   headers:
     ETag: {description: the key's mod_revision in quotes, schema: {type: string, pattern: '^"[0-9]+"$'}}
+    Tag: {description: identifies the content of the policy or the quota, schema: {type: string, pattern: '^"[0-9]+"$'}}
     RetryAfter: {description: seconds, schema: {type: integer, minimum: 1}}
 
   responses:
@@ -2045,6 +2072,9 @@ components:
     Conflict: {description: "conflict: the value is not an integer, the lock is not held, the idempotency key belongs to another request, or the quorum would be lost", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
     Compacted: {description: "compacted: history is kept from oldest_revision on", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
     PreconditionFailed: {description: "precondition-failed: the key is at current_revision, 0 if there is none", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
+    TagFailed:
+      description: "precondition-failed: the policy or the quota is not the expected one; current_revision is 0"
+      content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
     TooLarge: {description: "too-large: the key, the value, the request, or what one transaction would change", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
     RangeNotSatisfiable: {description: The Range lies outside the value, content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
     Overloaded:

@@ -4,6 +4,7 @@ package httpapi_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -269,6 +270,16 @@ func (d *description) seeSuccess(t *testing.T) {
 		{req: "PUT /v1/auth/tokens/t", headers: []string{"Content-Type: application/json"}, body: `{"expires_at":"2031-01-02T03:04:05Z","policy":"p",` + aHash, status: 204},
 		{req: "PUT /v1/quotas", headers: []string{"Content-Type: application/json"}, body: `{"prefix":"a/","keys":5}`, status: 204}, {req: "PUT /v1/quotas", headers: []string{"Content-Type: application/json"}, body: `{"prefix_base64":"/y8=","bytes":5}`, status: 204},
 		{req: "GET /v1/top?by=bytes&depth=3&limit=5", status: 200}, {req: "GET /v1/top?by=size", status: 400},
+		{
+			req: "PUT /v1/quotas", body: `{"prefix":"a/","keys":6}`, status: 412,
+			headers: []string{"Content-Type: application/json", "If-None-Match: *"},
+		},
+		{
+			req: "PUT /v1/auth/policies/p", body: `{}`, status: 412,
+			headers: []string{"Content-Type: application/json", `If-Match: "1"`},
+		},
+		{req: "DELETE /v1/auth/policies/p", headers: []string{`If-Match: "1"`}, status: 412},
+		{req: "GET /v1/quotas?prefix=a/", status: 200},
 		{req: "GET /v1/quotas", status: 200}, {req: "GET /v1/usage", status: 200}, {req: "GET /v1/usage?prefix=a/&depth=2&limit=5&after=YS9iLw&consistency=stale&max_staleness=5s&min_revision=1", status: 200},
 		{req: "GET /v1/auth/policies", status: 200}, {req: "GET /v1/auth/tokens", status: 200}, {req: "GET /v1/auth/state", status: 200}, {req: "GET /v1/auth/policies/p", status: 200}, {req: "GET /v1/auth/tokens/t", status: 200},
 		{req: "GET /v1/auth/policies/none", status: 404}, {req: "GET /v1/auth/tokens/none", status: 404}, {req: "DELETE /v1/auth/tokens/t", status: 204}, {req: "DELETE /v1/auth/policies/p", status: 204},

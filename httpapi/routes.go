@@ -125,7 +125,10 @@ func (s *Server) routeTable() []route {
 		{name: "pin", path: pinPrefix + "{id:[^/]+}", methods: onLeader(http.MethodDelete, s.deletePin)},
 		{name: "usage", path: "/v1/usage", methods: only(http.MethodGet, s.getUsage, "prefix", "depth", "limit", "after", "consistency", "max_staleness", "min_revision")},
 		{name: "top", path: "/v1/top", methods: only(http.MethodGet, s.getTop, "by", "depth", "limit")},
-		{name: "quotas", path: "/v1/quotas", methods: map[string]endpoint{http.MethodGet: {handle: s.getQuotas}, http.MethodPut: {handle: s.putQuota, leader: true}}},
+		{name: "quotas", path: "/v1/quotas", methods: map[string]endpoint{
+			http.MethodGet: {handle: s.getQuotas, params: []string{"prefix"}},
+			http.MethodPut: {handle: s.putQuota, leader: true},
+		}},
 		{name: "cluster", path: "/v1/cluster", reserved: true, methods: only(http.MethodGet, s.getCluster, "health")},
 		{name: "members", path: "/v1/cluster/members", reserved: true, methods: onLeader(http.MethodPost, s.postMember)},
 		{name: "member", path: member, reserved: true, methods: onLeader(http.MethodDelete, s.deleteMember, "force")},

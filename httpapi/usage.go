@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
+	"slices"
 	"strings"
 
+	"github.com/settkv/sett/internal/base/expect"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -35,20 +37,41 @@ func (s *Server) getUsage(ctx context.Context, x *exchange) error {
 	return x.writeResult(f, err)
 }
 
+// getQuotas serves GET /v1/quotas. With a prefix it lists only that directory's quota, and sends its tag.
 func (s *Server) getQuotas(ctx context.Context, x *exchange) error {
+	directory, one := x.params.lookup("prefix")
+	if err := kv.CheckDirectory(directory); err != nil {
+		return badParam("prefix", "%s", kv.AsError(err).Msg)
+	}
 	quotas, err := x.session.Quotas(ctx)
+	if one && err == nil {
+		quotas = slices.DeleteFunc(slices.Clone(quotas), func(q kv.DirectoryQuota) bool { return q.Directory != directory })
+		if len(quotas) > 0 {
+			x.setTag(expect.QuotaTag(quotas[0]))
+		}
+	}
 	return x.writeResult(wire.NewQuotas(quotas), err)
 }
 
 // putQuota serves PUT /v1/quotas. It replaces the quota of one directory.
 func (s *Server) putQuota(ctx context.Context, x *exchange) error {
 	var f wire.Quota
-	if _, err := x.readForm(false, &f); err != nil {
-		return err
-	}
-	q, err := f.DirectoryQuota()
+	body, err := x.readForm(false, &f)
 	if err != nil {
 		return err
 	}
-	return x.writeDone(x.session.SetQuota(ctx, q))
+	q, err := f.DirectoryQuota()
+	cond, badCond := x.tagCondition()
+	if err := cmp.Or(err, badCond); err != nil {
+		return err
+	}
+	if cond != nil {
+		err = x.session.SetQuotaIf(ctx, *cond, q, x.once(body))
+	} else {
+		err = x.session.SetQuota(ctx, q)
+	}
+	if err == nil {
+		x.setTag(expect.QuotaTag(q))
+	}
+	return x.writeDone(err)
 }

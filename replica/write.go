@@ -67,7 +67,14 @@ func (s *Session) ChangeAccess(ctx context.Context, c kv.AccessChange, once kv.I
 	if err := c.Check(); err != nil {
 		return false, err
 	}
-	res, err := s.onceCommand(ctx, kv.PermissionAuth, fsm.EncodeAccess(c), once, w)
+	return s.changeOnce(ctx, kv.PermissionAuth, fsm.EncodeAccess(c), once, w)
+}
+
+// changeOnce executes a command that changes the metadata, and is retried only under an idempotency key.
+func (s *Session) changeOnce(
+	ctx context.Context, permission kv.Permission, cmd []byte, once kv.Idempotency, w *kv.Trace,
+) (replayed bool, err error) {
+	res, err := s.onceCommand(ctx, permission, cmd, once, w)
 	if err == nil {
 		s.r.showChange(ctx)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/settkv/sett/internal/base/expect"
 	"github.com/settkv/sett/internal/base/undo"
 	"github.com/settkv/sett/kv"
 )
@@ -44,6 +45,12 @@ type Extensions interface {
 	// Changes returns a page of the revisions that q selects, and PlanUndo plans to take such revisions back.
 	Changes(ctx context.Context, q kv.ChangesQuery, admit kv.Admit, w *kv.Trace) (kv.Changes, error)
 	PlanUndo(ctx context.Context, q kv.Undo, w *kv.Trace) (undo.Plan, error)
+
+	// ChangePolicyIf sets or drops a policy, and SetQuotaIf replaces a quota, in one step with the check of cond.
+	ChangePolicyIf(ctx context.Context, cond expect.Condition, c kv.AccessChange, once kv.Idempotency, w *kv.Trace) (
+		replayed bool, err error)
+	SetQuotaIf(ctx context.Context, cond expect.Condition, q kv.DirectoryQuota, once kv.Idempotency, w *kv.Trace) (
+		replayed bool, err error)
 
 	// Roster returns the members with their numbers. ChangeRoster changes one member, and returns all.
 	Roster(ctx context.Context, level kv.Consistency) ([]kv.RosterEntry, error)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/internal/base/expect"
 	"github.com/settkv/sett/kv"
 )
 
@@ -85,6 +86,16 @@ func (s Session) ChangeAccess(ctx context.Context, c kv.AccessChange, once kv.Id
 	return s.write(c.Subject(), CheckIdempotencyKey(once.Key), func() (err error) {
 		s.c.record.subject = s.c.g.describeChange(c)
 		s.c.Replayed, err = s.c.backend.ChangeAccess(s.c.bound(ctx), c, once, &s.c.Trace)
+		return err
+	})
+}
+
+// ChangePolicyIf sets or drops a policy if cond holds for it.
+func (s Session) ChangePolicyIf(
+	ctx context.Context, cond expect.Condition, c kv.AccessChange, once kv.Idempotency,
+) error {
+	return s.write(c.Subject(), CheckIdempotencyKey(once.Key), func() (err error) {
+		s.c.Replayed, err = s.c.backend.ChangePolicyIf(s.c.bound(ctx), cond, c, once, &s.c.Trace)
 		return err
 	})
 }

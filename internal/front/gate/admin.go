@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"slices"
 
+	"github.com/settkv/sett/internal/base/expect"
 	"github.com/settkv/sett/kv"
 )
 
@@ -98,6 +99,17 @@ func (s Session) SetQuota(ctx context.Context, q kv.DirectoryQuota) error {
 	return s.write("", kv.CheckDirectory(q.Directory), func() error {
 		s.c.record.subject = slog.String("directory", s.c.g.auditKey(q.Directory))
 		return s.c.backend.SetQuota(s.c.bound(ctx), q, &s.c.Trace)
+	})
+}
+
+// SetQuotaIf replaces the quota of a directory if cond holds for it.
+func (s Session) SetQuotaIf(
+	ctx context.Context, cond expect.Condition, q kv.DirectoryQuota, once kv.Idempotency,
+) error {
+	return s.write("", cmp.Or(kv.CheckDirectory(q.Directory), CheckIdempotencyKey(once.Key)), func() (err error) {
+		s.c.record.subject = slog.String("directory", s.c.g.auditKey(q.Directory))
+		s.c.Replayed, err = s.c.backend.SetQuotaIf(s.c.bound(ctx), cond, q, once, &s.c.Trace)
+		return err
 	})
 }
 

@@ -47,6 +47,9 @@ const (
 	KindClock   = 26 // correct the time of day
 	KindErase   = 27 // compact all history, and the values that the newest revision has replaced
 	KindBackups = 28 // the record of the scheduled backups
+
+	KindPolicyIf = 29 // a KindAccess with a condition on its policy
+	KindQuotaIf  = 30 // a KindQuota with a condition
 )
 
 // MaxBytes bounds one command, staged or not. Invariant (bounded apply): it is a constant of the format, equal
@@ -96,6 +99,9 @@ var kinds = [...]kindInfo{
 	KindClock:   {Name: "clock", level: FourthLevel, describe: codec.DescribeNumbers},
 	KindErase:   {Name: "erase", level: FourthLevel, check: checking(NoBody), describe: (*codec.Decoder).Rest},
 	KindBackups: {Name: "backups", level: 4, check: checking(codec.FromJSON[Backups]), describe: codec.DescribeJSON},
+
+	KindPolicyIf: conditionalKind("policy if", checkAccess, describeAccess),
+	KindQuotaIf:  conditionalKind("quota if", checkQuota, describeQuota),
 }
 
 // checking returns a kindInfo.check that accepts a body if decode reads all of it without a failure.

@@ -199,7 +199,8 @@ func (t *Table) makeRoom(c *Command, f *found) (*kv.Error, error) {
 		f.old = changed.next
 	}
 	limits, all := t.Limits, t.total()
-	if c.Kind == command.KindAccess { // an administrator must be able to revoke the token that has reached the limits
+	// An administrator must be able to revoke or restrict the token that has reached the limits.
+	if c.Kind == command.KindAccess || c.Kind == command.KindPolicyIf {
 		limits = Usage{2 * limits.Records, 2 * limits.Bytes}
 	}
 	own, badShare := t.share(c.Owner)

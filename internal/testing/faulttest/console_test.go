@@ -196,6 +196,28 @@ func (x *consoleTest) managesLocks() {
 	x.responds(keyPath("services/api/1"), "not-found")
 }
 
+// losesRace saves the open dialog, and puts body at path after the page's last read and before its own PUT.
+func (x *consoleTest) losesRace(path, body string) {
+	x.t.Helper()
+	x.await(`(original => {
+		window.sendPut = null;
+		window.fetch = async (url, options) => {
+			if (options?.method === "PUT") {
+				window.fetch = original;
+				await new Promise(resolve => window.sendPut = resolve);
+			}
+			return original(url, options);
+		};
+		return true;
+	})(window.fetch)`)
+	x.click("Save")
+	x.await("Boolean(window.sendPut)")
+	x.api("PUT", path, body)
+	x.await("(window.sendPut(), true)")
+	x.see("dialog .notice", "Somebody has changed this")
+	x.submit("Cancel")
+}
+
 func (x *consoleTest) setsQuotas() {
 	x.load("sessions/eu/%04d", 420, 600)
 	x.load("sessions/us/%04d", 310, 600)
@@ -222,6 +244,9 @@ func (x *consoleTest) setsQuotas() {
 	x.submit("Cancel")
 	x.await("(([a, b]) => a.offsetWidth * a.offsetHeight > 1.9 * b.offsetWidth * b.offsetHeight)(['sessions/', 'jobs/'].map(n => all('.treemap a').find(e => e.title.startsWith(n))))")
 	x.inspect("usage")
+	x.click("Set the quota of sessions/")
+	x.losesRace("quotas", `{"prefix":"sessions/","bytes":600000}`)
+	x.responds("quotas", `{"prefix":"sessions/","bytes":600000}`)
 
 	x.put("sessions/"+markup+"/k", strings.Repeat("v", 50_000), "")
 	x.click("sessions/")
@@ -310,6 +335,10 @@ func (x *consoleTest) managesAccess() {
 	x.click("Save")
 	x.see("dialog .notice", "Somebody has changed this policy")
 	x.submit("Cancel")
+	x.miss(".rules", "shop/secrets/")
+	x.click("Edit shop")
+	x.losesRace("auth/policies/shop", `{"prefixes":[{"prefix":"raced/","rights":[]}]}`)
+	x.see(".rules", "raced/")
 
 	x.click("Revoke shop-1")
 	x.submit("Revoke")

@@ -85,6 +85,7 @@ var ours = map[string][]string{
 	// Offers the whole store on every node.
 	"internal/state/maintenance": {"kv", "fsm", "cluster", "internal/base/sleep"},
 	"replica": {
+		"internal/base/expect",
 		"cluster", "consensus", "fsm", "internal/base/author", "internal/base/budget",
 		"internal/base/login", "internal/base/numbered", "internal/base/sleep", "internal/base/backend",
 		"internal/base/undo", "internal/state/maintenance", "kv", "peer",
@@ -92,6 +93,7 @@ var ours = map[string][]string{
 
 	// The API, its client and the configuration. None of them imports another.
 	"httpapi": {
+		"internal/base/expect",
 		"backup", "internal/base/undo", "internal/base/budget", "internal/base/deadline",
 		"internal/base/backend", "internal/front/console", "internal/front/dump", "internal/front/gate",
 		"internal/front/httprules", "internal/front/listener", "internal/front/locks",
@@ -108,6 +110,7 @@ var ours = map[string][]string{
 	"internal/front/listener": {"kv", "internal/base/seldom"},
 	// The limits, the rules and the audit log of all front ends.
 	"internal/front/gate": {
+		"internal/base/expect",
 		"backup", "internal/base/budget", "internal/base/seldom", "internal/base/sleep",
 		"internal/base/backend", "internal/base/undo", "internal/front/etcdauth", "internal/front/etcdfile",
 		"internal/front/listener", "internal/front/top", "internal/storage/badgerfile", "kv",
@@ -152,6 +155,7 @@ var ours = map[string][]string{
 	"consensus": {"kv", "peer", "internal/base/seldom", "internal/base/sleep"},
 
 	"fsm": {
+		"internal/base/expect",
 		"kv", "engine", "snapshot", "internal/storage/manifest", "internal/base/budget", "internal/state/clock", "internal/state/watch", "internal/state/codec",
 		"internal/state/command", "internal/state/mvcc", "internal/state/integrity", "internal/state/leasetimer", "internal/state/cost",
 		"internal/state/accessedit", "internal/state/results", "internal/base/author", "internal/base/undo",
@@ -161,7 +165,9 @@ var ours = map[string][]string{
 	// The parts of the state machine. The format of the log and the keyspaces don't know each other.
 	"internal/state/codec":      {"kv"},
 	"internal/state/accessedit": {"kv", "internal/state/codec"},
-	"internal/state/command":    {"kv", "internal/state/codec", "internal/base/numbered", "internal/base/author"},
+	"internal/state/command": {
+		"kv", "internal/state/codec", "internal/base/numbered", "internal/base/author", "internal/base/expect",
+	},
 	"internal/state/results": {
 		"engine", "internal/state/codec", "internal/state/command", "internal/state/mvcc", "kv",
 	},
@@ -178,6 +184,13 @@ var ours = map[string][]string{
 	// Watch fan-out and the cluster clock, which are not replicated state.
 	"internal/state/watch": {"kv", "internal/base/budget"},
 	"internal/state/clock": {},
+
+	// The conditions on policies and quotas.
+	"internal/base/expect": {"kv"},
+	// The contract between the gate and the store.
+	"internal/base/backend": {
+		"kv", "internal/base/author", "internal/base/budget", "internal/base/expect", "internal/base/undo",
+	},
 
 	// Gives a cluster the tokens, policies, quotas and settings of another one.
 	"internal/state/setup": {
@@ -241,7 +254,6 @@ var ours = map[string][]string{
 	"internal/base/files":         {},
 	"internal/base/yamlfile":      {},
 	"internal/base/deadline":      {},
-	"internal/base/backend":       {"kv", "internal/base/author", "internal/base/budget", "internal/base/undo"},
 	"internal/base/author":        {"kv"},
 	"internal/base/undo":          {"kv"},
 	"internal/base/numbered":      {},

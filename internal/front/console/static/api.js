@@ -98,8 +98,21 @@ export async function send(method, path, options) {
   }
 }
 
+const decode = body => parseJSON(new TextDecoder().decode(body) || "null");
+
 /** Is send for a response in JSON. */
-export const call = async (method, path, options) => parseJSON(new TextDecoder().decode((await send(method, path, options)).body) || "null");
+export const call = async (method, path, options) => decode((await send(method, path, options)).body);
+
+/**
+ * Reads a policy or a quota. `value` is null if it is not found. `unchanged` has the headers for a change that fails
+ * with "precondition-failed" if somebody else has made one since this read.
+ */
+export async function readTagged(path, params) {
+  const response = await send("GET", path, {params})
+    .catch(error => error.code === "not-found" ? null : Promise.reject(error));
+  const tag = response?.headers.get("ETag");
+  return {value: response && decode(response.body), unchanged: tag ? {"If-Match": tag} : {"If-None-Match": "*"}};
+}
 
 export const get = (path, params, signal) => call("GET", path, {params, signal});
 

@@ -1,10 +1,10 @@
 // Shows, edits and deletes policies.
 
-import {call, get} from "./api.js";
+import {call, readTagged} from "./api.js";
 import {field, parse, show} from "./bytes.js";
 import {ask, dialog, invalid} from "./dialog.js";
 import {h, redraw} from "./dom.js";
-import {checkUnused, nameField, pathOf} from "./names.js";
+import {nameField, pathOf} from "./names.js";
 import {badge, button, checkbox, input, muted, toast} from "./ui.js";
 
 const keyPermissions = ["read", "write", "delete", "watch"];
@@ -22,6 +22,21 @@ export function permissionsOf({prefixes, cluster, ranges = []}) {
     prefixes.length > shownRules && h("li", muted(`and ${prefixes.length - shownRules} more prefixes`)),
     ranges.length > 0 && h("li", muted(`Ranges of keys: ${ranges.length}; sett policy get shows them`)),
     cluster.length > 0 && h("li", muted("Cluster"), h("span.rights", cluster.map(permission => badge(permission, "accent")))));
+}
+
+/** Replaces a policy by json, or deletes it, unless it differs from the one that the user has seen. */
+async function change({name, seen, json}, changed) {
+  const path = pathOf("policies", name), {value, unchanged} = await readTagged(path);
+  function conflict() {
+    changed();
+    throw invalid(!seen ? `“${name}” exists already. Choose another name.`
+      : "Somebody has changed this policy meanwhile, so nothing was done. Cancel, and look at it again.");
+  }
+  if (JSON.stringify(value) !== JSON.stringify(seen)) conflict();
+  await call(json ? "PUT" : "DELETE", path, {json, headers: unchanged})
+    .catch(error => error.code === "precondition-failed" ? conflict() : Promise.reject(error));
+  toast(json ? "Saved" : "Deleted");
+  changed();
 }
 
 /** Edits a policy, or creates one if it is null. */
@@ -58,23 +73,15 @@ export function editPolicy(policy, changed) {
       h("fieldset", h("legend", "Cluster"), Object.entries(clusterPermissions).map(([name, text]) => member(cluster, name, [h("span.permission", name), muted(text)]))),
     ],
     async run(fields) {
-      const name = policy?.name ?? fields.name.value.trim(), path = pathOf("policies", name);
-      if (!policy) await checkUnused("policies", name);
-      else if (JSON.stringify(await get(path)) !== JSON.stringify(policy)) {
-        changed();
-        throw invalid("Somebody has changed this policy meanwhile, so nothing was saved. Cancel, and look at it again.");
-      }
-      await call("PUT", path, {json: {prefixes: [...rules].map(rule => ({prefix_base64: btoa(parse(rule.prefix)), rights: [...rule.rights]})), cluster: [...cluster], ranges: policy?.ranges}});
-      toast("Saved");
-      changed();
+      const prefixes = [...rules].map(rule => ({prefix_base64: btoa(parse(rule.prefix)), rights: [...rule.rights]}));
+      const json = {prefixes, cluster: [...cluster], ranges: policy?.ranges};
+      await change({name: policy?.name ?? fields.name.value.trim(), seen: policy, json}, changed);
     },
   });
 }
 
 export function deletePolicy(policy, changed) {
   ask("Delete this policy?", [h("strong", policy.name), " is deleted. This can't be undone."], "Delete", async () => {
-    await call("DELETE", pathOf("policies", policy.name));
-    toast("Deleted");
-    changed();
+    await change({name: policy.name, seen: policy}, changed);
   });
 }

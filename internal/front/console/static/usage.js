@@ -1,6 +1,6 @@
 // The view of what directories hold, with their quotas.
 
-import {call, connection, get, reading} from "./api.js";
+import {call, connection, get, reading, readTagged} from "./api.js";
 import {directoryOf, field, parse, show} from "./bytes.js";
 import {dialog, invalid} from "./dialog.js";
 import {h} from "./dom.js";
@@ -50,10 +50,18 @@ function editQuota({path, quota = {}}, feed) {
       const keys = fields.keys.value.trim(), bytes = fields.bytes.value.trim();
       if (!/^([1-9]\d*)?$/.test(keys)) throw invalid(`“${keys}” is no number of keys. Write a whole number above 0, or nothing for no limit.`);
       const prefix = parse(fields.prefix.value);
-      if (prefix !== path && (await get("quotas")).quotas.some(other => field(other, "prefix") === prefix)) {
-        throw invalid("This directory has a quota already. Change it in the directory's row, where you see its limits.");
+      const seen = prefix === path ? quota : {};
+      const {value: {quotas: [current = {}]}, unchanged} = await readTagged("quotas", {prefix});
+      function conflict() {
+        feed.reload();
+        throw invalid(seen.keys || seen.bytes
+          ? "Somebody has changed this quota meanwhile, so nothing was saved. Cancel, and look at it again."
+          : "This directory has a quota already. Change it in the directory's row, where you see its limits.");
       }
-      await call("PUT", "quotas", {json: {prefix_base64: btoa(prefix), ...keys && {keys: BigInt(keys)}, ...bytes && {bytes}}});
+      if (current.keys !== seen.keys || current.bytes !== seen.bytes) conflict();
+      const json = {prefix_base64: btoa(prefix), ...keys && {keys: BigInt(keys)}, ...bytes && {bytes}};
+      await call("PUT", "quotas", {json, headers: unchanged})
+        .catch(error => error.code === "precondition-failed" ? conflict() : Promise.reject(error));
       toast(keys || bytes ? "The quota is set" : "The quota is removed");
       feed.reload();
     },
@@ -73,6 +81,12 @@ function forbidden(prefix) {
   return card("Directories", null, state("lock", "Your token may not read all of this directory",
     readable.length ? ["Choose one that it may read:", readable.map(p => [" ", h("a.mono", {href: link("usage", {prefix: p})}, show(p))])]
       : ["Ask an administrator for the permission “read” on all of ", prefix ? code(show(prefix)) : "a directory", "."]));
+}
+
+// editOwnQuota reads the quota first, because a token may set the quota of a directory whose usage it can't see.
+async function editOwnQuota(path, feed) {
+  const own = feed.data?.own ?? {path, quota: (await get("quotas", {prefix: path}).catch(() => null))?.quotas[0]};
+  editQuota(own, feed || {reload() {}});
 }
 
 export function usageView({signal, params}) {
@@ -116,7 +130,7 @@ export function usageView({signal, params}) {
     [...prefix.matchAll(/[^/]*\//g)].map(part => h("a.mono", {href: here(prefix.slice(0, part.index) + part[0])}, show(part[0]))));
   const render = () => [
     heading("Usage", prefix ? trail() : "The size of the keys and values in each directory.",
-      button("Set a quota", () => editQuota(feed.data?.own ?? {path: prefix}, feed || {reload() {}}), {denied: denied()})),
+      button("Set a quota", () => editOwnQuota(prefix, feed), {denied: denied()})),
     feed ? loaded(feed, content) : forbidden(prefix),
   ];
   return {render, refresh: () => feed && feed.reload()};

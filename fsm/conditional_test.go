@@ -1,0 +1,64 @@
+package fsm
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/settkv/sett/internal/base/expect"
+	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/kv"
+)
+
+// All commands share one entry, so each condition must see the commands before it.
+func TestConditionalChangesAreAtomicAndGolden(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	m.apply(EncodeLevel(command.FourthLevel))
+	read := []kv.Permission{kv.PermissionRead}
+	policy := func(end string) kv.AccessChange {
+		return kv.AccessChange{SetPolicy: &kv.Policy{
+			Name: "p", Cluster: []kv.Permission{kv.PermissionDebug}, Rules: []kv.Rule{{Prefix: "\xff/", Rights: read}},
+			Ranges: []kv.RangeRule{{Range: kv.Range{Start: "a", End: end}, Rights: read}},
+		}}
+	}
+	quota := func(keys uint64) kv.DirectoryQuota {
+		return kv.DirectoryQuota{Directory: "q/", Quota: kv.Quota{Keys: keys, Bytes: 1000}}
+	}
+	absent, present := expect.Condition{Kind: expect.Absent}, expect.Condition{Kind: expect.Present}
+	firstPolicy := expect.Condition{Kind: expect.Tagged, Tag: expect.PolicyTag(policy("b").SetPolicy)}
+	firstQuota := expect.Condition{Kind: expect.Tagged, Tag: expect.QuotaTag(quota(1))}
+	var cmds [][]byte
+	steps := []struct {
+		cmd     []byte
+		applied bool
+	}{
+		{EncodePolicyIf(present, policy("x")), false}, {EncodeQuotaIf(present, quota(9)), false},
+		{EncodePolicyIf(absent, policy("b")), true}, {EncodeQuotaIf(absent, quota(1)), true},
+		{EncodePolicyIf(absent, policy("x")), false}, {EncodeQuotaIf(absent, quota(9)), false},
+		{EncodePolicyIf(firstPolicy, policy("c")), true}, {EncodeQuotaIf(firstQuota, quota(2)), true},
+		{EncodePolicyIf(firstPolicy, policy("x")), false}, {EncodeQuotaIf(firstQuota, quota(9)), false},
+		{EncodePolicyIf(firstPolicy, kv.AccessChange{DropPolicy: "p"}), false},
+	}
+	for _, s := range steps {
+		if _, err := Check(s.cmd); err != nil || CommandLevel(s.cmd) != command.FourthLevel {
+			t.Errorf("%s has the level %d: %v", command.Describe(s.cmd), CommandLevel(s.cmd), err)
+		}
+		cmds = append(cmds, s.cmd)
+	}
+	var out []byte
+	for i, r := range m.apply(cmds...) {
+		if (r.Err == nil) != steps[i].applied {
+			t.Errorf("%s: %v", command.Describe(cmds[i]), r.Err)
+		}
+		out = fmt.Appendf(out, "%s\n%x\n%q\n", command.Describe(cmds[i]), cmds[i], EncodeResult(&r))
+	}
+	checkGolden(t, "conditional.golden", out)
+	m.restart()
+	p, q := m.Access().Policies()[0], m.Quotas()[0]
+	if expect.PolicyTag(&p) != expect.PolicyTag(policy("c").SetPolicy) || q != quota(2) {
+		t.Errorf("after a restart: %+v and %+v", p, q)
+	}
+	if _, err := Check(EncodeQuotaIf(expect.Condition{Kind: expect.Tagged + 1}, quota(1))); err == nil {
+		t.Error("an unknown condition is accepted")
+	}
+}

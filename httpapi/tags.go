@@ -1,0 +1,41 @@
+package httpapi
+
+import (
+	"cmp"
+	"net/http"
+
+	"github.com/settkv/sett/internal/base/expect"
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
+)
+
+// setTag sends the tag of a policy or a quota as the ETag, unless there is none.
+func (x *exchange) setTag(t expect.Tag) {
+	if t != 0 {
+		x.setHeader(headerETag, etag(kv.Revision(t)))
+	}
+}
+
+// tagCondition returns the precondition of a change of a policy or a quota, or nil. It takes the forms that a write of
+// a key takes.
+func (x *exchange) tagCondition() (*expect.Condition, error) {
+	match, hasMatch, badMatch := singleHeader(x.r.Header, "If-Match")
+	none, hasNone, badNone := singleHeader(x.r.Header, "If-None-Match")
+	switch err := cmp.Or(badMatch, badNone); {
+	case err != nil || !hasMatch && !hasNone:
+		return nil, err
+	case hasNone && (hasMatch || none != "*" || x.r.Method != http.MethodPut):
+		return nil, kv.Errorf(kv.CodeInvalidArgument,
+			"If-None-Match takes only * (create, never replace), in a PUT without If-Match")
+	case hasNone:
+		return &expect.Condition{Kind: expect.Absent}, nil
+	case match == "*":
+		return &expect.Condition{Kind: expect.Present}, nil
+	}
+	tag, ok := wire.ParseETag(match)
+	if !ok {
+		return nil, kv.Errorf(kv.CodeInvalidArgument,
+			"If-Match takes * or one tag in quotes, as ETag shows it, and not %s", quote(match))
+	}
+	return &expect.Condition{Kind: expect.Tagged, Tag: expect.Tag(tag)}, nil
+}

@@ -1,0 +1,37 @@
+package command
+
+import (
+	"github.com/settkv/sett/internal/base/expect"
+	"github.com/settkv/sett/internal/state/codec"
+)
+
+// Conditional is the body of KindPolicyIf and KindQuotaIf: a condition, and the body of KindAccess or KindQuota.
+type Conditional[T any] struct {
+	If     expect.Condition
+	Change T
+}
+
+// EncodeIf encodes a command of a conditional kind. plain is the command without the condition.
+func EncodeIf(kind byte, c expect.Condition, plain []byte) []byte {
+	return append(OfNumbers(kind, uint64(c.Kind), uint64(c.Tag)), plain[1:]...)
+}
+
+// DecodeIf returns the decoder of a condition that is followed by a body for decode.
+func DecodeIf[T any](decode func(*codec.Decoder) T) func(*codec.Decoder) Conditional[T] {
+	return func(d *codec.Decoder) Conditional[T] {
+		kind, tag := d.Uvarint(), d.Uvarint()
+		d.FailIf(kind > uint64(expect.Tagged))
+		return Conditional[T]{If: expect.Condition{Kind: expect.Kind(kind), Tag: expect.Tag(tag)}, Change: decode(d)}
+	}
+}
+
+// conditionalKind returns the row of kinds for a conditional command.
+func conditionalKind[T any](name string, check func(*codec.Decoder) T, describe func(*codec.Decoder) string) kindInfo {
+	return kindInfo{
+		Name: name, level: FourthLevel, check: checking(DecodeIf(check)),
+		describe: func(d *codec.Decoder) string {
+			c := DecodeIf(describe)(d)
+			return c.If.String() + ": " + c.Change
+		},
+	}
+}

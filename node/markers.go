@@ -113,9 +113,14 @@ func (f *dataDir) checkLostWrites() error {
 	if !found {
 		return err
 	}
-	detail := strings.TrimPrefix(text, consensus.ErrLostWrites.Error())
-	return f.adviseExport(fmt.Errorf("%w%s", consensus.ErrLostWrites, detail))
+	return f.adviseExport(recordedLossError(text))
 }
+
+// recordedLossError is the error that keepLostWrites has recorded.
+type recordedLossError string
+
+func (e recordedLossError) Error() string { return string(e) }
+func (recordedLossError) Unwrap() error   { return consensus.ErrLostWrites }
 
 // releaseLostWrites lets the node start again. It must no longer belong to the cluster that has lost the writes.
 func (f *dataDir) releaseLostWrites() error {

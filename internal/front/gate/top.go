@@ -24,7 +24,7 @@ func (s Session) Top(ctx context.Context, q kv.TopQuery) (kv.Top, error) {
 		if err := c.backend.May(ctx, kv.PermissionDebug); err != nil {
 			return kv.Top{}, err
 		}
-		id, err := b.Identity(ctx)
+		id, err := c.backend.Identity(ctx)
 		if err != nil {
 			return kv.Top{}, err
 		}

@@ -85,23 +85,26 @@ var ours = map[string][]string{
 	"node": {
 		"backup", "backup/schedule", "backup/target", "cluster", "config", "consensus", "engine", "fsm",
 		"httpapi", "internal/base/budget", "internal/base/files", "internal/base/login", "internal/base/seldom",
-		"internal/base/sleep", "internal/base/staged", "internal/front/etcdapi", "internal/front/etcdfile",
+		"internal/base/sleep", "internal/base/backend", "internal/front/etcdapi", "internal/front/etcdfile",
 		"internal/front/gate", "internal/front/listener", "internal/front/tracing", "internal/state/setup",
+		"internal/front/httprules",
 		"internal/storage/format1", "internal/storage/manifest", "kv", "peer", "raftstore", "replica", "snapshot",
 	},
 
 	// Offers the whole store on every node.
 	"internal/state/maintenance": {"kv", "fsm", "cluster", "internal/base/sleep"},
 	"replica": {
-		"cluster", "consensus", "fsm", "internal/base/arrival", "internal/base/author", "internal/base/budget",
-		"internal/base/login", "internal/base/numbered", "internal/base/sleep", "internal/base/staged",
+		"internal/base/expect",
+		"cluster", "consensus", "fsm", "internal/base/author", "internal/base/budget",
+		"internal/base/login", "internal/base/numbered", "internal/base/sleep", "internal/base/backend",
 		"internal/base/undo", "internal/state/maintenance", "kv", "peer",
 	},
 
 	// The API, its client and the configuration. None of them imports another.
 	"httpapi": {
-		"backup", "internal/base/arrival", "internal/base/budget", "internal/base/deadline",
-		"internal/base/staged", "internal/front/console", "internal/front/dump", "internal/front/gate",
+		"internal/base/expect",
+		"backup", "internal/base/undo", "internal/base/budget", "internal/base/deadline",
+		"internal/base/backend", "internal/front/console", "internal/front/dump", "internal/front/gate",
 		"internal/front/httprules", "internal/front/listener", "internal/front/locks",
 		"internal/storage/badgerfile", "kv", "wire",
 	},
@@ -116,8 +119,9 @@ var ours = map[string][]string{
 	"internal/front/listener": {"kv", "internal/base/seldom"},
 	// The limits, the rules and the audit log of all front ends.
 	"internal/front/gate": {
-		"backup", "internal/base/author", "internal/base/budget", "internal/base/seldom", "internal/base/sleep",
-		"internal/base/staged", "internal/base/undo", "internal/front/etcdauth", "internal/front/etcdfile",
+		"internal/base/expect",
+		"backup", "internal/base/budget", "internal/base/seldom", "internal/base/sleep",
+		"internal/base/backend", "internal/base/undo", "internal/front/etcdauth", "internal/front/etcdfile",
 		"internal/front/listener", "internal/front/top", "internal/storage/badgerfile", "kv",
 	},
 	// Counts the busiest prefixes, keys and clients.
@@ -130,7 +134,7 @@ var ours = map[string][]string{
 	"internal/front/etcdapi": {
 		"internal/base/budget", "internal/base/sleep", "internal/front/etcdauth", "internal/front/etcdfile",
 		"internal/front/gate", "internal/front/httprules", "internal/front/listener", "internal/front/locks",
-		"kv",
+		"internal/base/backend", "kv",
 	},
 	// Converts between etcd's users and roles, and tokens and policies.
 	"internal/front/etcdauth": {"kv"},
@@ -162,6 +166,7 @@ var ours = map[string][]string{
 	"consensus": {"kv", "peer", "internal/base/seldom", "internal/base/sleep"},
 
 	"fsm": {
+		"internal/base/expect",
 		"kv", "engine", "snapshot", "internal/storage/manifest", "internal/base/budget", "internal/state/clock", "internal/state/watch", "internal/state/codec",
 		"internal/state/command", "internal/state/mvcc", "internal/state/integrity", "internal/state/leasetimer", "internal/state/cost",
 		"internal/state/accessedit", "internal/state/results", "internal/base/author", "internal/base/undo",
@@ -171,7 +176,9 @@ var ours = map[string][]string{
 	// The parts of the state machine. The format of the log and the keyspaces don't know each other.
 	"internal/state/codec":      {"kv"},
 	"internal/state/accessedit": {"kv", "internal/state/codec"},
-	"internal/state/command":    {"kv", "internal/state/codec", "internal/base/numbered", "internal/base/author"},
+	"internal/state/command": {
+		"kv", "internal/state/codec", "internal/base/numbered", "internal/base/author", "internal/base/expect",
+	},
 	"internal/state/results": {
 		"engine", "internal/state/codec", "internal/state/command", "internal/state/mvcc", "kv",
 	},
@@ -188,6 +195,13 @@ var ours = map[string][]string{
 	// Watch fan-out and the cluster clock, which are not replicated state.
 	"internal/state/watch": {"kv", "internal/base/budget"},
 	"internal/state/clock": {},
+
+	// The conditions on policies and quotas.
+	"internal/base/expect": {"kv"},
+	// The contract between the gate and the store.
+	"internal/base/backend": {
+		"kv", "internal/base/author", "internal/base/budget", "internal/base/expect", "internal/base/undo",
+	},
 
 	// Gives a cluster the tokens, policies, quotas and settings of another one.
 	"internal/state/setup": {
@@ -250,9 +264,7 @@ var ours = map[string][]string{
 	"internal/base/login":         {"kv", "internal/base/sleep"},
 	"internal/base/files":         {},
 	"internal/base/yamlfile":      {},
-	"internal/base/arrival":       {},
 	"internal/base/deadline":      {},
-	"internal/base/staged":        {"kv"},
 	"internal/base/author":        {"kv"},
 	"internal/base/undo":          {"kv"},
 	"internal/base/numbered":      {},
@@ -328,10 +340,10 @@ var oursInTests = map[string][]string{
 	},
 	everywhere:               {"internal/testing/long", "internal/testing/nocloud", "internal/testing/check", "internal/testing/procs", "internal/testing/property"},
 	"internal/front/tracing": {"config", "node", "internal/testing/testnode"},
-	"internal/front/locks":   {"replica", "internal/base/sleep", "internal/testing/testnode"},
+	"internal/front/locks":   {"replica", "internal/base/backend", "internal/base/sleep", "internal/testing/testnode"},
 	"internal/front/gate":    {"config", "httpapi", "node", "internal/testing/testnode"},
 	"httpapi": {
-		"client", "config", "internal/base/undo", "internal/testing/faultnet", "internal/testing/testnode",
+		"client", "config", "internal/testing/faultnet", "internal/testing/testnode",
 		"node", "replica",
 	},
 	"internal/front/etcdapi": {

@@ -73,7 +73,11 @@ host=$($GO env GOHOSTOS)/$($GO env GOHOSTARCH)
 build "$host"
 mkdir -p "$work/shared/"{completions,package}
 for file in deploy/package/*; do cat "$file" >"$work/shared/package/${file##*/}"; done
-for file in LICENSE README.md CHANGELOG.md; do cat "$file" >"$work/shared/$file"; done
+documents=(LICENSE README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md docs) # they link to each other
+find "${documents[@]}" -type f ! -name '.*' | while read -r file; do
+  mkdir -p "$work/shared/$(dirname "$file")"
+  cat "$file" >"$work/shared/$file"
+done
 for shell in bash zsh fish powershell; do
   "bin/release/$host/sett" completion "$shell" >"$work/shared/completions/sett.${shell/powershell/ps1}"
 done
@@ -93,7 +97,7 @@ for target in $TARGETS; do
   [ "$os" != linux ] || for kind in ${IMAGES:-}; do image "$kind" "$arch" "$work/$name"; done
   (
     cd "$work/$name"
-    texts=(LICENSE README.md CHANGELOG.md third-party) unix=(sett man completions/sett.{bash,zsh,fish})
+    texts=("${documents[@]}" third-party) unix=(sett man completions/sett.{bash,zsh,fish})
     case $os in
     linux)
       cp sett "$work/out/sett-linux-$arch"

@@ -29,7 +29,7 @@ CONFORMANCE        ?= ./...
 CONFORMANCE_SERVER ?= $(CURDIR)/bin/etcd
 
 .DEFAULT_GOAL := help
-.PHONY: help build release release-test publish ci lint-workflows package-test cross run check lint lint-packages test test-long seeds race fault soak conformance badger mutants smoke chart-test bench bench-etcd image clean
+.PHONY: help build release release-test publish ci lint-workflows package-test cross run check lint lint-packages test test-long seeds race fault soak conformance badger mutants smoke kube-test bench bench-etcd image clean
 
 help: ## list the commands
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -137,8 +137,8 @@ mutants: ## break the code on purpose; the tests must notice
 smoke: ## the cluster in containers, through a bad day
 	bash scripts/compose-smoke.sh
 
-chart-test: build ## the Helm chart with helm, kube-apiserver and containers (needs Docker and root)
-	bash scripts/chart-test.sh
+kube-test: ## kubeadm and the Helm chart on three hosts with real kubelets; needs root
+	bash scripts/kube-test/run.sh $(KUBE_TEST)
 
 bench: build ## throughput and latency of three real processes
 	$(GO) run ./scripts/bench $(BENCH)

@@ -297,6 +297,8 @@ var ours = map[string][]string{
 	},
 	"scripts/image": {},
 	"scripts/smoke": {"internal/testing/procs", "internal/testing/blackbox", "client", "kv"},
+	// The tests of make kube-test.
+	"scripts/kube-test": {"kv"},
 }
 
 // oursInTests lists the packages that only the test files of a package may import.
@@ -382,7 +384,7 @@ var doors = map[string]map[string]reach{
 	"github.com/go-json-experiment/json": {"wire": anywhere, "internal/front/dump": anywhere},
 	"go.yaml.in/yaml": {
 		"config": anywhere, "internal/base/yamlfile": oneFile, "internal/standin/etcdflags": oneFile,
-		"internal/testing/compat": inTests,
+		"internal/testing/compat": inTests, "scripts/kube-test": inTests,
 	},
 	"github.com/spf13/pflag": {
 		"cmd/sett": anywhere, "config": anywhere, "internal/cli/cmdline": anywhere, "internal/standin": oneFile,

@@ -116,7 +116,7 @@ func TestIndexListsEveryPage(t *testing.T) {
 func TestGuidesAreShort(t *testing.T) {
 	const remedy = "move tables and rare cases to docs/reference"
 	total := map[string]int{}
-	for _, dir := range []string{"docs/use", "docs/run"} {
+	for _, dir := range []string{"docs/use", "docs/run", "docs/etcd"} {
 		for _, name := range files(t, dir) {
 			n := words(read(t, name))
 			total[dir] += n

@@ -65,6 +65,46 @@ func (s *foreignSession) Begin(_ *backend.Call, t kv.Txn, w *kv.Trace) backend.W
 	return backend.WriteFunc(func(ctx context.Context) (kv.TxnResult, error) { return s.Txn(ctx, t, w) })
 }
 
+// ChangePolicyIf calls ChangeAccess, for the same reason. The check and the change are therefore two steps.
+func (s *foreignSession) ChangePolicyIf(
+	ctx context.Context, cond expect.Condition, c kv.AccessChange, once kv.Idempotency, w *kv.Trace,
+) (replayed bool, err error) {
+	policies, _, err := s.Access(ctx, w)
+	if err != nil {
+		return false, err
+	}
+	var current expect.Tag
+	for _, p := range policies {
+		if p.Name == c.DropPolicy || c.SetPolicy != nil && p.Name == c.SetPolicy.Name {
+			current = expect.PolicyTag(&p)
+		}
+	}
+	if e := cond.Check("policy", current); e != nil {
+		return false, e
+	}
+	return s.ChangeAccess(ctx, c, once, w)
+}
+
+// SetQuotaIf calls SetQuota in the same way.
+func (s *foreignSession) SetQuotaIf(
+	ctx context.Context, cond expect.Condition, q kv.DirectoryQuota, _ kv.Idempotency, w *kv.Trace,
+) (replayed bool, err error) {
+	quotas, err := s.Quotas(ctx, w)
+	if err != nil {
+		return false, err
+	}
+	var current expect.Tag
+	for _, other := range quotas {
+		if other.Directory == q.Directory {
+			current = expect.QuotaTag(other)
+		}
+	}
+	if e := cond.Check("quota", current); e != nil {
+		return false, e
+	}
+	return false, s.SetQuota(ctx, q, w)
+}
+
 type foreignStore struct {
 	Store
 	backend.Collector
@@ -203,16 +243,4 @@ func (unsupported) Login(context.Context, string, string, string) (string, error
 
 func (unsupported) AuthStatus(context.Context) (bool, uint64, error) {
 	return false, 0, errNoUsers()
-}
-
-func (unsupported) ChangePolicyIf(
-	context.Context, expect.Condition, kv.AccessChange, kv.Idempotency, *kv.Trace,
-) (bool, error) {
-	return false, errUnsupported()
-}
-
-func (unsupported) SetQuotaIf(
-	context.Context, expect.Condition, kv.DirectoryQuota, kv.Idempotency, *kv.Trace,
-) (bool, error) {
-	return false, errUnsupported()
 }

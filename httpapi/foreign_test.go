@@ -52,6 +52,23 @@ func (readOnlySession) Txn(context.Context, kv.Txn, *kv.Trace) (kv.TxnResult, er
 	return kv.TxnResult{}, kv.NotApplied(kv.CodeForbidden, "read only")
 }
 
+func (readOnlySession) ChangeAccess(context.Context, kv.AccessChange, kv.Idempotency, *kv.Trace) (bool, error) {
+	return false, kv.NotApplied(kv.CodeForbidden, "read only")
+}
+
+func (readOnlySession) SetQuota(context.Context, kv.DirectoryQuota, *kv.Trace) error {
+	return kv.NotApplied(kv.CodeForbidden, "read only")
+}
+
+func TestNoConditionBypassesAForeignSession(t *testing.T) {
+	t.Parallel()
+	f := foreignFixture(t, func(s *session) Session { return readOnlySession{s} })
+	for path, body := range map[string]string{"/v1/auth/policies/foreign": `{}`, "/v1/quotas": `{"prefix":"foreign/"}`} {
+		wantProblem(t, f.do(t, "PUT", path, body, "If-None-Match: *"), 403, kv.CodeForbidden)
+		wantProblem(t, f.do(t, "PUT", path, body, "If-Match: *"), 412, kv.CodePreconditionFailed)
+	}
+}
+
 func TestNoWriteBypassesTheTxnOfAForeignSession(t *testing.T) {
 	t.Parallel()
 	f := foreignFixture(t, func(s *session) Session { return readOnlySession{s} })

@@ -15,6 +15,11 @@ import (
 type Session interface {
 	// Begin begins to execute t. It neither waits nor fails. call must not change until the write has its result.
 	Begin(call *Call, t kv.Txn, w *kv.Trace) Write
+	// ChangePolicyIf sets or drops a policy, and SetQuotaIf replaces a quota, in one step with the check of cond.
+	ChangePolicyIf(ctx context.Context, cond expect.Condition, c kv.AccessChange, once kv.Idempotency, w *kv.Trace) (
+		replayed bool, err error)
+	SetQuotaIf(ctx context.Context, cond expect.Condition, q kv.DirectoryQuota, once kv.Idempotency, w *kv.Trace) (
+		replayed bool, err error)
 
 	ReleasedSession
 	HistoryReader
@@ -45,12 +50,6 @@ type Extensions interface {
 	// Changes returns a page of the revisions that q selects, and PlanUndo plans to take such revisions back.
 	Changes(ctx context.Context, q kv.ChangesQuery, admit kv.Admit, w *kv.Trace) (kv.Changes, error)
 	PlanUndo(ctx context.Context, q kv.Undo, w *kv.Trace) (undo.Plan, error)
-
-	// ChangePolicyIf sets or drops a policy, and SetQuotaIf replaces a quota, in one step with the check of cond.
-	ChangePolicyIf(ctx context.Context, cond expect.Condition, c kv.AccessChange, once kv.Idempotency, w *kv.Trace) (
-		replayed bool, err error)
-	SetQuotaIf(ctx context.Context, cond expect.Condition, q kv.DirectoryQuota, once kv.Idempotency, w *kv.Trace) (
-		replayed bool, err error)
 
 	// Roster returns the members with their numbers. ChangeRoster changes one member, and returns all.
 	Roster(ctx context.Context, level kv.Consistency) ([]kv.RosterEntry, error)

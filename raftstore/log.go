@@ -37,6 +37,8 @@ type logStore struct {
 	bounds atomic.Pointer[bounds]
 }
 
+var _ raft.MonotonicLogStore = (*logStore)(nil) // raft finds it by a type assertion
+
 // IsMonotonic tells raft that this log has no gaps. raft then clears the old entries when it installs a snapshot. They
 // may never have been committed and may differ from those of the other nodes.
 func (l *logStore) IsMonotonic() bool { return true }

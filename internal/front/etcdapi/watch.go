@@ -47,7 +47,7 @@ type watchStream struct {
 
 // watch is one watch of a stream.
 type watch struct {
-	kv.Watcher
+	gate.Dozer
 	call   call
 	id     int64
 	from   kv.Revision // of its first event, at the earliest
@@ -199,7 +199,7 @@ func (st *watchStream) create(ctx context.Context, req *pb.WatchCreateRequest) {
 
 // await gives w a turn as soon as it has something to do. That turn may be running already when await returns.
 func (w *watch) await(ctx context.Context) {
-	if d, ok := w.Watcher.(gate.Dozer); !ok || !d.Doze(ctx, w.resume) {
+	if !w.Doze(ctx, w.resume) {
 		w.resume()
 	}
 }
@@ -207,9 +207,7 @@ func (w *watch) await(ctx context.Context) {
 // stop makes w end, also if it dozes.
 func (w *watch) stop() {
 	w.cancel()
-	if d, ok := w.Watcher.(gate.Dozer); ok {
-		d.Rouse()
-	}
+	w.Rouse()
 }
 
 // parse converts a creation, or returns the reason to reject it.
@@ -251,7 +249,8 @@ func (w *watch) open(ctx context.Context, s *Server, q kv.Watch) (life context.C
 	if w.call, err = s.beginInTurn(life); err != nil {
 		return nil, err
 	}
-	if w.Watcher, life, err = w.call.Session.Watch(ctx, q); err != nil {
+	w.Dozer, life, err = w.call.Session.WatchDozing(ctx, q)
+	if err != nil {
 		w.call.End()
 	}
 	return life, err

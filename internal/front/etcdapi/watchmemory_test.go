@@ -16,7 +16,7 @@ import (
 
 // bigDelete is a revision that deletes so many values of 1 MiB. It comes in parts of one event.
 type bigDelete struct {
-	kv.Watcher
+	gate.Dozer
 	left  int
 	value []byte
 	hold  *budget.Hold
@@ -27,7 +27,7 @@ func watchOfBigDelete(ctx context.Context, s *Server, values int) *watch {
 	c.Hold.Stream(ctx)
 	return &watch{
 		previous: true, call: call{Call: c},
-		Watcher: &bigDelete{left: values, value: make([]byte, 1<<20), hold: &c.Hold},
+		Dozer: &bigDelete{left: values, value: make([]byte, 1<<20), hold: &c.Hold},
 	}
 }
 

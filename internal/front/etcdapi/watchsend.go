@@ -254,8 +254,8 @@ func (o *watchSender) mark(ctx context.Context) bool {
 // reachedLocked reports whether a mark for rev is true for w, without waking it. A mark before the start of w would make
 // the client resume too early.
 func (w *watch) reachedLocked(rev kv.Revision) bool {
-	if p, ok := w.Watcher.(kv.Positioner); ok && w.sent < rev {
-		w.sent = max(w.sent, min(p.Position(), rev)) // a watch calls Next only after it has sent the last batch
+	if w.sent < rev {
+		w.sent = max(w.sent, min(w.Position(), rev)) // a watch calls Next only after it has sent the last batch
 	}
 	return w.sent >= rev && rev >= w.from-1
 }

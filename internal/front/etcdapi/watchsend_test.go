@@ -11,6 +11,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/kv"
 )
 
@@ -26,7 +27,9 @@ type senderRig struct {
 	log   []string
 }
 
-type watcherAt5 struct{ kv.Watcher }
+type watcherAt5 struct{ gate.Dozer }
+
+func (watcherAt5) Position() kv.Revision { return 0 }
 
 func (watcherAt5) Revision() kv.Revision { return 5 }
 
@@ -59,7 +62,7 @@ func newSenderRig(t *testing.T) *senderRig {
 }
 
 func (r *senderRig) watch(id int64, from kv.Revision) *watch {
-	w := &watch{Watcher: watcherAt5{}, id: id, from: from}
+	w := &watch{Dozer: watcherAt5{}, id: id, from: from}
 	r.add(w, func() {})
 	return w
 }

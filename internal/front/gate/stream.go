@@ -172,6 +172,24 @@ func (s Session) Backup(ctx context.Context, q kv.BackupQuery) (b kv.Backup, err
 // Watch follows changes. The watch counts until the call ends, and life is the context for its Next. The caller must close the
 // watcher. ctx bounds only the start. If the watch shares a stream, the call's context must end when the gate drains.
 func (s Session) Watch(ctx context.Context, q kv.Watch) (w kv.Watcher, life context.Context, err error) {
+	if !s.c.Metered {
+		return s.WatchDozing(ctx, q)
+	}
+	return openWatch(ctx, s, q, s.c.backend.Watch)
+}
+
+// WatchDozing is Watch for a call that is not Metered. Its watcher counts the bytes, and can wait without a goroutine.
+func (s Session) WatchDozing(ctx context.Context, q kv.Watch) (w Dozer, life context.Context, err error) {
+	w, life, err = openWatch(ctx, s, q, s.c.backend.WatchDozing)
+	if err != nil {
+		return nil, nil, err
+	}
+	return meteredWatcher{w, s.c}, life, nil
+}
+
+func openWatch[W kv.Watcher](
+	ctx context.Context, s Session, q kv.Watch, open func(context.Context, kv.Watch) (W, error),
+) (w W, life context.Context, err error) {
 	c := s.c
 	err = s.read(q.Range.Start, q.Range.Check(), func() error {
 		if err := c.countAsWatch(q.Stream != 0 && len(q.Range.Start)+len(q.Range.End) <= shortBounds); err != nil {
@@ -183,7 +201,7 @@ func (s Session) Watch(ctx context.Context, q kv.Watch) (w kv.Watcher, life cont
 			defer cancel()
 		}
 		c.noteRange(q.Range)
-		w, err = c.openWatch(c.attach(ctx), q)
+		w, err = open(c.attach(ctx), q)
 		if err == nil {
 			c.Revision, life = w.Revision(), c.ctx
 			if q.Stream == 0 {
@@ -195,18 +213,6 @@ func (s Session) Watch(ctx context.Context, q kv.Watch) (w kv.Watcher, life cont
 		return err
 	})
 	return w, life, err
-}
-
-// openWatch returns the backend's watcher. For a call that is not Metered, the result is a Dozer.
-func (c *Call) openWatch(ctx context.Context, q kv.Watch) (kv.Watcher, error) {
-	if c.Metered {
-		return c.backend.Watch(ctx, q)
-	}
-	d, err := c.backend.WatchDozing(ctx, q)
-	if err != nil {
-		return nil, err
-	}
-	return meteredWatcher{d, c}, nil
 }
 
 // Dozer is a watcher that can wait without a goroutine.

@@ -75,7 +75,7 @@ check: style ## what must hold before a commit, for the packages that the change
 	$(GO) mod tidy -diff
 	GO="$(GO)" MODULES="$(MODULES)" TMPDIR="$(CHECK_TMPDIR)" bash scripts/check.sh "$(BASE)"
 
-ci: ## what CI runs for each change
+ci: ## all checks before a merge
 	bash .ci/run
 
 .PHONY: ci-full lint-modules race-build

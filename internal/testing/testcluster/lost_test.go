@@ -20,8 +20,9 @@ import (
 // Parts of a node's disk are removed while the node is stopped. The node must find the loss, never vote again under its
 // old identity, and come back by itself with all data.
 func TestLostDataComesBackAsNewServer(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
-	for i, c := range []struct {
+	for _, c := range []struct {
 		name     string
 		snapshot bool // taken just before the loss
 		lose     func(dir string) error
@@ -40,9 +41,6 @@ func TestLostDataComesBackAsNewServer(t *testing.T) {
 		{"cluster.json", true, func(dir string) error { return os.Remove(filepath.Join(dir, "cluster.json")) }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			if i > 2 {
-				long.Test(t)
-			}
 			t.Parallel()
 			cl := Start(t, 3, 1)
 			putMany(t, cl, 300, cl.Nodes...)

@@ -16,7 +16,9 @@
 //     them once they have caught up and stayed caught up, updates changed addresses, and
 //     replaces a server that lost its data. A pure function (plan.go) plans the steps,
 //     and the reconciler makes one membership change at a time.
-//   - One pure function admits or refuses every new member (admission.go). The files of etcd that a node takes over
+//   - One pure function admits or refuses a member that comes by gossip, join or member add (admission.go).
+//     The founders' list is enrolled without it (listed.go).
+//     The files of etcd that a node takes over
 //     decide with whom it forms a cluster (origin.go).
 //   - Administration: add, remove, promote, demote and transfer. The quorum guard refuses
 //     a change that would leave too few live voters. Requests are judged by the committed members (committed.go).

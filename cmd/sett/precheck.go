@@ -59,7 +59,7 @@ The exit code is 1 if something would stop the move.`,
 	return cmd
 }
 
-func (c *printer) printPrecheck(r *takeover.Report) error {
+func (c *printer) printPrecheck(r *takeover.Findings) error {
 	var lines []string
 	add := func(format string, args ...any) { lines = append(lines, c.fit(fmt.Sprintf(format, args...))) }
 	if r.NeededBytes > 0 {

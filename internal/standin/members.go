@@ -18,8 +18,11 @@ import (
 const removalGrace = time.Second
 
 // serveMember is daemon.Run for the stand-in. As etcd does, it ends without an error once the member was removed
-// from its cluster. outcast is true if that had happened before the start.
-func serveMember(ctx context.Context, m etcdflags.Membership, loaded *config.Loaded, o node.Options, opened func(context.Context, *node.Node)) (outcast bool, err error) {
+// from its cluster. wasRemoved is true if that had happened before the start.
+func serveMember(
+	ctx context.Context, m etcdflags.Membership, loaded *config.Loaded, o node.Options,
+	opened func(context.Context, *node.Node),
+) (wasRemoved bool, err error) {
 	o.Members, o.SteadyFor = m.Listed, m.SteadyFor
 	if m.ForceNew {
 		if err := forceNewCluster(ctx, loaded.Config, o.Logger); err != nil {
@@ -34,11 +37,11 @@ func serveMember(ctx context.Context, m etcdflags.Membership, loaded *config.Loa
 		wg.Go(func() { opened(ctx, n) })
 		if met := followPeers(ctx, n, o.Logger); ctx.Err() == nil {
 			o.Logger.Warn("the member has been permanently removed from the cluster; to add this machine again, empty its data directory")
-			outcast = sleep.For(ctx, removalGrace) && !met
+			wasRemoved = sleep.For(ctx, removalGrace) && !met
 			stop()
 		}
 	})
-	return outcast, err
+	return wasRemoved, err
 }
 
 func forceNewCluster(ctx context.Context, c config.Config, log *slog.Logger) error {

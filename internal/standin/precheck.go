@@ -19,8 +19,8 @@ import (
 
 // Precheck rehearses the start of the stand-in on the data in a snapshot, and goes on after each error. It opens no
 // port, and writes only to the directory for temporary files.
-func Precheck(ctx context.Context, snapshot string, start etcdflags.Invocation) *takeover.Report {
-	r := &takeover.Report{Stops: []string{}, Changes: []string{}}
+func Precheck(ctx context.Context, snapshot string, start etcdflags.Invocation) *takeover.Findings {
+	r := &takeover.Findings{Stops: []string{}, Changes: []string{}}
 	var member takeover.Config
 	settings := kv.ClusterSettings{MaxKeyBytes: kv.MaxKeyBytesBound, MaxValueBytes: kv.MaxValueBytesBound}
 	plan, err := etcdflags.Translate(start.Args, start.Environ)
@@ -49,7 +49,7 @@ func Precheck(ctx context.Context, snapshot string, start etcdflags.Invocation) 
 
 // checkSettings loads a plan, which may be nil or partial. It drops each setting that an error names, and tries again.
 // It returns nil if that does not help.
-func checkSettings(r *takeover.Report, plan *etcdflags.Plan, environ []string) *config.Loaded {
+func checkSettings(r *takeover.Findings, plan *etcdflags.Plan, environ []string) *config.Loaded {
 	if plan == nil {
 		return nil
 	}
@@ -69,7 +69,7 @@ func checkSettings(r *takeover.Report, plan *etcdflags.Plan, environ []string) *
 	}
 }
 
-func checkCertificates(r *takeover.Report, plan *etcdflags.Plan, c config.Config) {
+func checkCertificates(r *takeover.Findings, plan *etcdflags.Plan, c config.Config) {
 	dir, err := os.MkdirTemp("", "sett-precheck-") // for self-signed ones
 	if r.Stop(err) {
 		return

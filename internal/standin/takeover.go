@@ -31,7 +31,7 @@ func serveInPlace(ctx context.Context, plan *etcdflags.Plan, loaded *config.Load
 		o.Takeover, o.ClusterToken, m.Listed, m.ForceNew = t.Options(), "", t.Members, false
 		useStoredMembers(c, t)
 	}
-	outcast, err := serveMember(ctx, m, loaded, o, func(ctx context.Context, n *node.Node) {
+	wasRemoved, err := serveMember(ctx, m, loaded, o, func(ctx context.Context, n *node.Node) {
 		var wg sync.WaitGroup
 		defer wg.Wait()
 		if t != nil {
@@ -47,7 +47,7 @@ func serveInPlace(ctx context.Context, plan *etcdflags.Plan, loaded *config.Load
 			o.Logger.Warn("could not create member/ again", "error", err)
 		}
 	})
-	if err != nil || !outcast || absent == nil || c.BootstrapExpect > 0 {
+	if err != nil || !wasRemoved || absent == nil || c.BootstrapExpect > 0 {
 		return err
 	}
 	// An operator of etcd deletes only member/ before adding a removed member again.

@@ -28,8 +28,8 @@ const (
 	workingBytes = 512 << 20
 )
 
-// Report says what a takeover would do.
-type Report struct {
+// Findings say what a takeover would do.
+type Findings struct {
 	// Stops has the causes for which it would not complete, and Changes has what would differ afterwards.
 	Stops   []string `json:"stops"`
 	Changes []string `json:"changes"`
@@ -44,7 +44,7 @@ type Report struct {
 }
 
 // Stop adds an error, or each of those that errors.Join has joined. It reports whether there was any.
-func (r *Report) Stop(err error) bool {
+func (r *Findings) Stop(err error) bool {
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
 		for _, err := range joined.Unwrap() {
 			r.Stop(err)
@@ -55,13 +55,13 @@ func (r *Report) Stop(err error) bool {
 	return err != nil
 }
 
-func (r *Report) change(format string, args ...any) {
+func (r *Findings) change(format string, args ...any) {
 	r.Changes = append(r.Changes, fmt.Sprintf(format, args...))
 }
 
 // Check reads a snapshot of etcd as a takeover would for a cluster with these settings. Unless cfg.Dir is "", it also
 // reads the log of that member, which may be running. It writes only to the directory for temporary files.
-func (r *Report) Check(ctx context.Context, snapshot string, cfg Config, settings kv.ClusterSettings) {
+func (r *Findings) Check(ctx context.Context, snapshot string, cfg Config, settings kv.ClusterSettings) {
 	db, err := etcdimport.Describe(ctx, snapshot)
 	t := &Takeover{cfg: cfg, state: db.State}
 	if cfg.Dir != "" {
@@ -84,7 +84,7 @@ func (r *Report) Check(ctx context.Context, snapshot string, cfg Config, setting
 }
 
 // checkMembers checks the member's files. The snapshot db stands for its database, which etcd has locked.
-func (r *Report) checkMembers(t *Takeover, db etcdimport.Description) error {
+func (r *Findings) checkMembers(t *Takeover, db etcdimport.Description) error {
 	path, walDir := databaseIn(t.cfg.Dir), cmp.Or(t.cfg.WALDir, filepath.Join(t.cfg.Dir, "member", "wal"))
 	if _, err := os.Stat(path); err != nil {
 		return fmt.Errorf("found no data of etcd to take over (%w): "+
@@ -119,7 +119,7 @@ func (r *Report) checkMembers(t *Takeover, db etcdimport.Description) error {
 }
 
 // checkUsers converts each user and role alone, because a conversion stops at its first error.
-func (r *Report) checkUsers(all etcdauth.State) {
+func (r *Findings) checkUsers(all etcdauth.State) {
 	states := []etcdauth.State{all}
 	for i := range all.Roles {
 		states = append(states, etcdauth.State{Roles: all.Roles[i : i+1]})
@@ -136,7 +136,7 @@ func (r *Report) checkUsers(all etcdauth.State) {
 	}
 }
 
-func (r *Report) checkKeys(ctx context.Context, path string, state etcdimport.State, s kv.ClusterSettings) error {
+func (r *Findings) checkKeys(ctx context.Context, path string, state etcdimport.State, s kv.ClusterSettings) error {
 	src, err := etcdimport.OpenAt(ctx, path, "", state)
 	if err != nil {
 		return err

@@ -27,7 +27,7 @@ func TestPrecheckListsEveryStopAndChangesNothing(t *testing.T) {
 	s.user = "root"
 	s.write(0, member{applied: 10})
 	dir := s.dirs[0]
-	expect := func(flags string, stops ...string) (r Report) {
+	expect := func(flags string, stops ...string) (r Findings) {
 		t.Helper()
 		path, err := program()
 		check.Must(t, err)

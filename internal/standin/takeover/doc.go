@@ -1,7 +1,7 @@
 // Package takeover lets the stand-in continue a cluster of etcd from its data directories.
 //
 // The members form an ordinary, empty cluster, and serve no client. Each reports how far its database and its log of etcd reach.
-// The member with the newest database restores it through Raft, copies users, roles and member ids, and finally stores etcd's
+// A member with complete data restores it through Raft, copies users, roles and member ids, and finally stores etcd's
 // cluster id. All steps can be repeated, so after a crash any member starts over. A member that has applied that last
 // command fences its directory (see package datadir). The cluster opens once a quorum of etcd's voters is fenced.
 //

@@ -52,18 +52,28 @@ func Open(ctx context.Context, cfg Config) (*Takeover, error) {
 	t := &Takeover{cfg: cfg}
 	v, err := t.settle(ctx)
 	if err == nil && v == replaceSett {
-		cfg.Logger.Warn("starting anew from etcd's files; Sett's own data moves into a directory lost-TIME",
-			"data_dir", cfg.Dir)
-		if err := node.SetAside(cfg.Dir, cfg.Name); err != nil { // it takes the lock itself
-			return nil, err
-		}
-		err = t.dir.Expect(t.files)
+		err = t.startAnew()
 	}
 	if err != nil || t.dir.Done {
 		return nil, err
 	}
 	t.say("the cluster is taking over the data of etcd")
 	return t, nil
+}
+
+// startAnew carries out the verdict replaceSett.
+func (t *Takeover) startAnew() error {
+	t.cfg.Logger.Warn("starting anew from etcd's files; Sett's own data moves into a directory lost-TIME",
+		"data_dir", t.cfg.Dir)
+	if err := node.SetAside(t.cfg.Dir, t.cfg.Name); err != nil { // it takes the lock itself
+		return err
+	}
+	lock, err := node.Lock(t.cfg.Dir)
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	return t.dir.Expect(t.files)
 }
 
 // settle judges the directory under the node's lock, and carries out any verdict but replaceSett.

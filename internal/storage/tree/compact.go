@@ -114,7 +114,11 @@ func (in *opened) choose(j job) (c compaction) {
 	upper, lower := in.levels[j.level].List(), in.levels[j.level+1].List()
 	if j.inPlace {
 		if i := slices.IndexFunc(lower, func(t *sst.Table) bool { return t.ID() <= j.newest && !in.isTidy(t) }); i >= 0 {
-			c.lower = lower[i : i+1]
+			end := i + 1
+			for end < len(lower) && in.isSmall(lower[end]) {
+				end++
+			}
+			c.lower = lower[i:end]
 		}
 		return c
 	}
@@ -125,6 +129,11 @@ func (in *opened) choose(j job) (c compaction) {
 		below := overlapping(lower, upper[i:i+1])
 		if t.ID() <= j.newest && (c.upper == nil || len(below) < len(c.lower) || len(below) == len(c.lower) && t.ID() < c.upper[0].ID()) {
 			c = compaction{upper: upper[i : i+1], lower: below}
+		}
+	}
+	if len(c.upper) == 1 && len(c.lower) == 0 && in.isSmall(c.upper[0]) {
+		if n := table.After(lower, y.ParseKey(c.upper[0].Smallest())); n > 0 && in.isSmall(lower[n-1]) {
+			c.lower = lower[n-1 : n]
 		}
 	}
 	return c

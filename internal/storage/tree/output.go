@@ -123,7 +123,9 @@ func (o *output) endTable(b *table.Builder) error {
 	t, err := b.End()
 	if err == nil {
 		o.tables = append(o.tables, t)
-		o.tidy = append(o.tidy, o.level > 0 && !o.garbage && o.bytes >= o.in.options.MaxTableSize/2)
+		full := o.in.options.MaxTableSize
+		enough := o.bytes >= full/2 || o.flushes && o.bytes >= full/tailShare
+		o.tidy = append(o.tidy, o.level > 0 && !o.garbage && enough)
 	}
 	o.bytes, o.garbage = 0, false
 	return err

@@ -175,3 +175,38 @@ func TestFlushFailsWithoutTheEndOfASeries(t *testing.T) {
 		t.Error("the flush has not reported the corrupt block")
 	}
 }
+
+func TestRareValuesShareTheirTables(t *testing.T) {
+	t.Parallel()
+	const rounds = 20
+	a := newAppending(t, tinyTables(t))
+	for range rounds {
+		a.extend("p1", 1)
+		a.flush()
+		a.sink(deepLevel + 1)
+	}
+	a.compare()
+	if n := len(a.ids()); n > 4 {
+		t.Errorf("%d values take %d tables", rounds, n)
+	}
+}
+
+func TestMergeJoinsNearlyEmptyTables(t *testing.T) {
+	t.Parallel()
+	a := newAppending(t, tinyTables(t))
+	for round := range 8 {
+		for _, value := range [][]byte{badgertest.Value(round), nil} {
+			for i := range 20 {
+				a.put(fmt.Sprint("p1", round, "-", i), value)
+			}
+			a.put(fmt.Sprint("p1", round, "-kept"), []byte("v"))
+			a.flush()
+			a.sink(deepLevel)
+		}
+	}
+	_, err := a.tree.Merge(func(MergeStep) bool { return true })
+	a.compare()
+	if n := len(a.ids()); n > 2 || err != nil {
+		t.Errorf("%d tables are left: %v", n, err)
+	}
+}

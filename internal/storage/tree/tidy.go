@@ -11,9 +11,9 @@ import (
 	"github.com/settkv/sett/internal/storage/table"
 )
 
-// A table is tidy if it is at least half full, and has no deletion and only one version of each key. A rewrite would
-// reproduce it, so compactions leave it alone unless other entries fall into its key range. Most tables with pieces of
-// big values are like that.
+// A table is tidy if it is a tail or at least half full, and has no deletion and only one version of each key. A
+// rewrite would reproduce it, so compactions leave it alone unless other entries fall into its key range. Most tables
+// with pieces of big values are like that.
 //
 // Only the process that wrote a table knows that it is tidy. After a start, each table is rewritten once more.
 
@@ -22,6 +22,12 @@ func (in *opened) isTidy(t *sst.Table) bool {
 	in.changing.Lock()
 	defer in.changing.Unlock()
 	return in.tidy[t.ID()]
+}
+
+// isSmall reports whether a compaction should join t with its neighbour, even if they don't overlap. Otherwise a series
+// that grows slowly would get a file from each compaction.
+func (in *opened) isSmall(t *sst.Table) bool {
+	return t.Size() < in.options.MaxTableSize/2 && !in.isTidy(t)
 }
 
 // spare removes the tables from c.lower that are tidy and have no key of c.upper in their range, and returns them.

@@ -240,8 +240,8 @@ func TestElectionTimeoutAndRevisions(t *testing.T) {
 func TestAllMistakesAreReported(t *testing.T) {
 	file := writeFile(t, "data-dr: a\nenable-pprof: perhaps\nproxy: readonly\n")
 	for line, want := range map[string][]string{
-		"---a --nmae a --debug yes --proxy on --bcrypt-cost x --max-txn-ops y --name": {
-			"ETCD_PRE_VOTE", "---a", "--nmae", `"yes"`, "-name", "--proxy", "--bcrypt-cost", "--max-txn-ops",
+		"---a --naem a --debug yes --proxy on --bcrypt-cost x --max-txn-ops y --name": {
+			"ETCD_PRE_VOTE", "---a", "--naem", `"yes"`, "-name", "--proxy", "--bcrypt-cost", "--max-txn-ops",
 		},
 		"--auto-tls --config-file " + file: {"ETCD_PRE_VOTE", ":1:", ":2:", "--auto-tls", ":3:"},
 	} {

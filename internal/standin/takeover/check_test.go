@@ -56,8 +56,8 @@ func TestPrecheckListsEveryStopAndChangesNothing(t *testing.T) {
 	}
 	expect("--data-dir="+t.TempDir(), "found no data of etcd")
 	expect(https+"--cert-file=absent.crt --key-file=absent.key --wal-dir=absent", "absent.crt", "has no log")
-	expect("--nmae=a --proxy=on --discovery-srv=x --max-txn-ops=x --log-level=loud --tls-min-version=9",
-		"--nmae", "--proxy", "--discovery-srv", "--max-txn-ops", "--log-level", "--tls-min-version")
+	expect("--naem=a --proxy=on --discovery-srv=x --max-txn-ops=x --log-level=loud --tls-min-version=9",
+		"--naem", "--proxy", "--discovery-srv", "--max-txn-ops", "--log-level", "--tls-min-version")
 
 	addObstacles(t, databaseIn(dir))
 	expect("", "CORRUPT for member a0", `key "xxx`, `key "yyy`, `role "xxx`, `role "yyy`)

@@ -90,7 +90,7 @@ func TestWritesBeyondTheBacklogAreRejected(t *testing.T) {
 
 func TestStreamsOfRenewalsFitTheMemory(t *testing.T) {
 	long.Test(t)
-	const memoryBytes, fitting = 128 << 20, 2048
+	const memoryBytes, fitting = 144 << 20, 3072 + 384
 	ctx, c := withinAMinute(t), connect(t, startWithin(t, memoryBytes))
 	renew := func(context.Context, int) error {
 		stream, err := pb.NewLeaseClient(c.ActiveConnection()).LeaseKeepAlive(ctx)
@@ -104,6 +104,26 @@ func TestStreamsOfRenewalsFitTheMemory(t *testing.T) {
 	if err := renew(ctx, 0); status.Code(err) != codes.Unavailable {
 		t.Errorf("one stream more: %v", err)
 	}
+}
+
+func TestWatchesLeaveStreamsForRenewals(t *testing.T) {
+	long.Test(t)
+	const memoryBytes, fitting = 144 << 20, 3072
+	ctx, c := withinAMinute(t), connect(t, startWithin(t, memoryBytes))
+	create := &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: []byte("a")}}
+	watch := func(context.Context, int) error {
+		stream, err := pb.NewWatchClient(c.ActiveConnection()).Watch(ctx)
+		if err != nil {
+			return err
+		}
+		_ = stream.Send(&pb.WatchRequest{RequestUnion: create}) // Recv returns the error
+		return errorOf(stream.Recv())
+	}
+	burst(t, fitting, watch)
+	if err := watch(ctx, 0); status.Code(err) != codes.Unavailable {
+		t.Errorf("one stream more: %v", err)
+	}
+	wantError(t, errorOf(c.KeepAliveOnce(ctx, 1)), rpctypes.ErrLeaseNotFound)
 }
 
 // updateCounter counts the frames by which the server widens the window of the first stream.

@@ -46,11 +46,16 @@ func (n *network) DialContext(ctx context.Context, network, addr string) (net.Co
 func listeners(plan *etcdflags.Plan) map[string]func() (net.Listener, error) {
 	all := map[string]func() (net.Listener, error){}
 	for setting, sockets := range plan.Sockets {
-		exempt := func(c net.Conn) net.Conn { return listener.Plain{Conn: c} }
-		if setting == "raft-addr" {
-			exempt = func(c net.Conn) net.Conn { return peer.OptionalTLS{Conn: c} }
+		mark := func(s etcdflags.Socket, c net.Conn) net.Conn {
+			switch exempt := s.Plain && plan.Certified(setting); {
+			case exempt && setting == "raft-addr":
+				return peer.OptionalTLS{Conn: c}
+			case exempt || s.HTTPOnly:
+				return listener.Marked{Conn: c, Plain: exempt, HTTPOnly: s.HTTPOnly}
+			}
+			return c
 		}
-		all[setting] = func() (net.Listener, error) { return listenOnAll(sockets, exempt, plan.Certified(setting)) }
+		all[setting] = func() (net.Listener, error) { return listenOnAll(sockets, mark) }
 	}
 	return all
 }
@@ -67,12 +72,11 @@ func omitHTTPPort(plan *etcdflags.Plan, c *config.Config, all map[string]func() 
 		return
 	}
 	c.HTTPAdvertise = cmp.Or(c.EtcdAdvertise, c.EtcdAddr)
-	all["http-addr"] = func() (net.Listener, error) { return listenOnAll(nil, nil, false) }
+	all["http-addr"] = func() (net.Listener, error) { return listenOnAll(nil, nil) }
 }
 
-// listenOnAll returns one listener for all sockets, with the address of the first. If the server has TLS, the connections
-// of a plain socket pass through exempt.
-func listenOnAll(sockets []etcdflags.Socket, exempt func(net.Conn) net.Conn, hasTLS bool) (net.Listener, error) {
+// listenOnAll returns one listener for all sockets, with the address of the first. Each connection passes through mark.
+func listenOnAll(sockets []etcdflags.Socket, mark func(etcdflags.Socket, net.Conn) net.Conn) (net.Listener, error) {
 	s := &several{accepted: make(chan accepted), closed: make(chan struct{})}
 	for _, socket := range sockets {
 		l, err := listen(socket)
@@ -80,11 +84,7 @@ func listenOnAll(sockets []etcdflags.Socket, exempt func(net.Conn) net.Conn, has
 			return nil, errors.Join(err, s.Close())
 		}
 		s.all = append(s.all, l)
-		if socket.Plain && hasTLS {
-			go s.forward(l, exempt)
-		} else {
-			go s.forward(l, func(c net.Conn) net.Conn { return c })
-		}
+		go s.forward(l, func(c net.Conn) net.Conn { return mark(socket, c) })
 	}
 	return s, nil
 }

@@ -33,6 +33,11 @@ import (
 // jsonCopies is how many times its size a JSON request takes in memory before it is decoded.
 const jsonCopies = 3
 
+var errNoGateway = status.Error(codes.NotFound, "sett: --enable-grpc-gateway=false has turned this path off")
+
+// sharedPages are the paths of Config.Native that etcd has too.
+var sharedPages = []string{"/livez", "/readyz", "/metrics"}
+
 type connKey struct{}
 
 func (s *Server) newGateway() *http.Server {
@@ -58,7 +63,7 @@ func connOf(r *http.Request) *conn {
 	return c
 }
 
-// route returns the method for a request, or nil if its path is not one of etcd's.
+// route returns the method for a request, or nil if Config.Native serves it.
 func (s *Server) route(r *http.Request) *method {
 	version, path, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
 	m, allowed := s.pages[r.URL.Path], []string{http.MethodGet, http.MethodHead}
@@ -68,10 +73,13 @@ func (s *Server) route(r *http.Request) *method {
 	err := status.Error(codes.NotFound, "sett: etcd's API has no such path")
 	if version == "v3" || version == "v3beta" || version == "v3alpha" {
 		if s.cfg.Options.NoGateway {
-			return rejection(status.Error(codes.NotFound, "sett: --enable-grpc-gateway=false has turned this path off"))
+			return rejection(errNoGateway)
 		}
 		m, allowed = s.paths[path], []string{http.MethodPost}
 	} else if m == nil {
+		if s.cfg.Options.NoGateway && connOf(r).HTTPOnly() && !slices.Contains(sharedPages, r.URL.Path) {
+			return rejection(errNoGateway) // etcd serves no key here, so the address may be open to everybody
+		}
 		return nil
 	}
 	if m != nil {

@@ -32,7 +32,9 @@ type framedStream struct{ *jsonStream }
 // serveFramed serves a gRPC call that has reached the HTTP server.
 func (s *Server) serveFramed(w http.ResponseWriter, r *http.Request) {
 	m := s.methods[r.URL.Path]
-	if m == nil {
+	if connOf(r).HTTPOnly() {
+		m = rejection(status.Error(codes.Unimplemented, "sett: this address serves no gRPC; use --listen-client-urls"))
+	} else if m == nil {
 		m = rejection(status.Error(codes.Unimplemented, "sett: etcd's API has no such method"))
 	}
 	j := s.newJSONStream(w, r, m)

@@ -89,7 +89,7 @@ func (s *Server) split(accepted *listener.Conn) {
 		}
 	}
 	to := s.httpConns
-	if string(opening) == listener.Preface && !accepted.OffersHTTP1() {
+	if string(opening) == listener.Preface && !accepted.OffersHTTP1() && !accepted.HTTPOnly() {
 		if !s.awaitUptime(c) {
 			c.drop()
 			return

@@ -150,15 +150,25 @@ type Listener struct {
 	lateAlerts atomic.Int32
 }
 
-// Plain is a connection to an address that the operator has exempted from TLS.
-type Plain struct{ net.Conn }
+// Marked is a connection to an address for which the operator has made an exception.
+type Marked struct {
+	net.Conn
+	// Plain exempts the connection from TLS. HTTPOnly keeps gRPC from it.
+	Plain, HTTPOnly bool
+}
 
 // CloseWrite stops sending.
-func (p Plain) CloseWrite() error { return closeWrite(p.Conn) }
+func (m Marked) CloseWrite() error { return closeWrite(m.Conn) }
+
+// HTTPOnly reports whether the client has connected to an address that serves no gRPC.
+func (c *Conn) HTTPOnly() bool {
+	m, _ := c.socket.(Marked)
+	return m.HTTPOnly
+}
 
 func (l *Listener) usesTLS(c net.Conn) bool {
-	_, plain := c.(Plain)
-	return l.TLS != nil && !plain
+	m, _ := c.(Marked)
+	return l.TLS != nil && !m.Plain
 }
 
 // Accept returns the next connection within the limits.

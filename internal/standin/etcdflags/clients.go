@@ -9,6 +9,8 @@ import (
 	"github.com/settkv/sett/internal/base/input"
 )
 
+const httpFlag = "listen-client-http-urls"
+
 // listen makes a setting for clients listen on the URLs of flag.
 func (p *Plan) listen(setting, flag, text string) error {
 	list, err := parseSockets(flag, text)
@@ -16,17 +18,40 @@ func (p *Plan) listen(setting, flag, text string) error {
 		return err
 	}
 	if i := slices.IndexFunc(list, func(s Socket) bool { return s.Plain && s.TLS }); i >= 0 {
-		return fmt.Errorf("--%s has %s both with and without TLS: give each a port of its own", flag, list[i].Addr)
+		return errMixed(flag, list[i])
 	}
 	p.Sockets[setting] = list
 	p.set(setting, flag, list[0].setting())
 	return nil
 }
 
+func errMixed(flag string, s Socket) error {
+	return fmt.Errorf("--%s has %s both with and without TLS: give each a port of its own", flag, s.Addr)
+}
+
+// listenForHTTP adds the sockets without gRPC. They come last, because the node may advertise its first socket.
+func (p *Plan) listenForHTTP(text string) error {
+	list, err := parseSockets(httpFlag, text)
+	for _, s := range list {
+		own := p.Sockets["etcd-addr"]
+		switch i := slices.IndexFunc(own, s.sameAddr); {
+		case s.Plain && s.TLS, i >= 0 && own[i] != s:
+			return errMixed(httpFlag, s)
+		case i < 0:
+			s.HTTPOnly = true
+			p.Sockets["etcd-addr"] = append(own, s)
+		}
+	}
+	return err
+}
+
 // clients sets the addresses for clients and for probes, which share their certificates.
 func (p *Plan) clients(v values) error {
 	const flag, metricsFlag = "listen-client-urls", "listen-metrics-urls"
-	err := p.listen("etcd-addr", flag, cmp.Or(v[flag], "http://localhost:2379")+","+v["listen-client-http-urls"])
+	err := p.listen("etcd-addr", flag, cmp.Or(v[flag], "http://localhost:2379"))
+	if err == nil && len(input.List(v[httpFlag])) > 0 {
+		err = p.listenForHTTP(v[httpFlag])
+	}
 	if err == nil && v[metricsFlag] != "" {
 		err = p.listen("probe-addr", metricsFlag, v[metricsFlag])
 	}
@@ -34,7 +59,9 @@ func (p *Plan) clients(v values) error {
 		return err
 	}
 	own, probes, asking := p.Sockets["etcd-addr"], p.Sockets["probe-addr"], flag
-	if slices.ContainsFunc(probes, hasTLS) && !slices.ContainsFunc(own, hasTLS) {
+	if i := slices.IndexFunc(own, hasTLS); i >= 0 && own[i].HTTPOnly {
+		asking = httpFlag
+	} else if i < 0 && slices.ContainsFunc(probes, hasTLS) {
 		asking = metricsFlag
 	}
 	if err := v.checkTLS("", asking, slices.Concat(own, probes)); err != nil {
@@ -51,8 +78,13 @@ func (p *Plan) clients(v values) error {
 		return err
 	}
 	for _, s := range own {
-		if s.Plain && p.Certified("etcd-addr") {
-			p.note("%s in --%s serves clients without TLS, and asks them for no certificate", s.url(), flag)
+		const open = "%s in --%s serves clients without TLS, and asks them for no certificate"
+		switch {
+		case !s.Plain || !p.Certified("etcd-addr"):
+		case !s.HTTPOnly:
+			p.note(open, s.url(), flag)
+		case v["enable-grpc-gateway"] != "false":
+			p.note(open, s.url(), httpFlag)
 		}
 	}
 	p.browsers(v)
@@ -75,7 +107,8 @@ func (p *Plan) advertiseClients(v values) (list []Socket, err error) {
 	case v[flag] != "":
 		p.ClientURL = first.url()
 		p.set("etcd-advertise", flag, first.Addr)
-	case first.Plain && slices.ContainsFunc(p.Sockets["probe-addr"], hasTLS): // the node would take its certificate for a sign of https
+	case first.Plain && slices.ContainsFunc(slices.Concat(list, p.Sockets["probe-addr"]), hasTLS):
+		// The node would take its certificate for a sign of https.
 		p.ClientURL = dialable(first.url())
 	}
 	return list, nil

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/base/signpost"
 	"github.com/settkv/sett/kv"
 )
 
@@ -64,7 +65,8 @@ func (p *Plan) initialCluster(value, name string) (listed []kv.ListedMember, joi
 		member, text, _ := strings.Cut(item, "=")
 		list, err := parseURLs(flag, dialable(text))
 		if err != nil {
-			p.Stale = append(p.Stale, fmt.Errorf("bad value %q in --%s: want NAME=URL, such as one=http://10.0.0.1:2380", item, flag))
+			p.Stale = append(p.Stale, fmt.Errorf("bad value %q in --%s: want NAME=URL, such as one=http://10.0.0.1:2380",
+				signpost.WithoutLogin(item), flag))
 			continue
 		}
 		if list.tls != (p.PeerTLS != nil) && !p.mixedPeers {

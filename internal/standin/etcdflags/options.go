@@ -39,7 +39,8 @@ func (p *Plan) options(v values) error {
 		p.Options.MaxLearners = &learners
 	}
 	if p.Options.NoGateway {
-		p.note("--enable-grpc-gateway=false closes /v3/; the client URLs still serve Sett's HTTP API, with the same logins")
+		p.note("--enable-grpc-gateway=false closes /v3/; " +
+			"--listen-client-urls still serves Sett's HTTP API, with the same logins")
 	}
 	return errors.Join(badLeast, badInterval, badTimeout, badStreams, badLearners)
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/base/signpost"
 )
 
 // values holds flags by their name in the table. A boolean is "true" or "false". An empty value counts as not set.
@@ -116,7 +117,8 @@ func explain(fs *flag.FlagSet, err error, known map[string]spec) error {
 		case known[word].row != nil:
 			return fmt.Errorf("%q is not a flag; did you mean --%[1]s?", word)
 		}
-		return fmt.Errorf("%q is not a flag; a boolean takes its value after =, as in --client-cert-auth=true", fs.Arg(0))
+		return fmt.Errorf("%q is not a flag; a boolean takes its value after =, as in --client-cert-auth=true",
+			signpost.WithoutLogin(fs.Arg(0)))
 	}
 	typed, unknown := strings.CutPrefix(err.Error(), "flag provided but not defined: -") // the error has no type
 	if !unknown {

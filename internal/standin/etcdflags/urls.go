@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/base/signpost"
 )
 
 // Socket is an address of one or more URLs.
@@ -18,6 +19,8 @@ type Socket struct {
 	Unix bool
 	// Plain and TLS say how callers may connect. Only a socket for other nodes can have both.
 	Plain, TLS bool
+	// HTTPOnly is true for a socket of --listen-client-http-urls, which serves no gRPC.
+	HTTPOnly bool
 }
 
 // url returns the URL of s, with TLS if s has that.
@@ -34,6 +37,9 @@ func (s Socket) url() string {
 
 // anyPort reports whether the system chooses the port of s.
 func (s Socket) anyPort() bool { return !s.Unix && strings.HasSuffix(s.Addr, ":0") }
+
+// sameAddr reports whether s and o are one socket.
+func (s Socket) sameAddr(o Socket) bool { return o.Addr == s.Addr && o.Unix == s.Unix && !s.anyPort() }
 
 // setting returns the host:port that stands for s in Sett's settings.
 func (s Socket) setting() string {
@@ -64,9 +70,11 @@ func parseSockets(flag, text string) (list []Socket, err error) {
 	for _, item := range input.List(text) {
 		s, ok := parseSocket(item)
 		if !ok {
-			return nil, fmt.Errorf("bad value %q for --%s: want http://HOST:PORT, https://HOST:PORT, unix://PATH or unixs://PATH", item, flag)
+			return nil, fmt.Errorf("bad value %q for --%s: "+
+				"want http://HOST:PORT, https://HOST:PORT, unix://PATH or unixs://PATH",
+				signpost.WithoutLogin(item), flag)
 		}
-		if i := slices.IndexFunc(list, func(o Socket) bool { return o.Addr == s.Addr && o.Unix == s.Unix && !s.anyPort() }); i >= 0 {
+		if i := slices.IndexFunc(list, s.sameAddr); i >= 0 {
 			list[i].Plain, list[i].TLS = list[i].Plain || s.Plain, list[i].TLS || s.TLS
 		} else {
 			list = append(list, s)
@@ -94,7 +102,8 @@ func parseURLs(flag, text string) (list urls, err error) {
 	sockets, err := parseSockets(flag, text)
 	for _, s := range sockets {
 		if _, _, err := net.SplitHostPort(s.Addr); err != nil || strings.Contains(s.Addr, "/") {
-			return list, fmt.Errorf("bad value %q for --%s: the Unix socket of a peer URL needs a name such as unix://localhost:2380", s.url(), flag)
+			return list, fmt.Errorf("bad value %q for --%s: "+
+				"the Unix socket of a peer URL needs a name such as unix://localhost:2380", signpost.WithoutLogin(s.url()), flag)
 		}
 		list.addrs = append(list.addrs, s.Addr)
 	}

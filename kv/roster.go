@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"net/url"
+	"slices"
 	"strings"
 )
 
@@ -63,6 +64,7 @@ func (c RosterChange) Check() error {
 }
 
 // Check rejects a member without peer URLs, and URLs that are not http://HOST:PORT or https://HOST:PORT.
+// As in etcd, the schemes unix and unixs stand for a socket with the name HOST:PORT.
 func (m ListedMember) Check() error {
 	size := 0
 	for _, text := range m.PeerURLs {
@@ -70,7 +72,8 @@ func (m ListedMember) Check() error {
 			return NotApplied(CodeInvalidArgument, "the peer URLs of a member may have %d bytes together", MaxPeerURLsBytes).Because(ReasonBadPeerURL)
 		}
 		u, err := url.Parse(text)
-		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Port() == "" || text != u.Scheme+"://"+u.Host || strings.Contains(text, ",") {
+		if err != nil || !slices.Contains([]string{"http", "https", "unix", "unixs"}, u.Scheme) ||
+			u.Port() == "" || text != u.Scheme+"://"+u.Host || strings.Contains(text, ",") {
 			return NotApplied(CodeInvalidArgument, "the peer URL %+.64q is not http://HOST:PORT or https://HOST:PORT", text).Because(ReasonBadPeerURL)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/settkv/sett/internal/base/etcdadvice"
 	"github.com/settkv/sett/kv"
 )
 
@@ -59,6 +60,7 @@ func (w *world) admit(a applicant) ([]step, *refusal) {
 		{viaGossip, w.fitsTheTakeover},
 		{viaGossip, w.hasTheSameOrigin},
 		{viaGossip, w.isMemberOfEtcd},
+		{viaGossip, w.isOnTheRoster},
 		{viaGossip, applicant.isFirstOfItsName},
 		{viaRosterAdd, w.isWithinTheLimit},
 		{viaRosterAdd, w.findsSteadyVoters},
@@ -167,6 +169,25 @@ func (a applicant) isFirstOfItsName() *refusal {
 	no := refuse("another new server (%s) is called %s too: give one of them another id", a.namesake, a.node.Name)
 	no.clash = true
 	return no
+}
+
+// isOnTheRoster refuses a node that no administrator has named, if Config.RosterOnly asks for that.
+func (w *world) isOnTheRoster(a applicant) *refusal {
+	if !w.rosterOnly {
+		return nil
+	}
+	p := a.node
+	awaited := slices.ContainsFunc(w.unstarted(), func(r kv.MemberRecord) bool {
+		return r.ID == p.Name || leadsTo(r.Listed().PeerURLs, p.RaftAddr)
+	})
+	_, replaces := w.byName(p.Name)
+	// A successor adopts the cluster before the lost server is removed, and is invited afterwards.
+	hasReplaced := p.ClusterID == w.clusterID && w.hasRecordOf(p.Name)
+	hasFiles := p.origin().member != 0 // isMemberOfEtcd has checked them
+	if awaited || replaces || hasReplaced || hasFiles {
+		return nil
+	}
+	return refuse("this node %s", etcdadvice.NotAdded)
 }
 
 func (w *world) isWithinTheLimit(applicant) *refusal {

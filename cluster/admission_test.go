@@ -63,3 +63,33 @@ func TestEachWayInAsksTheSameRules(t *testing.T) {
 		}
 	}
 }
+
+func TestRosterOnlyAdmitsNamedNodes(t *testing.T) {
+	w := testWorld("a", "b", "c")
+	w.lose("c", time.Hour)
+	w.rosterOnly = true
+	w.records["out"] = kv.MemberRecord{ServerID: "out", ID: "gone", Removed: true}
+	w.records["u"] = kv.MemberRecord{ServerID: "u", ID: "listed", Number: 9, PeerURLs: "http://added:7000"}
+	for _, tt := range []struct {
+		via                   way
+		name, addr, clusterID string
+		admitted              bool
+	}{
+		{viaGossip, "d", "d:7000", "", false},
+		{viaGossip, "d", "d:7000", w.clusterID, false},
+		{viaGossip, "gone", "d:7000", "", false},
+		{viaGossip, "gone", "d:7000", w.clusterID, true}, // between its replacement and its invitation
+		{viaGossip, "name-c", "d:7000", "", true},
+		{viaGossip, "listed", "d:7000", "", true},
+		{viaGossip, "d", "added:7000", "", true},
+		{viaJoin, "d", "d:7000", "", true},
+	} {
+		id := identity{ServerID: "d", ID: tt.name, RaftAddr: tt.addr}
+		a := applicant{via: tt.via, id: id, node: id.sighting(), spec: kv.MemberSpec{ID: tt.name, RaftAddr: tt.addr}}
+		a.node.ClusterID = tt.clusterID
+		_, no := w.admit(a)
+		if tt.admitted != (no == nil) || no != nil && !strings.Contains(no.err.Msg, "etcdctl member add") {
+			t.Errorf("%+v: the refusal is %+v", tt, no)
+		}
+	}
+}

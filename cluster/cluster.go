@@ -167,6 +167,8 @@ type Config struct {
 	Listed []kv.ListedMember
 	// SteadyFor is how long a quorum of the voters must have been connected before ChangeRoster adds or removes a member.
 	SteadyFor time.Duration
+	// RosterOnly, if not nil, reports whether gossip may bring in only unstarted members and successors of lost ones.
+	RosterOnly func() bool
 	// ReplaceAfter is how long a server must have had no Raft contact before a new server
 	// with the same name replaces it; default 30 s.
 	ReplaceAfter time.Duration

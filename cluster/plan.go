@@ -21,6 +21,7 @@ type world struct {
 	records    map[string]kv.MemberRecord
 	founders   []founder
 	listed     []kv.ListedMember    // the list of a formation in which this process took part
+	rosterOnly bool                 // see Config.RosterOnly
 	numbers    bool                 // the feature level allows numbers and URLs in records
 	contact    map[string]time.Time // last Raft contact in this term, if any
 	match      map[string]uint64

@@ -117,6 +117,7 @@ func (r *reconciler) world() (*world, error) {
 		own:      application{Token: hashToken(c.cfg.Token), Join: c.cfg.Join},
 		presence: map[string]time.Duration{}, steadyFor: c.cfg.SteadyFor,
 	}
+	w.rosterOnly = c.cfg.RosterOnly != nil && c.cfg.RosterOnly()
 	if c.form.startedEmpty { // at a later start, the list may be outdated
 		w.listed = c.cfg.Listed
 	}

@@ -61,6 +61,9 @@ type Options struct {
 	Members []kv.ListedMember
 	// SteadyFor is how long a quorum must have been connected before etcd's API adds or removes a member.
 	SteadyFor time.Duration
+	// LoginsGuardRoster makes this node, as the leader, admit only nodes that an administrator has named. It counts while
+	// access control is on and the node has no cluster secret.
+	LoginsGuardRoster bool
 	// KeepsAddr, if not nil, reports whether a member advertises the address that its data has for it, instead of
 	// raft-advertise. It counts only if gossip travels through raft-addr.
 	KeepsAddr func(stored string) bool

@@ -23,14 +23,23 @@ import (
 	"github.com/settkv/sett/node"
 )
 
-// LoadPlan returns the settings of a plan together with those of the environment.
-func LoadPlan(plan *etcdflags.Plan, environ []string) (*config.Loaded, error) {
+// asFlags returns Sett's flags with the values of settings.
+func asFlags(settings map[string]string) (*pflag.FlagSet, error) {
 	fs := pflag.NewFlagSet("etcd", pflag.ContinueOnError)
 	config.AddFlags(fs)
-	for name, value := range plan.Settings {
+	for name, value := range settings {
 		if err := fs.Set(name, value); err != nil {
 			return nil, err
 		}
+	}
+	return fs, nil
+}
+
+// LoadPlan returns the settings of a plan together with those of the environment.
+func LoadPlan(plan *etcdflags.Plan, environ []string) (*config.Loaded, error) {
+	fs, err := asFlags(plan.Settings)
+	if err != nil {
+		return nil, err
 	}
 	// The first of two equal variables holds. The image's data-dir stays, but not its http-addr, which is open to the network.
 	environ = append([]string{"SETT_DEFAULT_HTTP_ADDR=" + noHTTPAddr}, environ...)
@@ -91,7 +100,7 @@ func Serve(ctx context.Context, p daemon.Process, plan *etcdflags.Plan, loaded *
 	o.Listeners, o.PlainPeers, o.HeartbeatTimeout = listeners(plan), plan.PlainPeers, plan.ElectionTimeout
 	o.ClusterToken, o.KeepsAddr = plan.ClusterToken, plan.KeepsAddr
 	o.SharedDataDir, o.Login = true, plan.Login
-	o.Etcd = plan.Options
+	o.Etcd, o.LoginsGuardRoster = plan.Options, true
 	omitHTTPPort(plan, &loaded.Config, o.Listeners)
 	if o.PeerTLS, err = prepareTLS(plan, &loaded.Config); err != nil {
 		return err

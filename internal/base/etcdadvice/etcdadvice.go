@@ -15,6 +15,9 @@ const (
 	OtherTokenAndList = "has another " + Token + " than the cluster, and its --initial-cluster does not list " +
 		"the cluster's members: correct the addresses in the list or the token, or add the member with etcdctl member add"
 
+	// NotAdded continues a sentence about a new node that the roster lacks.
+	NotAdded = "is no member of the cluster, which has logins on: add its peer URL with etcdctl member add"
+
 	// OtherList continues a sentence about a founder whose list describes another cluster.
 	OtherList = "would form a new cluster, and its --initial-cluster does not list the cluster's members: " +
 		"correct the addresses in the list, or set --initial-cluster-state=existing to join"

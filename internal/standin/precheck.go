@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"strings"
+	"slices"
 
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/engine"
@@ -32,6 +32,7 @@ func Precheck(ctx context.Context, snapshot string, start etcdflags.Invocation) 
 		c := &loaded.Config
 		node.FitDefaults(loaded)
 		r.Changes = append(r.Changes, loaded.Warnings...)
+		r.Changes = append(r.Changes, differences(plan, c)...)
 		checkCertificates(r, plan, *c)
 		member = takeover.Config{Name: c.ID, Dir: c.DataDir, WALDir: plan.WALDir, Alone: plan.Membership.ForceNew}
 		settings.MaxKeyBytes, settings.MaxValueBytes = c.MaxKeyBytes, c.MaxValueBytes
@@ -47,26 +48,49 @@ func Precheck(ctx context.Context, snapshot string, start etcdflags.Invocation) 
 	return r
 }
 
-// checkSettings loads a plan, which may be nil or partial. It drops each setting that an error names, and tries again.
-// It returns nil if that does not help.
+// checkSettings loads a plan, which may be nil or partial, without its bad values. It returns nil if that fails.
 func checkSettings(r *takeover.Findings, plan *etcdflags.Plan, environ []string) *config.Loaded {
 	if plan == nil {
 		return nil
 	}
-	for {
-		loaded, err := LoadPlan(plan, environ)
-		if !r.Stop(err) || loaded != nil {
-			return loaded
-		}
-		before := len(plan.Settings)
-		maps.DeleteFunc(plan.Settings, func(name, _ string) bool {
-			return strings.Contains(err.Error(), name+" (from "+plan.Origins[name]+")")
-		})
-		if len(plan.Settings) == before {
-			r.Changes = append(r.Changes, plan.Notes...)
-			return nil
+	for _, name := range slices.Sorted(maps.Keys(plan.Settings)) {
+		if r.Stop(checkValue(plan, name, environ)) {
+			delete(plan.Settings, name)
 		}
 	}
+	loaded, err := LoadPlan(plan, environ)
+	if r.Stop(err) && loaded == nil {
+		r.Changes = append(r.Changes, plan.Notes...)
+	}
+	return loaded
+}
+
+// checkValue reads one setting of a plan. Unlike config.Load, it does not ask for the settings that belong with it.
+func checkValue(plan *etcdflags.Plan, name string, environ []string) error {
+	fs, err := asFlags(map[string]string{name: plan.Settings[name]})
+	if err == nil {
+		_, _, err = config.DataDirAndKeyFile(config.Sources{Flags: fs, Environ: environ, FlagOrigins: plan.Origins})
+	}
+	return err
+}
+
+// differences returns what clients and peers of a member with these flags notice after the move.
+func differences(plan *etcdflags.Plan, c *config.Config) []string {
+	list := []string{"requests that are compressed with gzip are refused"}
+	if len(c.CORSOrigins) == 0 {
+		list = append(list, "etcd's default --cors=* ends: name each origin whose pages use the API")
+	}
+	if len(c.ClusterSecrets) > 0 || c.ClusterSecretFile != "" {
+		list = append(list, "a node with the cluster secret joins without etcdctl member add")
+	} else {
+		list = append(list, "a node that reaches the peer URL joins without etcdctl member add; "+
+			"with logins on, only in place of a lost member of its name")
+	}
+	if plan.PeerTLS != nil && plan.PeerTLS.CA != "" {
+		list = append(list, "a peer's certificate need not name the address that the peer connects from: "+
+			"if the CA also signs for others, set --peer-cert-allowed-cn or --peer-cert-allowed-hostname")
+	}
+	return list
 }
 
 func checkCertificates(r *takeover.Findings, plan *etcdflags.Plan, c config.Config) {

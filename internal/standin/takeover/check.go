@@ -81,6 +81,7 @@ func (r *Findings) Check(ctx context.Context, snapshot string, cfg Config, setti
 	r.checkUsers(db.Auth)
 	r.Stop(r.checkKeys(ctx, snapshot, db.State, settings))
 	r.change("the history is compacted at the revision of the move: a client that watches an older one must list again")
+	r.change("keys of etcd's v2 API, if any, are dropped, and sett handback does not bring them back")
 }
 
 // checkMembers checks the member's files. The snapshot db stands for its database, which etcd has locked.
@@ -133,6 +134,9 @@ func (r *Findings) checkUsers(all etcdauth.State) {
 	}
 	if all.Enabled {
 		r.change("simple tokens end, as at a restart of etcd: clients log in again with the same passwords")
+		r.change("etcd 3.7's rules hold, unlike in 3.4: Compact needs root; Status, MemberList, Alarm and lease calls " +
+			"need a login; renewing a lease needs write permission for its keys")
+		r.change("AuthStatus needs no login, and Hash needs only read permission")
 	}
 }
 

@@ -54,6 +54,11 @@ func TestPrecheckListsEveryStopAndChangesNothing(t *testing.T) {
 	if r.Keys != 10 || r.Users != 1 || r.FreeBytes == 0 || !strings.Contains(strings.Join(r.Changes, ""), "--max-wals") {
 		t.Errorf("the report is %+v", r)
 	}
+	for _, want := range []string{"gzip", "--cors", "v2 API", "Compact needs root", "AuthStatus", "member add"} {
+		if !strings.Contains(strings.Join(r.Changes, ""), want) {
+			t.Errorf("the changes lack %q: %q", want, r.Changes)
+		}
+	}
 	expect("--data-dir="+t.TempDir(), "found no data of etcd")
 	expect(https+"--cert-file=absent.crt --key-file=absent.key --wal-dir=absent", "absent.crt", "has no log")
 	expect("--nmae=a --proxy=on --discovery-srv=x --max-txn-ops=x --log-level=loud --tls-min-version=9",

@@ -54,8 +54,8 @@ func openDataDirWith(dir string, o Options) (*dataDir, error) {
 	if err := checkForeign(dir); err != nil && (!o.SharedDataDir || !errors.Is(err, errForeign)) {
 		return nil, err
 	}
-	if _, err := os.Stat(filepath.Join(dir, handedName)); err == nil && !o.SharedDataDir {
-		return nil, fmt.Errorf("data directory %s was handed back to etcd: start etcd or sett etcd on it", dir)
+	if err := checkHandedBack(dir); err != nil && !o.SharedDataDir {
+		return nil, err
 	}
 	l := flock.New(filepath.Join(dir, lockName))
 	ok, err := l.TryLock()
@@ -66,6 +66,15 @@ func openDataDirWith(dir string, o Options) (*dataDir, error) {
 		return nil, fmt.Errorf("data directory %s is in use by another process: stop that one, or give this node its own data-dir", dir)
 	}
 	return &dataDir{root: dir, lock: l}, nil
+}
+
+// checkHandedBack returns an error if etcd owns the data directory dir.
+func checkHandedBack(dir string) error {
+	if _, err := os.Stat(filepath.Join(dir, handedName)); err == nil {
+		return fmt.Errorf("data directory %s was handed back to etcd, so Sett's data in it may be old: "+
+			"start etcd or sett etcd on it", dir)
+	}
+	return nil
 }
 
 // adviseOwner adds the remedy to err if this process may not use a file in the data directory dir. A command that ran as root
@@ -150,8 +159,11 @@ func (f *dataDir) has(name ...string) bool {
 	return !errors.Is(err, os.ErrNotExist)
 }
 
-// lockExisting locks a data directory. It creates no lock file if there is none.
+// lockExisting locks a data directory that Sett owns. It creates no lock file if there is none.
 func lockExisting(dir string) (*dataDir, error) {
+	if err := checkHandedBack(dir); err != nil {
+		return nil, err
+	}
 	f := &dataDir{root: dir}
 	f.lock = flock.New(f.path(lockName), flock.SetFlag(os.O_RDONLY))
 	switch ok, err := f.lock.TryLock(); {

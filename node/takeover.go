@@ -59,3 +59,9 @@ func SetAside(dir, name string) error {
 	_, err = f.reseed(name, "")
 	return errors.Join(err, f.releaseLostWrites(), f.removeMarker(verifyName), f.close())
 }
+
+// Rejoins reports whether the node of the data directory dir has given up its data, and can only join its cluster.
+func Rejoins(dir string) bool {
+	id, _ := (&dataDir{root: dir}).readIdentity() // Open reports the cause
+	return id.Rejoin != ""
+}

@@ -2,13 +2,12 @@ package standin
 
 import (
 	"context"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 
 	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/standin/datadir"
 	"github.com/settkv/sett/internal/standin/etcdflags"
 	"github.com/settkv/sett/internal/standin/takeover"
 	"github.com/settkv/sett/node"
@@ -18,7 +17,7 @@ import (
 // --initial- flags, which etcd reads only at its first start.
 func serveInPlace(ctx context.Context, plan *etcdflags.Plan, loaded *config.Loaded, o node.Options, opened func(context.Context, *node.Node)) error {
 	c, m := &loaded.Config, plan.Membership
-	_, absent := os.Stat(filepath.Join(c.DataDir, "member")) // before the fence creates it
+	hadMember := datadir.HasMember(c.DataDir) // before the fence creates it
 	t, err := takeover.Open(ctx, takeover.Config{
 		Name: c.ID, Dir: c.DataDir, WALDir: plan.WALDir, Alone: m.ForceNew, Logger: o.Logger,
 		KeyFile: c.Badger.EncryptionKeyFile, SecurePeers: o.PeerTLS != nil && !o.PlainPeers,
@@ -30,12 +29,24 @@ func serveInPlace(ctx context.Context, plan *etcdflags.Plan, loaded *config.Load
 		t.Advertise(peerURL(plan))
 		o.Takeover, o.ClusterToken, m.Listed, m.ForceNew = t.Options(), "", t.Members, false
 		useStoredMembers(c, t)
+	} else if err := takeover.CheckFounder(c.DataDir); err != nil && c.BootstrapExpect > 0 {
+		if len(c.Join) == 0 {
+			return err
+		}
+		o.Logger.Warn("this member founds no cluster, and waits to join one", "error", err)
+		c.BootstrapExpect, m.Listed = 0, nil
 	}
 	wasRemoved, err := serveMember(ctx, m, loaded, o, func(ctx context.Context, n *node.Node) {
 		var wg sync.WaitGroup
 		defer wg.Wait()
 		if t != nil {
 			wg.Go(func() { t.Run(ctx, n) })
+		} else {
+			wg.Go(func() {
+				if err := takeover.RecordFormation(ctx, c.DataDir, n); err != nil {
+					o.Logger.Warn("could not record that this member has a cluster", "error", err)
+				}
+			})
 		}
 		opened(ctx, n)
 		<-ctx.Done()
@@ -47,7 +58,7 @@ func serveInPlace(ctx context.Context, plan *etcdflags.Plan, loaded *config.Load
 			o.Logger.Warn("could not create member/ again", "error", err)
 		}
 	})
-	if err != nil || !wasRemoved || absent == nil || c.BootstrapExpect > 0 {
+	if err != nil || !wasRemoved || hadMember || c.BootstrapExpect > 0 {
 		return err
 	}
 	// An operator of etcd deletes only member/ before adding a removed member again.

@@ -54,14 +54,20 @@ func (d *Dir) Portable(path string) string {
 	return path
 }
 
-// LogDir returns the directory of etcd's log.
-func (d *Dir) LogDir() string { return d.Path(cmp.Or(d.WALDir, logName)) }
+// HasMember reports whether member/ exists in the data directory root.
+func HasMember(root string) bool { return exists(filepath.Join(root, memberName)) }
 
-// HasMember reports whether member/ exists.
-func (d *Dir) HasMember() bool { return exists(d.Path(memberName)) }
+// Database returns the path of etcd's database in the data directory root.
+func Database(root string) string { return filepath.Join(root, snapName, "db") }
 
 // HasDatabase reports whether etcd's database is in its place.
-func (d *Dir) HasDatabase() bool { return exists(d.Path(snapName + "/db")) }
+func (d *Dir) HasDatabase() bool { return exists(Database(d.root)) }
+
+// Blocked reports whether the program etcd can't start.
+func (d *Dir) Blocked() bool { return isFile(d.Path(proxyName)) }
+
+// Claimed reports whether the record or any part of the fence shows that Sett has owned the directory.
+func (d *Dir) Claimed() bool { return d.Done || d.Fenced || d.Blocked() || isFile(d.Path(snapName)) }
 
 // HandedBack reports whether HandBack has put all of etcd's files in place, and no Fence has begun since.
 func (d *Dir) HandedBack() bool { return d.Fenced && exists(d.Path(handedName)) && !d.Interrupted() }

@@ -3,7 +3,6 @@ package datadir
 import (
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"syscall"
 	"time"
@@ -13,6 +12,11 @@ import (
 const notice = `Sett owns this data directory. This file keeps etcd from serving old or empty data: don't delete it.
 To go on, start Sett again. To go back to etcd with all writes, run: sett handback --data-dir DIR
 `
+
+// ChooseData is the remedy for a directory in which both Sett's data and etcd's may have writes that the other lacks.
+const ChooseData = "To go on with Sett's data, move member/ away, and start Sett. To go on with etcd's, stop all " +
+	"members; on this one only, move everything but member/ away, and start it with --force-new-cluster; then add " +
+	"the others again, with empty directories"
 
 // Block keeps the program etcd from starting, and leaves its files in place.
 func (d *Dir) Block() error { return d.post(proxyName) }
@@ -30,7 +34,7 @@ func (d *Dir) post(name string) error {
 // Fence gives the directory to Sett, and saves the record. It moves etcd's files into a directory before-sett-TIME,
 // and deletes those of HandBack. The caller must know that they have no write that Sett lacks. Fence is idempotent.
 func (d *Dir) Fence() error {
-	logs, err := d.logs()
+	logs, err := d.idleLogs()
 	if err != nil {
 		return err
 	}
@@ -83,20 +87,6 @@ func (d *Dir) replaceSnapDir() error {
 	return d.post(snapName)
 }
 
-// logs returns the files of etcd's log.
-func (d *Dir) logs() (paths []string, err error) {
-	entries, err := os.ReadDir(d.LogDir())
-	if errors.Is(err, os.ErrNotExist) {
-		return nil, nil
-	}
-	for _, e := range entries {
-		if filepath.Ext(e.Name()) == ".wal" {
-			paths = append(paths, filepath.Join(d.LogDir(), e.Name()))
-		}
-	}
-	return paths, err
-}
-
 // setAside moves files into the directory sub of Aside. Those on another volume get a directory Aside where they are.
 func (d *Dir) setAside(sub string, paths ...string) (err error) {
 	for _, path := range paths {
@@ -128,10 +118,15 @@ func (d *Dir) moveInto(path, dir string, nested ...string) error {
 
 // CheckRestore returns an error if an operator has put restored files into the fence's member/, and not in its place.
 func (d *Dir) CheckRestore() error {
-	logs, err := d.logs()
-	if isFile(d.Path(snapName)) && (len(logs) > 0 || exists(d.Path("member/member"))) {
-		return fmt.Errorf("%s has new files of etcd, but no member/snap/db: delete member/; then, to use a snapshot, "+
-			"put the restored member/ in its place", d.root)
+	logs, err := d.idleLogs()
+	const remedy = "delete member/; then, to use a snapshot, put the restored member/ in its place"
+	switch {
+	case !isFile(d.Path(snapName)):
+	case len(logs) > 0 && d.logIsOutside():
+		return fmt.Errorf("%s has a log of etcd, but %s has no member/snap/db: if the log is another member's, give "+
+			"another --wal-dir; otherwise %s", d.LogDir(), d.root, remedy)
+	case len(logs) > 0 || exists(d.Path("member/member")):
+		return fmt.Errorf("%s has new files of etcd, but no member/snap/db: %s", d.root, remedy)
 	}
 	return err
 }

@@ -31,6 +31,9 @@ type Record struct {
 	Done bool `json:"done"`
 	// Fenced is set before etcd's files leave their place. Files that appear there afterwards are new.
 	Fenced bool `json:"fenced,omitempty"`
+	// New is set from the first start in an unused directory until the node has a cluster. Without it, a fence
+	// proves that there was data.
+	New bool `json:"new,omitempty"`
 	// Report replaces etcd's files while Fenced is set and Done is not.
 	Report *Report `json:"report,omitempty"`
 	// Aside names the directory into which etcd's files are moving.
@@ -53,6 +56,8 @@ type Flags struct {
 	WALDir      string `json:"wal_dir,omitempty"`
 	KeyFile     string `json:"encryption_key_file,omitempty"`
 	SecurePeers bool   `json:"secure_peers,omitempty"`
+	// Home is the path of the data directory to which WALDir belongs. A copy has another path.
+	Home string `json:"home,omitempty"`
 }
 
 // Pending reports whether a takeover has begun, and still needs etcd's files.

@@ -63,6 +63,8 @@ func open(dir string) (*datadir.Dir, error) {
 	switch {
 	case err != nil || d.Fenced || d.Pending():
 		return d, err
+	case node.HasCluster(dir) && d.Blocked() && d.HasDatabase(): // the stand-in has refused to start
+		return nil, errBoth(dir)
 	case node.HasCluster(dir):
 		return nil, fmt.Errorf("%s has no record of etcd's flags: start the member once with sett etcd of this version, "+
 			"stop it, and run this command again", dir)
@@ -72,32 +74,57 @@ func open(dir string) (*datadir.Dir, error) {
 	return d, nil
 }
 
-// prepare makes sure that etcd's files are in place and current.
-func prepare(ctx context.Context, d *datadir.Dir, cfg Config) (res Result, err error) {
+func errBoth(dir string) error {
+	return fmt.Errorf("%s has Sett's data and other files of etcd. %s", dir, datadir.ChooseData)
+}
+
+// chooseLogDir sets the log's directory to walDir, if that is given. It first completes an interrupted change.
+func chooseLogDir(d *datadir.Dir, walDir string) error {
+	if d.Fenced && d.MayShareLogDir() {
+		if walDir == "" {
+			return fmt.Errorf("the member ran in %s, so this directory may be a copy, and the log's directory %s that "+
+				"of the original: give --wal-dir, for a copy an empty directory", d.Home, d.LogDir())
+		}
+		d.SetLogDir(walDir)
+	}
 	if d.Interrupted() {
 		if err := d.Fence(); err != nil {
-			return res, err
+			return err
 		}
+	}
+	if walDir == "" {
+		return nil
+	}
+	err := d.CheckHandedLog(walDir)
+	d.SetLogDir(walDir)
+	return err
+}
+
+// prepare makes sure that etcd's files are in place and current.
+func prepare(ctx context.Context, d *datadir.Dir, cfg Config) (res Result, err error) {
+	if err := chooseLogDir(d, cfg.WALDir); err != nil {
+		return res, err
 	}
 	switch {
 	case !d.Fenced && d.HasDatabase():
 		res.Summary = "Sett has not taken over etcd's files, and they are unchanged"
 		res.Notes = []string{"if Sett has served on other members, these files can't join them: " + addAgain}
 		return res, nil
+	case d.HandedBack() && d.HasDatabase() && !d.HasLog():
+		return res, fmt.Errorf("the directory was handed back, but %s has no log: put etcd's log there, or give the "+
+			"--wal-dir that has it", d.LogDir())
 	case d.HandedBack() && d.HasDatabase():
-		return Result{Summary: "The directory was handed back already"}, nil
+		return Result{Summary: "The directory was handed back already, with the log in " + d.LogDir()}, nil
 	case d.HandedBack():
 		return res, datadir.ErrGone
 	case d.HasDatabase():
-		return res, fmt.Errorf("%s has Sett's data and other files of etcd: to give etcd Sett's data, move member/ away "+
-			"and run this command again; to run etcd on member/, move everything else away", cfg.Dir)
+		return res, errBoth(cfg.Dir)
 	case !d.Fenced || !node.HasCluster(cfg.Dir):
 		return res, errNoMember
 	case d.Report != nil && len(d.Report.Members) > 1: // the members without a fence may be a quorum of the old etcd
 		return res, errors.New("the move to Sett is incomplete: run Sett on a majority of the members until this one " +
 			"serves, and then hand each back. If a majority runs etcd again, " + addAgain)
 	}
-	d.WALDir = cmp.Or(d.Portable(cfg.WALDir), d.WALDir)
 	if _, err := os.ReadDir(d.LogDir()); err != nil && d.WALDir != "" {
 		return res, fmt.Errorf("etcd's log needs its directory: %w; mount or create it, or give --wal-dir", err)
 	}

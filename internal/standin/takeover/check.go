@@ -64,7 +64,7 @@ func (r *Findings) change(format string, args ...any) {
 func (r *Findings) Check(ctx context.Context, snapshot string, cfg Config, settings kv.ClusterSettings) {
 	db, err := etcdimport.Describe(ctx, snapshot)
 	t := &Takeover{cfg: cfg, state: db.State}
-	if cfg.Dir != "" {
+	if cfg.Dir != "" && !r.Stop(checkOwner(cfg)) {
 		r.Stop(r.checkMembers(t, db))
 	}
 	if r.Stop(err) {

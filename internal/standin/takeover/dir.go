@@ -19,6 +19,7 @@ const (
 	keepSett    verdict = iota // etcd's files, if there are any, have no write that Sett lacks
 	takeEtcd                   // Sett's data, if there is any, belongs to the takeover of these files
 	replaceSett                // etcd's files are newer than Sett's data
+	conflict                   // each may have writes that the other lacks
 )
 
 // judge reads etcd's files, and compares them with the directory's record.
@@ -41,21 +42,39 @@ func (t *Takeover) judge(ctx context.Context) (verdict, error) {
 	if err := t.read(ctx, logs); err != nil {
 		return 0, t.unusable(err)
 	}
+	v := t.compare()
+	switch {
+	case v == conflict:
+		return v, errors.Join(d.Block(), t.errConflict())
+	case v == keepSett && d.HandedBack():
+		t.cfg.Logger.Warn("etcd has had no leader here since sett handback, so Sett goes on with its own data")
+	case v == keepSett && t.restored:
+		t.cfg.Logger.Warn("member/ has the snapshot from which this member began, so Sett goes on with its own data; " +
+			"to go back to that snapshot, stop all members, and restore it once more")
+	}
+	return v, nil
+}
+
+// compare returns the verdict on files of etcd that were read. It changes nothing.
+func (t *Takeover) compare() verdict {
+	d := t.dir
 	same := d.Files == t.files && !d.Fenced
 	switch {
 	case same && d.Done: // Sett 0.1.0 leaves the files in place
-		return keepSett, nil
+		return keepSett
 	case same && !t.cfg.Alone, !node.HasCluster(t.cfg.Dir):
-		return takeEtcd, nil
+		return takeEtcd
 	case t.mayTakeBack():
-		t.cfg.Logger.Warn("etcd has had no leader here since sett handback, so Sett goes on with its own data")
-		return keepSett, nil
+		return keepSett
 	case t.restored, d.Pending(), d.HandedBack():
-		return replaceSett, nil
+		return replaceSett
 	}
-	return 0, errors.Join(d.Block(), fmt.Errorf("etcd has run in %s after Sett, so each may have writes that the other "+
-		"lacks. On all members: to go on with Sett's data, move member/ away; to go on with etcd's, move everything "+
-		"else away", t.cfg.Dir))
+	return conflict
+}
+
+func (t *Takeover) errConflict() error {
+	return fmt.Errorf("etcd has run in %s after Sett, so each may have writes that the other lacks. %s",
+		t.cfg.Dir, datadir.ChooseData)
 }
 
 // mayTakeBack reports whether the files are those of sett handback, and no leader of etcd can rely on them. A vote

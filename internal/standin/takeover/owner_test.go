@@ -124,6 +124,9 @@ func TestOpenFindsTheOwner(t *testing.T) {
 				check.Must(t, err)
 			}
 			c.change(t, cfg.Dir)
+			foreseen := checkOwner(cfg)
+			var log strings.Builder
+			cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
 			got := "serves"
 			if again, err := Open(t.Context(), cfg); err != nil {
 				got = err.Error()
@@ -134,6 +137,18 @@ func TestOpenFindsTheOwner(t *testing.T) {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
 			expectFence(t, cfg.Dir, c.fence)
+			switch {
+			case c.want == "etcd has run in":
+				expectError(t, foreseen, c.want)
+				_, err := handback.Run(t.Context(), handback.Config{Dir: cfg.Dir})
+				expectError(t, err, datadir.ChooseData)
+			case c.want == "takes over":
+				check.Must(t, foreseen)
+			case c.name == "0.1.0" && !strings.Contains(log.String(), "restore it once more"):
+				t.Errorf("no warning about the ignored snapshot: %q", log.String())
+			case c.name == "0.1.0", c.name == "without proxy":
+				expectError(t, foreseen, "Sett owns")
+			}
 		})
 	}
 }

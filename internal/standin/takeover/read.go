@@ -43,12 +43,15 @@ func (t *Takeover) read(ctx context.Context, logs []string) error {
 		Checksum: w.checksum,
 	}
 	t.voted = w.voted
-	t.restored = w.lastTerm == 1 && w.hasSnapshot // etcd's first leader has term 2
+	t.restored = w.restored()
 	if err := t.findMembers(snapshot, w, db); err != nil {
 		return err
 	}
 	return t.replay(ctx, path, db, w)
 }
+
+// restored reports whether etcdutl wrote the log, and etcd has not run on it. etcd's first leader has term 2.
+func (w *wal) restored() bool { return w.lastTerm == 1 && w.hasSnapshot }
 
 func (t *Takeover) findMembers(snapshot roster, w wal, db etcdimport.Description) error {
 	members, err := membersOf(snapshot, w, db)

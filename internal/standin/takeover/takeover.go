@@ -2,6 +2,7 @@ package takeover
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -85,17 +86,22 @@ func (t *Takeover) settle(ctx context.Context) (verdict, error) {
 	defer lock.Close()
 	d, err := datadir.Open(t.cfg.Dir)
 	if err == nil && d.Interrupted() {
+		if d.MayShareLogDir() {
+			d.SetLogDir(t.cfg.WALDir)
+		}
 		err = d.Fence()
 	}
 	if err != nil {
 		return 0, err
 	}
 	t.dir = d
-	d.Flags = datadir.Flags{
-		WALDir: d.Portable(t.cfg.WALDir), KeyFile: d.Portable(t.cfg.KeyFile), SecurePeers: t.cfg.SecurePeers,
-	}
+	misplaced := d.CheckHandedLog(t.cfg.WALDir)
+	d.Flags = datadir.Flags{KeyFile: d.Portable(t.cfg.KeyFile), SecurePeers: t.cfg.SecurePeers}
+	d.SetLogDir(t.cfg.WALDir)
 	v, err := t.judge(ctx)
 	switch {
+	case err != nil && misplaced != nil:
+		return v, fmt.Errorf("%w. With the present flags, %w", misplaced, err)
 	case err != nil || v == replaceSett:
 		return v, err
 	case v == takeEtcd:
@@ -106,7 +112,13 @@ func (t *Takeover) settle(ctx context.Context) (verdict, error) {
 		t.files = d.Files
 		t.fenced.Store(true)
 	default:
+		d.New = (d.New || !d.Claimed()) && !node.HasCluster(t.cfg.Dir)
 		d.Done, d.Report = true, nil
+	}
+	if d.New { // before the first file of the fence
+		if err := d.Save(); err != nil {
+			return v, err
+		}
 	}
 	_ = os.MkdirAll(d.LogDir(), 0o700) // only sett handback needs it, and says so if it is missing
 	return v, d.Fence()
@@ -115,7 +127,7 @@ func (t *Takeover) settle(ctx context.Context) (verdict, error) {
 // Mend puts the fence back if member/ was deleted from the data directory dir while its node ran.
 func Mend(dir string) error {
 	d, err := datadir.Open(dir)
-	if err != nil || !d.Fenced || d.HasMember() || d.HandedBack() {
+	if err != nil || !d.Fenced || datadir.HasMember(dir) || d.HandedBack() {
 		return err
 	}
 	return d.Fence()
@@ -127,7 +139,7 @@ func HasFiles(dir string) bool {
 	return err == nil
 }
 
-func databaseIn(dir string) string { return filepath.Join(dir, "member", "snap", "db") }
+func databaseIn(dir string) string { return datadir.Database(dir) }
 
 // tempDir is in the data directory, because a container may have no other place to write.
 func (t *Takeover) tempDir() string { return filepath.Join(t.cfg.Dir, "etcd-index") }

@@ -58,6 +58,7 @@ var ours = map[string][]string{
 	"internal/standin": {
 		"config", "internal/base/files", "internal/base/sleep", "internal/cli/daemon", "internal/front/listener",
 		"internal/standin/etcdflags", "internal/standin/takeover", "kv", "node", "peer", "engine",
+		"internal/standin/datadir",
 	},
 	// Continues a cluster of etcd from its data directories.
 	"internal/standin/takeover": {

@@ -104,7 +104,7 @@ boot() {
 run() {
   pid=$(init) || { echo "host $n does not run" >&2; exit 1; }
   exec nsenter -t "$pid" -m -p -i -u -n -C "${confine[@]}" env -i -C /root HOME=/root AWS_EC2_METADATA_DISABLED=true \
-    PATH=/usr/local/bin:/usr/sbin:/usr/bin KUBECONFIG=/etc/kubernetes/admin.conf "$@"
+    PATH=/usr/local/bin:/usr/sbin:/usr/bin KUBECONFIG=/etc/kubernetes/admin.conf GOGC=800 "$@"
 }
 
 logs() {

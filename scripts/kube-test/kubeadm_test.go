@@ -108,6 +108,7 @@ func joinControlPlane(h host) {
 	firstHost(h.t).run("tar -cPf /shared/pki /etc/kubernetes/pki/{{ca,front-proxy-ca,etcd/ca}.{crt,key},sa.{key,pub}}")
 	h.run("tar -xPf /shared/pki")
 	join(h, "controlPlane: {localAPIEndpoint: {advertiseAddress: "+h.address()+"}}")
+	h.await("kubectl -n kube-system wait --for=condition=Ready pod/etcd-$HOSTNAME")
 }
 
 // join runs kubeadm join with an addition to its JoinConfiguration.
@@ -144,19 +145,18 @@ func renewing(h host, command string) {
 	}
 }
 
-// upgrade upgrades Kubernetes, and after the first host Sett too.
+// upgrade upgrades Kubernetes on a host that has moved, and both Kubernetes and Sett on the host that has joined.
 func upgrade(t *testing.T, all []host) {
 	renewing(all[0], "kubeadm upgrade apply --config upgrade.yaml --yes")
 	expectStore(all, settProgram)
 
 	const next = "v1.999.0"
-	all[0].with("VERSION=" + next).run(manual(t, "Move from etcd")[1].code)
-	for _, h := range all[1:] {
-		h.run("ctr -n k8s.io images tag --force $REPOSITORY/etcd:{$VERSION," + next + "}")
-		renewing(h, "kubeadm upgrade node --config upgrade.yaml")
-		h.run("grep $REPOSITORY/etcd:" + next + " " + manifest)
-		expectStore(all, settProgram)
-	}
+	h := all[2]
+	h.run("ctr -n k8s.io images tag --force $REPOSITORY/etcd:{$VERSION," + next + "}")
+	h.with("VERSION=" + next).run(manual(t, "Move from etcd")[1].code)
+	renewing(h, "kubeadm upgrade node --config upgrade.yaml")
+	h.run("grep $REPOSITORY/etcd:" + next + " " + manifest)
+	expectStore(all, settProgram)
 }
 
 func renewCertificates(t *testing.T, all []host) {

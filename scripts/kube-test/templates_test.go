@@ -96,7 +96,19 @@ func alertsAreNarrowedToRelease(t *testing.T) {
 	const ours = `{namespace="shop",service="sett-headless"}`
 	source := readFile(t, "deploy/observe/alerts.yml")
 	out := firstHost(t).run(render + "-n shop --set metrics.prometheusRule.enabled=true -s templates/monitoring.yaml")
-	metrics := regexp.MustCompile(`\b(?:sett_\w+|up)\b((?:\{[^}]*\}+)*)`).FindAllStringSubmatch(out, -1)
+	var rule struct {
+		Spec struct {
+			Groups []struct{ Rules []struct{ Expr string } }
+		}
+	}
+	must(t, yaml.Unmarshal([]byte(out), &rule))
+	var expressions string
+	for _, group := range rule.Spec.Groups {
+		for _, alert := range group.Rules {
+			expressions += alert.Expr + "\n"
+		}
+	}
+	metrics := regexp.MustCompile(`\b(?:sett_\w+|up)\b((?:\{[^}]*\}+)*)`).FindAllStringSubmatch(expressions, -1)
 	if len(metrics) == 0 || strings.Count(out, "alert:") != strings.Count(source, "alert:") {
 		t.Errorf("alerts are missing in\n%s", out)
 	}

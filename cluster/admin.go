@@ -26,25 +26,28 @@ func unknownMember(id string) error {
 	return kv.NotApplied(kv.CodeNotFound, "unknown member %q; `sett members` lists them", id)
 }
 
-type conditionKey struct{}
-
-// WithCondition returns a context that attaches check to a membership change. If check returns an error, the change
-// fails with it. check runs just before the change starts, which can be minutes after the request.
-func WithCondition(ctx context.Context, check func(context.Context) error) context.Context {
-	return context.WithValue(ctx, conditionKey{}, check)
+// Admin changes the members for one caller.
+type Admin struct {
+	c       *Cluster
+	allowed func(context.Context) error
 }
+
+// Admin returns the changes of a caller whose permission allowed checks. If allowed returns an error, the change fails
+// with that error. allowed runs just before the change starts, which can be minutes after the request.
+func (c *Cluster) Admin(allowed func(context.Context) error) Admin { return Admin{c, allowed} }
 
 // lockChange waits until no other membership change runs on this node, and then returns
 // committedWorld. The caller must call unlockChange if err is nil.
-func (c *Cluster) lockChange(ctx context.Context) (w *world, err error) {
+func (a Admin) lockChange(ctx context.Context) (w *world, err error) {
+	c := a.c
 	select {
 	case c.change <- struct{}{}:
 	case <-ctx.Done():
 		return nil, kv.NotApplied(kv.CodeTimeout, "another membership change is in progress; try again")
 	}
 	w, err = c.committedWorld(ctx)
-	if check, ok := ctx.Value(conditionKey{}).(func(context.Context) error); ok && err == nil {
-		err = check(ctx)
+	if err == nil {
+		err = a.allowed(ctx)
 	}
 	if err != nil {
 		<-c.change
@@ -63,11 +66,12 @@ func (c *Cluster) unlockChange() {
 // or the node's own configuration makes it a permanent nonvoter. If the node is already a
 // member, added is false and at most its address changes. AddMember also adds a node again
 // that was removed.
-func (c *Cluster) AddMember(ctx context.Context, spec kv.MemberSpec) (m kv.Member, added bool, err error) {
+func (a Admin) AddMember(ctx context.Context, spec kv.MemberSpec) (m kv.Member, added bool, err error) {
+	c := a.c
 	if spec.ID == "" || spec.RaftAddr == "" || spec.HTTPAddr == "" {
 		return m, false, kv.NotApplied(kv.CodeInvalidArgument, "id, raft_addr and http_addr are required")
 	}
-	w, err := c.lockChange(ctx)
+	w, err := a.lockChange(ctx)
 	if err != nil {
 		return m, false, err
 	}
@@ -76,45 +80,12 @@ func (c *Cluster) AddMember(ctx context.Context, spec kv.MemberSpec) (m kv.Membe
 	if err != nil {
 		return m, false, err
 	}
-	switch {
-	case id.ID != spec.ID:
-		return m, false, kv.NotApplied(kv.CodeConflict, "the node at %s is called %s, not %s", spec.RaftAddr, id.ID, spec.ID)
-	case id.RaftAddr != spec.RaftAddr:
-		return m, false, kv.NotApplied(kv.CodeConflict, "%s says that its raft address is %s, not %s", spec.ID, id.RaftAddr, spec.RaftAddr)
-	}
-	if s, ok := w.usesAddr(spec.RaftAddr, id.ServerID); ok && w.name(s.ID) != spec.ID {
-		return m, false, kv.NotApplied(kv.CodeConflict, "%s (server %s) has the raft address %s", w.name(s.ID), s.ID, spec.RaftAddr)
-	}
-	if s, ok := w.server(id.ServerID); ok {
-		if s.Addr != id.RaftAddr {
-			s.Addr = id.RaftAddr
-			if err := c.setAddress(ctx, s); err != nil {
-				return m, false, err
-			}
-		}
-		m, err = c.member(ctx, s.ID)
+	if err := c.admitNow(ctx, w, applicant{via: viaJoin, node: id.sighting(), id: id, spec: spec}); err != nil {
 		return m, false, err
 	}
-	if old, ok := w.byName(spec.ID); ok {
-		if why, _ := w.replaceable(old); why != "" {
-			return m, false, kv.NotApplied(kv.CodeConflict, "%s", why)
-		}
-		if err := c.replace(ctx, w, old, peer.Target{Server: id.ServerID, Addr: spec.RaftAddr}); err != nil {
-			return m, false, err
-		}
-	}
-	if err := c.addServer(ctx, id, admission{nonvoter: !spec.Voter || id.Nonvoter, rejoin: true}); err != nil {
-		return m, false, err
-	}
+	_, wasMember := w.server(id.ServerID)
 	m, err = c.member(ctx, id.ServerID)
-	return m, true, err
-}
-
-// probe makes the leader contact all servers now. Otherwise an idle leader does that only with its next heartbeats.
-func (c *Cluster) probe() {
-	if p, ok := c.cfg.Consensus.(interface{ Probe() }); ok {
-		p.Probe()
-	}
+	return m, !wasMember, err
 }
 
 // lockRemoval is lockChange for a removal or a demotion of the server with the name or server id id.
@@ -124,11 +95,12 @@ func (c *Cluster) probe() {
 // Otherwise a voter that died a second ago would count, and the change could cost the
 // quorum. lockRemoval retries the check until every voter had time to respond. A new leader
 // waits longer, because it may have to connect to the voters first.
-func (c *Cluster) lockRemoval(ctx context.Context, id string, force bool) (*world, error) {
+func (a Admin) lockRemoval(ctx context.Context, id string, force bool) (*world, error) {
+	c := a.c
 	asked := time.Now()
-	c.probe()
+	c.consensus.Probe()
 	for {
-		w, err := c.lockChange(ctx)
+		w, err := a.lockChange(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -151,8 +123,9 @@ func (c *Cluster) lockRemoval(ctx context.Context, id string, force bool) (*worl
 // retried. It fails with kv.ErrNotFound if no member ever had that id. A leader that
 // removes itself transfers leadership first, and fails with kv.ErrNoLeader: the new leader must be asked.
 // Without force RemoveMember refuses a removal that would leave no quorum of live voters.
-func (c *Cluster) RemoveMember(ctx context.Context, id string, force bool) error {
-	w, err := c.lockRemoval(ctx, id, force)
+func (a Admin) RemoveMember(ctx context.Context, id string, force bool) error {
+	c := a.c
+	w, err := a.lockRemoval(ctx, id, force)
 	if err != nil {
 		return err
 	}
@@ -215,9 +188,10 @@ func (c *Cluster) prepareRemoval(ctx context.Context, w *world, s kv.Server, for
 
 // Promote makes a nonvoter a voter; leader only. It waits until the server has caught up,
 // or until ctx ends.
-func (c *Cluster) Promote(ctx context.Context, id string) (kv.Member, error) {
+func (a Admin) Promote(ctx context.Context, id string) (kv.Member, error) {
+	c := a.c
 	for {
-		serverID, done, err := c.promote(ctx, id)
+		serverID, done, err := a.promote(ctx, id)
 		if err != nil {
 			return kv.Member{}, err
 		}
@@ -231,8 +205,9 @@ func (c *Cluster) Promote(ctx context.Context, id string) (kv.Member, error) {
 }
 
 // promote makes the server with the name or server id id a voter, if it has caught up.
-func (c *Cluster) promote(ctx context.Context, id string) (serverID string, done bool, err error) {
-	w, err := c.lockChange(ctx)
+func (a Admin) promote(ctx context.Context, id string) (serverID string, done bool, err error) {
+	c := a.c
+	w, err := a.lockChange(ctx)
 	if err != nil {
 		return "", false, err
 	}
@@ -277,8 +252,9 @@ func (c *Cluster) recordNonvoter(ctx context.Context, w *world, serverID string,
 
 // Demote makes a voter a permanent nonvoter; leader only. As with RemoveMember, the quorum
 // guard may reject it. To demote itself, the leader transfers leadership; the caller retries on the new leader.
-func (c *Cluster) Demote(ctx context.Context, id string, force bool) (kv.Member, error) {
-	w, err := c.lockRemoval(ctx, id, force)
+func (a Admin) Demote(ctx context.Context, id string, force bool) (kv.Member, error) {
+	c := a.c
+	w, err := a.lockRemoval(ctx, id, force)
 	if err != nil {
 		return kv.Member{}, err
 	}
@@ -299,134 +275,4 @@ func (c *Cluster) Demote(ctx context.Context, id string, force bool) (kv.Member,
 		}
 	}
 	return c.member(ctx, s.ID)
-}
-
-// Transfer hands leadership to the voter named to, or to any voter if to is ""; leader only.
-// It returns the new leader's name once that node leads. If another server than to has become
-// the leader, it fails with kv.ErrNoLeader: that server must be asked.
-func (c *Cluster) Transfer(ctx context.Context, to string) (leader string, err error) {
-	w, err := c.lockChange(ctx)
-	if err != nil {
-		return "", err
-	}
-	defer c.unlockChange()
-	serverID := ""
-	if to != "" {
-		s, ok := w.byName(to)
-		switch {
-		case !ok:
-			return "", unknownMember(to)
-		case s.ID == w.self:
-			return c.cfg.Name, nil
-		case !s.Voter:
-			return "", kv.NotApplied(kv.CodeConflict, "%s is a nonvoter and can't lead; promote it first", to)
-		case !w.live(s.ID):
-			return "", kv.NotApplied(kv.CodeConflict, "%s does not respond, so it can't take over", to)
-		}
-		serverID = s.ID
-	} else if _, live := w.voters(w.self); live == 0 {
-		return "", kv.NotApplied(kv.CodeConflict, "there is no live voter that could take over")
-	}
-	if err := c.cfg.Consensus.Transfer(ctx, serverID); err != nil {
-		return "", err
-	}
-	next, err := c.nextLeader(ctx)
-	if err == nil && serverID != "" && next.ServerID != serverID {
-		return "", leadershipMoved() // another server has won the election
-	}
-	return next.ID, err
-}
-
-// leadershipMoved is the error of a request that this server's successor must execute. The caller retries it there.
-func leadershipMoved() error {
-	return kv.NotApplied(kv.CodeNoLeader, "this node has transferred leadership; retry on the new leader")
-}
-
-// nextLeader returns who leads after a transfer. It waits for an election. The result is this server if it was elected again.
-func (c *Cluster) nextLeader(ctx context.Context) (kv.LeaderInfo, error) {
-	for {
-		if v, ok := c.Leader(); ok {
-			return v, nil
-		}
-		if !sleep.For(ctx, 10*time.Millisecond) {
-			return kv.LeaderInfo{}, kv.Unknown(ctx.Err(), "leadership was handed over, and the new leader is not known yet")
-		}
-	}
-}
-
-// runRemovalCheck keeps this node's Removed flag correct. The flag can be wrong if the leader's notice was lost, or if
-// the node was added again while the leader's response was in flight. While the flag disagrees with the state that was
-// replicated to this node, runRemovalCheck asks the leader.
-func (c *Cluster) runRemovalCheck(ctx context.Context) {
-	for sleep.For(ctx, 4*c.cfg.Timing.Reconcile) {
-		if c.ClusterID() == "" || c.Removed() == c.looksRemoved() {
-			continue
-		}
-		if err := c.verifyRemoval(ctx, ""); err != nil {
-			c.log.Debug("removal not verified", "error", err)
-		}
-	}
-}
-
-// looksRemoved reports whether this node's record is marked as removed, or the configuration lacks this node.
-func (c *Cluster) looksRemoved() bool {
-	r, _ := c.cfg.Directory.Record(c.cfg.ServerID)
-	servers := c.cfg.Consensus.Configuration()
-	return r.Removed || len(servers) > 0 && !c.inConfiguration(c.cfg.ServerID)
-}
-
-// verifyRemoval asks the leader whether this node was removed, and stores the response durably.
-// first, if set, is the server to ask first.
-func (c *Cluster) verifyRemoval(ctx context.Context, first string) error {
-	var err error = c.noLeader()
-	for _, to := range c.leaderGuesses(first) {
-		var a membershipResponse
-		if err = c.call(ctx, to, post(pathMembership, membershipRequest{ServerID: c.cfg.ServerID}), &a); err != nil {
-			continue // not the leader, or unreachable
-		}
-		if a.Member == a.Removed {
-			return kv.Errorf(kv.CodeConflict, "the leader is changing the membership of this node")
-		}
-		changed := false
-		err = c.state.update(func(d *durable) error {
-			changed = d.Removed != a.Removed
-			d.Removed = a.Removed
-			return nil
-		})
-		if err != nil || !changed {
-			return err
-		}
-		if a.Removed {
-			c.log.Warn("this node was removed from the cluster; it comes back only when an administrator adds it", "cluster", c.ClusterID())
-		} else {
-			c.log.Info("this node is a member of the cluster again", "cluster", c.ClusterID())
-		}
-		c.gossip.announce()
-		return nil
-	}
-	return err
-}
-
-// leaderGuesses returns the servers that may be the leader, the most likely first.
-func (c *Cluster) leaderGuesses(first string) []peer.Target {
-	ids := []string{first, c.cfg.Consensus.Leader()}
-	for _, p := range c.gossip.alive() {
-		if p.ClusterID == c.ClusterID() {
-			ids = append(ids, p.ServerID)
-		}
-	}
-	for _, r := range c.cfg.Directory.Records() {
-		if !r.Removed {
-			ids = append(ids, r.ServerID)
-		}
-	}
-	seen := map[string]bool{"": true, c.cfg.ServerID: true}
-	var out []peer.Target
-	for _, id := range ids {
-		if to := c.Target(id); !seen[id] && to.Addr != "" {
-			out = append(out, to)
-		}
-		seen[id] = true
-	}
-	return out
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/settkv/sett/internal/base/etcdadvice"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
@@ -38,7 +39,7 @@ func newBootstrapper(c *Cluster) *bootstrapper {
 		machine: &formation{
 			self:   founder{ID: cfg.ServerID, Name: cfg.Name, RaftAddr: cfg.RaftAddr, HTTPAddr: cfg.HTTPAddr},
 			expect: cfg.BootstrapExpect, listed: cfg.listedVoters(), eligible: cfg.BootstrapExpect > 0 && !cfg.Nonvoter,
-			takeover: c.takingOver(), ledger: c.state, newID: func() string { return newClusterID(cfg.founderToken()) },
+			takeover: c.takingOver(), ledger: c.state, newID: c.proposedID,
 			rng: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
 		},
 	}
@@ -88,7 +89,9 @@ func (f *bootstrapper) step(ctx context.Context) {
 	f.changed(before)
 }
 
-func (f *bootstrapper) view() view { return view{peers: f.c.gossip.alive()} }
+func (f *bootstrapper) view() view {
+	return view{peers: f.c.ownOrigin().possibleFounders(f.c.gossip.alive())}
+}
 
 func (f *bootstrapper) report(err error) {
 	if err != nil && f.c.warn.Allow("formation state") {
@@ -201,7 +204,9 @@ func (f *bootstrapper) adopt(in adoptRequest) error {
 		case d.ClusterID != "" && d.ClusterID != in.ClusterID:
 			return kv.Errorf(kv.CodeConflict, "this node belongs to cluster %s", d.ClusterID)
 		case d.ClusterID == "" && differ(f.c.cfg.founderToken(), tokenOf(in.ClusterID)):
-			return kv.Errorf(kv.CodeConflict, "this node has another --initial-cluster-token than cluster %s", in.ClusterID)
+			return kv.Errorf(kv.CodeConflict, "this node has another %s than cluster %s", etcdadvice.Token, in.ClusterID)
+		case f.c.keepsApart(meta{ClusterID: in.ClusterID}):
+			return kv.Errorf(kv.CodeConflict, "%s", otherOrigin)
 		case d.Promise != nil && d.Promise.ClusterID != in.ClusterID:
 			// Invariant (one formation): only the proposer releases a promise.
 			return kv.Errorf(kv.CodeConflict, "this node %s", promiseAdvice(d.Promise))
@@ -259,7 +264,11 @@ func (f *bootstrapper) detail() string {
 		return ""
 	}
 	if m.yields(v) {
-		return m.heir + " has the data of etcd and this node has none, so it forms no cluster and waits to join; start that member, or ask it why it is not ready"
+		return m.etcdPeer + " has the data of etcd and this node has none, so it forms no cluster and waits to join; " +
+			"start that member, or ask it why it is not ready"
+	}
+	if own := f.c.ownOrigin(); own.known() && !slices.Contains(own.newest(f.c.gossip.alive()).voters, own.member) {
+		return "this node " + removedFromEtcd(own.member)
 	}
 	cand := m.candidates(v)
 	names := make([]string, len(cand))
@@ -271,7 +280,7 @@ func (f *bootstrapper) detail() string {
 	if len(m.listed) > 0 {
 		s += fmt.Sprintf("; %d of the listed members suffice, if they advertise their listed addresses", quorum(m.expect))
 	}
-	if p, found := m.dissenter(v); found {
+	if p, found := m.peerWithOtherSize(v); found {
 		s += fmt.Sprintf("; %s expects %d members: give all the same list", p.Name, p.Expect)
 	}
 	for _, p := range v.peers {

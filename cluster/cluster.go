@@ -53,6 +53,24 @@ type Consensus interface {
 	LastIndex() uint64
 }
 
+// FullConsensus is the Consensus of a node. The node converts its consensus layer to this type, so that a missing
+// method fails to compile.
+type FullConsensus interface {
+	Consensus
+	prober
+	memberReader
+}
+
+type prober interface {
+	// Probe makes the leader contact all servers now, and not only with its next heartbeats.
+	Probe()
+}
+
+type memberReader interface {
+	// ReadMembers repeats read until every Configuration that read has seen is committed, or until read fails.
+	ReadMembers(ctx context.Context, read func(context.Context) error) error
+}
+
 // Directory is the replicated table of member records.
 type Directory interface {
 	Record(serverID string) (kv.MemberRecord, bool)
@@ -117,8 +135,7 @@ type Config struct {
 	// ClusterName is the gossip label, at most 255 bytes. Gossip refuses nodes with
 	// another label.
 	ClusterName string
-	// Token is etcd's --initial-cluster-token. It keeps a node without a cluster out of clusters with another token. It may
-	// be empty.
+	// Token keeps a node without a cluster out of clusters with another token. It may be empty.
 	Token string
 	// Other nodes reach this one at RaftAddr, clients at HTTPAddr.
 	RaftAddr, HTTPAddr string
@@ -170,6 +187,10 @@ type Config struct {
 	TakingOver func() bool
 	// EtcdMember is the id of the member that wrote this node's data of etcd.
 	EtcdMember uint64
+	// Etcd describes that data. EtcdSnapshot is its revision if it is a restored snapshot on which etcd has not run,
+	// and otherwise 0.
+	Etcd         EtcdData
+	EtcdSnapshot uint64
 	// FeatureLevel returns the cluster's feature level; default State.FeatureLevel.
 	FeatureLevel func() uint64
 	// WallClock returns the wall clock time that this node reports to a leader; default time.Now.
@@ -177,8 +198,8 @@ type Config struct {
 	Logger    *slog.Logger
 	// Hasten, if not nil, is called when a quorum of voters has come together without a leader. Close waits for it.
 	Hasten func()
-	// Rejoin, if not nil, is called repeatedly while this node is displaced, has applied its whole log, and could
-	// replace the member of its name in a cluster with a leader. It must not block.
+	// Rejoin, if not nil, is called repeatedly while another cluster reserves this node's address, if this node has
+	// applied its whole log and could replace the member of its name in a cluster with a leader. It must not block.
 	Rejoin func(clusterID string)
 
 	lookup func(ctx context.Context, host string) ([]netip.Addr, error) // replaces DNS in tests
@@ -186,13 +207,14 @@ type Config struct {
 
 // Cluster is one node's part in membership. Its methods are safe for concurrent use.
 type Cluster struct {
-	cfg    Config
-	log    *slog.Logger
-	state  *State
-	warn   *seldom.Limiter
-	gossip *gossip
-	form   *bootstrapper
-	recon  *reconciler
+	cfg       Config
+	consensus FullConsensus // cfg.Consensus
+	log       *slog.Logger
+	state     *State
+	warn      *seldom.Limiter
+	gossip    *gossip
+	form      *bootstrapper
+	recon     *reconciler
 
 	change    chan struct{}   // a semaphore: one membership change at a time on this node
 	abandoned abandonedRecord // guarded by change
@@ -201,11 +223,14 @@ type Cluster struct {
 	wg        sync.WaitGroup
 	closed    sync.Once
 
-	rejection  atomic.Pointer[rejection]   // the last reason for which a leader refused this node
-	displaced  atomic.Pointer[reservation] // see Displaced
-	rival      atomic.Pointer[rejection]   // see noteRival
-	tokens     atomic.Bool                 // see AnnounceTokens
-	tokensSeen atomic.Bool                 // see TokensAnnounced
+	rejection       atomic.Pointer[rejection]   // the last reason for which a leader refused this node
+	lateReservation atomic.Pointer[reservation] // see Displaced
+	rival           atomic.Pointer[rejection]   // see noteRival
+	tokens          atomic.Bool                 // see AnnounceTokens
+	tokensSeen      atomic.Bool                 // see TokensAnnounced
+
+	ignored         atomic.Pointer[rejection] // see noteApart
+	earlierRestores sync.Map                  // a set of cluster ids; see runRestoreCheck
 
 	report    atomic.Pointer[func() Report]          // see ReportWith
 	top       atomic.Pointer[func(depth int) kv.Top] // see TopWith
@@ -227,7 +252,7 @@ func Open(ctx context.Context, cfg Config) (*Cluster, error) {
 	cfg.defaults()
 	c := &Cluster{
 		cfg: cfg, log: cfg.Logger, state: cfg.State, warn: &seldom.Limiter{Every: cfg.Timing.WarnEvery},
-		change: make(chan struct{}, 1), poke: make(chan struct{}, 1),
+		change: make(chan struct{}, 1), poke: make(chan struct{}, 1), consensus: complete(cfg.Consensus),
 	}
 	c.form = newBootstrapper(c)
 	c.recon = newReconciler(c)
@@ -241,7 +266,7 @@ func Open(ctx context.Context, cfg Config) (*Cluster, error) {
 	run, c.cancel = context.WithCancel(context.Background())
 	for _, loop := range []func(context.Context){
 		g.runJoin, g.runUpdates, g.runMoves, g.runOwnName, c.runHasten, c.form.run, c.recon.run, c.runRemovalCheck, c.runDiagnosis,
-		c.runReservations, c.runLone,
+		c.runReservations, c.runLone, c.runRestoreCheck,
 	} {
 		c.wg.Go(func() { loop(run) })
 	}

@@ -3,12 +3,12 @@ package cluster
 import (
 	"fmt"
 
+	"github.com/settkv/sett/internal/base/etcdadvice"
 	"github.com/settkv/sett/kv"
 )
 
 // IfMajorityIsLost is the remedy for a takeover that lacks the data of a majority of etcd's members.
-const IfMajorityIsLost = "if a majority has lost its data, start the member with the newest data with --force-new-cluster " +
-	"and add the others with etcdctl member add, or restore a snapshot on all"
+const IfMajorityIsLost = etcdadvice.IfMajorityIsLost
 
 // EtcdData says how far the data reaches that etcd has left in a node's data directory. Indexes and terms are those of etcd's log.
 type EtcdData struct {
@@ -46,12 +46,8 @@ func (c *Cluster) etcdMember() uint64 {
 	return c.cfg.EtcdMember
 }
 
-// outcast returns why a new node with etcd's files of a member may not join, or "". As in etcd, a removed member stays out.
-// While the leader itself takes over, the members may lack their numbers.
-func (w *world) outcast(member uint64) string {
-	if _, found := w.byNumber(member); found || member == 0 || w.peers[w.self].Takeover {
-		return ""
-	}
+// removedFromEtcd continues a sentence about a node with the files of a member that the cluster does not have.
+func removedFromEtcd(member uint64) string {
 	return fmt.Sprintf("has etcd's files of the member %x, which was removed or belongs to another cluster. Keep the files until you have checked that "+
 		"the running cluster has your data: members without files may have formed an empty one. To join it, move everything out of the data directory", member)
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -23,24 +24,25 @@ import (
 // fakeRaft is one consensus group with its replicated records. All its servers share it in
 // memory and see each change at once. Calls between nodes go over net.
 type fakeRaft struct {
-	noQuorum atomic.Bool // ReadIndex fails
+	noQuorum    atomic.Bool // ReadIndex fails
+	uncommitted atomic.Bool // ReadMembers times out
 	// recording, if not nil, is called before a record is stored.
 	recording atomic.Pointer[func(kv.MemberRecord)]
 
 	net *testNet
 
-	mu      sync.Mutex
-	servers []kv.Server
-	leader  string
-	term    uint64
-	commit  uint64
-	records map[string]kv.MemberRecord
-	state   map[string]bool      // has Raft state on disk
-	silent  map[string]time.Time // last contact of servers that don't respond
-	behind  map[string]bool      // servers that have not caught up
-	boots   map[string]bool      // distinct configurations that were bootstrapped
-	changes []string
-	heir    string // if set, it leads after every transfer
+	mu         sync.Mutex
+	servers    []kv.Server
+	leader     string
+	term       uint64
+	commit     uint64
+	records    map[string]kv.MemberRecord
+	state      map[string]bool      // has Raft state on disk
+	silent     map[string]time.Time // last contact of servers that don't respond
+	behind     map[string]bool      // servers that have not caught up
+	boots      map[string]bool      // distinct configurations that were bootstrapped
+	changes    []string
+	nextLeader string // if set, it leads after every transfer
 }
 
 // testNet gives a node a new address at each start.
@@ -112,6 +114,16 @@ func (f *fakeConsensus) ReadIndex(context.Context) (uint64, error) {
 		return 0, kv.Errorf(kv.CodeNoLeader, "not the leader, or not confirmed")
 	}
 	return f.CommitIndex(), nil
+}
+
+// Probe has nothing to do, because LastContact is always current.
+func (*fakeConsensus) Probe() {}
+
+func (f *fakeConsensus) ReadMembers(ctx context.Context, read func(context.Context) error) error {
+	if f.r.uncommitted.Load() {
+		return context.DeadlineExceeded
+	}
+	return read(ctx)
 }
 
 func (f *fakeConsensus) Ready() (uint64, bool) {
@@ -190,7 +202,7 @@ func (f *fakeConsensus) Transfer(_ context.Context, id string) error {
 		for _, s := range f.r.servers {
 			_, cut := f.r.silent[s.ID]
 			if s.Voter && !cut && s.ID != f.id && (id == "" || id == s.ID) {
-				f.r.leader = cmp.Or(f.r.heir, s.ID)
+				f.r.leader = cmp.Or(f.r.nextLeader, s.ID)
 				f.r.term++
 				return nil
 			}
@@ -274,6 +286,9 @@ func (f *fakeConsensus) PutRecord(_ context.Context, rec kv.MemberRecord) error 
 		(*fn)(rec)
 	}
 	return f.change(map[bool]string{true: "mark", false: "record"}[rec.Removed], rec.ServerID, func() error {
+		maps.DeleteFunc(f.r.records, func(_ string, old kv.MemberRecord) bool { // as the state machine does
+			return rec.Number != 0 && !rec.Removed && old.Number == rec.Number && !old.Removed
+		})
 		f.r.records[rec.ServerID] = rec
 		return nil
 	})
@@ -340,7 +355,7 @@ func startNodeIn(t *testing.T, dir string, r *fakeRaft, name string, change func
 		change(&cfg)
 	}
 	n.fake = &fakeConsensus{r: r, id: cfg.ServerID}
-	cfg.Consensus, cfg.Directory = n.fake, n.fake
+	cfg.Consensus, cfg.Directory = FullConsensus(n.fake), n.fake
 	cfg.Port = r.net.open(t, name, peer.Config{ServerID: cfg.ServerID, ClusterID: state.ClusterID, Addr: cfg.RaftAddr, Logger: cfg.Logger})
 	n.cfg = cfg
 	if n.Cluster, err = Open(t.Context(), cfg); err != nil {

@@ -53,6 +53,14 @@ type identity struct {
 	Application *application `json:"application,omitempty"`
 	// EtcdMember is the node's id in etcd while it waits for the data of etcd.
 	EtcdMember uint64 `json:"etcd_member,omitempty"`
+	// UsedNumbers has the members that have started or were removed, if the node serves a restored snapshot of etcd.
+	UsedNumbers []uint64 `json:"used_numbers,omitempty"`
+}
+
+// sighting returns the facts about a node that the rules of admission read.
+func (id identity) sighting() sighting {
+	m := meta{Name: id.ID, ClusterID: id.ClusterID, RaftAddr: id.RaftAddr, Nonvoter: id.Nonvoter}
+	return sighting{meta: m, ServerID: id.ServerID}
 }
 
 type adoptRequest struct {
@@ -130,7 +138,7 @@ type peerMux struct {
 func handle[In, Out any](mux peerMux, pattern string, who access, fn func(context.Context, In) (Out, error)) {
 	c := mux.c
 	mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
-		if err := c.admit(r, who); err != nil {
+		if err := c.checkCaller(r, who); err != nil {
 			writePeerError(w, err)
 			return
 		}
@@ -154,11 +162,11 @@ func handle[In, Out any](mux peerMux, pattern string, who access, fn func(contex
 	})
 }
 
-// admit rejects callers of another cluster.
+// checkCaller rejects callers of another cluster.
 //
 // Invariant (one formation): nodes of another cluster are refused on every connection. The
 // handshake refuses most of them, but one side may have joined its cluster after the handshake.
-func (c *Cluster) admit(r *http.Request, who access) *kv.Error {
+func (c *Cluster) checkCaller(r *http.Request, who access) *kv.Error {
 	own, theirs := c.ClusterID(), peer.CallerCluster(r)
 	switch {
 	case own != "" && theirs != "" && own != theirs:
@@ -182,7 +190,7 @@ func (c *Cluster) identity() identity {
 	return identity{
 		ServerID: cfg.ServerID, ID: cfg.Name, ClusterID: d.ClusterID, Promise: d.Promise, ClusterName: cfg.ClusterName, RaftAddr: cfg.RaftAddr,
 		HTTPAddr: cfg.HTTPAddr, GossipAddr: c.GossipAddr(), Nonvoter: cfg.Nonvoter, Version: cfg.Version,
-		Application: c.application(), EtcdMember: c.etcdMember(),
+		Application: c.application(), EtcdMember: c.etcdMember(), UsedNumbers: c.usedNumbers(),
 	}
 }
 

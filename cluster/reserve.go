@@ -115,7 +115,8 @@ func isVacant(err error) bool {
 
 func (c *Cluster) onReserve(_ context.Context, in reservation) (identity, error) {
 	ours := in.ServerID == c.cfg.ServerID || in.ClusterID == c.ClusterID()
-	unrelated := in.ClusterName != c.cfg.ClusterName ||
+	restored := c.cfg.EtcdSnapshot != 0 || restoreOf(c.ClusterID()) != "" // an operator has asked for a new cluster
+	unrelated := restored || in.ClusterName != c.cfg.ClusterName ||
 		differ(boundToken(c.ClusterID(), c.cfg.founderToken()), tokenOf(in.ClusterID))
 	if c.cfg.FixedAddr && c.cfg.BootstrapExpect == 1 && !ours && !unrelated {
 		in.arrived = time.Now()
@@ -146,8 +147,8 @@ func (f *bootstrapper) yield(r *reservation) {
 		f.machine.eligible, f.reserved = false, r
 		c.gossip.addSeeds(r.Seeds)
 	case alone && (r.HasLeader && !older || young || c.isReserved()):
-		c.displaced.Store(r)
-		if c.warn.Allow("displaced") {
+		c.lateReservation.Store(r)
+		if c.warn.Allow("late reservation") {
 			c.log.Error("this node serves no clients", "why", c.Displaced())
 		}
 		_, applied := c.cfg.Consensus.Ready()
@@ -159,7 +160,7 @@ func (f *bootstrapper) yield(r *reservation) {
 
 // isReserved reports whether a late reservation holds.
 func (c *Cluster) isReserved() bool {
-	r := c.displaced.Load()
+	r := c.lateReservation.Load()
 	return r != nil && time.Since(r.arrived) <= reservedFor
 }
 
@@ -168,7 +169,7 @@ func (c *Cluster) Displaced() string {
 	if !c.isReserved() {
 		return c.whyNotAlone()
 	}
-	r := c.displaced.Load()
+	r := c.lateReservation.Load()
 	return r.String() + ", but this node has formed a cluster of its own. To join the other cluster, stop this node, move its data " +
 		"directory away (it holds any writes that this node has accepted) and start it again. To keep both clusters, remove " + r.Name +
 		" from the other one, or stop its nodes"

@@ -51,10 +51,17 @@ func TestDeadLeaderOfFiveIsReplaced(t *testing.T) {
 		tc := newCluster(t, 5, production)
 		for dead := []*testNode{}; len(dead) < 2; {
 			leader := tc.leader(dead...)
+			for _, n := range tc.followers(leader) {
+				tc.until(n.id+" follows", func() bool { return slices.Contains(dead, n) || n.c.Leader() == leader.id })
+			}
 			began := time.Now()
 			_ = leader.port.Close()
 			dead = append(dead, leader)
-			t.Logf("%s replaced %s after %v", tc.leader(dead...).id, leader.id, time.Since(began))
+			next := tc.leader(dead...)
+			// The clock is simulated. raft alone waits a whole timeout from the last heartbeat.
+			if took, limit := time.Since(began), next.c.cfg.HeartbeatTimeout/2; took > limit {
+				t.Errorf("%s replaced %s after %v, want at most %v", next.id, leader.id, took, limit)
+			}
 		}
 	})
 }
@@ -306,4 +313,24 @@ func (a *commits) before(t time.Time) uint64 {
 		return 0
 	}
 	return a.indexes[i-1]
+}
+
+func TestHastenStartsAnElectionAndRestoresTheTimeouts(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		// No election begins by itself.
+		tc := newCluster(t, 3, func(_ string, cfg *Config) { cfg.HeartbeatTimeout, cfg.ElectionTimeout = time.Hour, time.Hour })
+		c := tc.nodes[0].c
+		usual := c.raft.ReloadableConfig()
+		done := make(chan struct{})
+		go func() {
+			defer close(done)
+			c.Hasten()
+		}()
+		tc.until("a leader is known", func() bool { return c.Leader() != "" })
+		<-done
+		if now := c.raft.ReloadableConfig(); now != usual {
+			t.Errorf("the configuration is %+v, want %+v", now, usual)
+		}
+	})
 }

@@ -27,6 +27,8 @@ var appliers = [...]func(*batch, *codec.Decoder) (Result, error){
 	command.KindRestore:     (*batch).applyRestore,
 	command.KindAccess:      applying(codec.FromJSON[kv.AccessChange], (*batch).changeAccess),
 	command.KindQuota:       deciding(command.DecodeQuota, (*batch).setQuota),
+	command.KindPolicyIf:    applying(command.DecodeIf(codec.FromJSON[kv.AccessChange]), (*batch).changePolicyIf),
+	command.KindQuotaIf:     deciding(command.DecodeIf(command.DecodeQuota), (*batch).setQuotaIf),
 	command.KindBackups:     applying(codec.FromJSON[command.Backups], (*batch).recordBackups),
 	command.KindPastTxn:     (*batch).applyTxn,
 	command.KindCompactOnce: applying((*codec.Decoder).Revision, (*batch).compactOnce),
@@ -100,7 +102,7 @@ func (b *batch) applyCommand(cmd []byte, wanted bool) (Result, error) {
 // run applies c regardless of its permit and its idempotency key.
 func (b *batch) run(c *command.Parsed, wanted bool) (Result, error) {
 	b.body.Buf, b.wanted, b.once, b.author = c.Body, wanted, c.Keyed, c.Author
-	b.view.caller = caller{Access{b.f.metadata.access}, PermitAlways}
+	b.view.caller = caller{Access{b.f.metadata.access}, PermitAlways, b.f.state.Level}
 	if c.Permitted {
 		b.view.caller.permit = Permit(c.Permit)
 	}

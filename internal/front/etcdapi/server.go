@@ -15,6 +15,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 
+	"github.com/settkv/sett/internal/base/backend"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/internal/front/httprules"
@@ -27,7 +28,7 @@ const acceptPause = 100 * time.Millisecond
 
 // Store describes the cluster and this node.
 type Store interface {
-	gate.Store
+	backend.Store
 	Cluster(ctx context.Context) kv.ClusterInfo
 	Leader() (l kv.LeaderInfo, ok bool)
 	Live() error
@@ -56,6 +57,7 @@ type Config struct {
 	// FullServers returns the ids of the servers whose disks are full.
 	FullServers func(ctx context.Context) []string
 	Limits      Limits
+	Options     Options
 	// StoredBytes returns the size that Limits.QuotaBytes bounds. It is called for each write.
 	StoredBytes func() int64
 	// Floor returns the oldest revision that is not compacted for etcd's clients.
@@ -87,6 +89,7 @@ type Server struct {
 
 	alarmBytes atomic.Int64       // the size of the data when the quota last rejected a put, or 0 without that alarm
 	sockets    sync.RWMutex       // locked for reading while a WebSocket is served, so that Shutdown can wait for it
+	learners   sync.Mutex         // held from the count of the learners until one is added
 	methods    map[string]*method // by their paths in gRPC
 
 	grpc                 *grpc.Server

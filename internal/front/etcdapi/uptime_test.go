@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/settkv/sett/internal/base/backend"
 	"github.com/settkv/sett/internal/front/etcdapi"
 	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/kv"
@@ -45,12 +46,12 @@ func (s *switchedStore) Absent() error {
 }
 
 // serveSwitched serves etcd's API for a store that is not ready yet. secure may be nil.
-func serveSwitched(t *testing.T, secure *tls.Config) (store *switchedStore, addr string) {
+func serveSwitched(t *testing.T, secure *tls.Config, tune ...func(*gate.Gate)) (store *switchedStore, addr string) {
 	t.Helper()
 	r := startNode(t).Replica()
 	store = &switchedStore{Store: r, checked: make(chan struct{})}
 	log := slog.New(slog.DiscardHandler)
-	login := func(ctx context.Context, token string) (gate.Backend, error) { return r.Session(ctx, token) }
+	login := func(ctx context.Context, token string) (backend.Session, error) { return r.Session(ctx, token) }
 	s := etcdapi.New(etcdapi.Config{
 		Store: store, Gate: gate.New(gate.Config{Store: store, Login: login, Logger: log}),
 		TLS: secure, Metrics: prometheus.NewRegistry(), Logger: log,
@@ -58,6 +59,9 @@ func serveSwitched(t *testing.T, secure *tls.Config) (store *switchedStore, addr
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
+	}
+	for _, f := range tune {
+		f(s.Gate())
 	}
 	var wg sync.WaitGroup
 	wg.Go(func() {

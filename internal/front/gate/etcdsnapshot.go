@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/internal/front/etcdauth"
 	"github.com/settkv/sett/internal/front/etcdfile"
 	"github.com/settkv/sett/kv"
@@ -21,11 +20,6 @@ const (
 	etcdSnapshotStall = 2 * time.Minute
 )
 
-// wholeBackend is the part of a node's backend that EtcdSnapshot needs.
-type wholeBackend interface {
-	WholeBackup(ctx context.Context, w *kv.Trace) (kv.Backup, kv.AccessState, error)
-}
-
 // EtcdSnapshot is a snapshot in etcd's format. It is valid until its call ends.
 type EtcdSnapshot struct {
 	*etcdfile.Snapshot
@@ -34,12 +28,12 @@ type EtcdSnapshot struct {
 }
 
 // EtcdSnapshot copies the newest revision to this node's disk, and writes the audit record before it returns. It logs what etcd
-// can't hold. ctx bounds only the start.
-func (s Session) EtcdSnapshot(ctx context.Context) (*EtcdSnapshot, error) {
+// can't hold. ctx bounds only the start. With kv.Stale it needs no quorum.
+func (s Session) EtcdSnapshot(ctx context.Context, level kv.Consistency) (*EtcdSnapshot, error) {
 	c, snap := s.c, &EtcdSnapshot{c: s.c}
 	err := s.read("", nil, func() error {
 		c.Audited = true
-		return snap.build(budget.With(c.bound(ctx), &c.Hold))
+		return snap.build(c.bound(ctx), level)
 	})
 	if err != nil {
 		return nil, err
@@ -51,10 +45,9 @@ func (s Session) EtcdSnapshot(ctx context.Context) (*EtcdSnapshot, error) {
 	return snap, nil
 }
 
-func (e *EtcdSnapshot) build(ctx context.Context) error {
+func (e *EtcdSnapshot) build(ctx context.Context, level kv.Consistency) error {
 	c, g := e.c, e.c.g
-	backend, ok := c.backend.(wholeBackend)
-	if !ok || g.Scratch.Available == nil {
+	if g.Scratch.Available == nil {
 		return kv.Errorf(kv.CodeNotFound, "this server does not support the operation")
 	}
 	if err := c.backend.May(ctx, kv.PermissionSnapshots); err != nil { // before the call takes a turn
@@ -67,7 +60,7 @@ func (e *EtcdSnapshot) build(ctx context.Context) error {
 	}
 	leave := sync.OnceFunc(func() { <-g.etcdSnapshots })
 	c.cleanup = append(c.cleanup, leave)
-	data, access, err := backend.WholeBackup(ctx, &c.Trace)
+	data, access, err := c.backend.WholeBackupAt(ctx, level, &c.Trace)
 	if err != nil {
 		return err
 	}
@@ -105,7 +98,8 @@ func (e *EtcdSnapshot) addDeletions(ctx context.Context, b *etcdfile.Builder) er
 	if rev <= 1 {
 		return nil
 	}
-	last, err := e.c.backend.Backup(ctx, kv.BackupQuery{Since: rev - 1, ReadOptions: kv.ReadOptions{Revision: rev}}, &kv.Trace{})
+	applied := kv.ReadOptions{Revision: rev, Consistency: kv.Stale} // this node has just read that revision
+	last, err := e.c.backend.Backup(ctx, kv.BackupQuery{Since: rev - 1, ReadOptions: applied}, &kv.Trace{})
 	if errors.Is(err, kv.ErrCompacted) {
 		return nil
 	} else if err != nil {

@@ -124,7 +124,11 @@ func (t *Takeover) tempDir() string { return filepath.Join(t.cfg.Dir, "etcd-inde
 
 // Options returns the option for the node on which Run is called.
 func (t *Takeover) Options() *node.Takeover {
-	return &node.Takeover{Data: t.data, Detail: func() string { return *t.detail.Load() }, Fenced: t.fenced.Load}
+	o := &node.Takeover{Data: t.data, Detail: func() string { return *t.detail.Load() }, Fenced: t.fenced.Load}
+	if t.restored {
+		o.Snapshot = t.files.Revision
+	}
+	return o
 }
 
 func (t *Takeover) say(detail string) { t.detail.Store(&detail) }

@@ -85,23 +85,26 @@ var ours = map[string][]string{
 	"node": {
 		"backup", "backup/schedule", "backup/target", "cluster", "config", "consensus", "engine", "fsm",
 		"httpapi", "internal/base/budget", "internal/base/files", "internal/base/login", "internal/base/seldom",
-		"internal/base/sleep", "internal/base/staged", "internal/front/etcdapi", "internal/front/etcdfile",
+		"internal/base/sleep", "internal/base/backend", "internal/front/etcdapi", "internal/front/etcdfile",
 		"internal/front/gate", "internal/front/listener", "internal/front/tracing", "internal/state/setup",
+		"internal/front/httprules",
 		"internal/storage/format1", "internal/storage/manifest", "kv", "peer", "raftstore", "replica", "snapshot",
 	},
 
 	// Offers the whole store on every node.
 	"internal/state/maintenance": {"kv", "fsm", "cluster", "internal/base/sleep"},
 	"replica": {
-		"cluster", "consensus", "fsm", "internal/base/arrival", "internal/base/author", "internal/base/budget",
-		"internal/base/login", "internal/base/numbered", "internal/base/sleep", "internal/base/staged",
+		"internal/base/expect",
+		"cluster", "consensus", "fsm", "internal/base/author", "internal/base/budget",
+		"internal/base/login", "internal/base/numbered", "internal/base/sleep", "internal/base/backend",
 		"internal/base/undo", "internal/state/maintenance", "kv", "peer",
 	},
 
 	// The API, its client and the configuration. None of them imports another.
 	"httpapi": {
-		"backup", "internal/base/arrival", "internal/base/budget", "internal/base/deadline",
-		"internal/base/staged", "internal/front/console", "internal/front/dump", "internal/front/gate",
+		"internal/base/expect",
+		"backup", "internal/base/undo", "internal/base/budget", "internal/base/deadline",
+		"internal/base/backend", "internal/front/console", "internal/front/dump", "internal/front/gate",
 		"internal/front/httprules", "internal/front/listener", "internal/front/locks",
 		"internal/storage/badgerfile", "kv", "wire",
 	},
@@ -116,8 +119,9 @@ var ours = map[string][]string{
 	"internal/front/listener": {"kv", "internal/base/seldom"},
 	// The limits, the rules and the audit log of all front ends.
 	"internal/front/gate": {
-		"backup", "internal/base/author", "internal/base/budget", "internal/base/seldom", "internal/base/sleep",
-		"internal/base/staged", "internal/base/undo", "internal/front/etcdauth", "internal/front/etcdfile",
+		"internal/base/expect",
+		"backup", "internal/base/budget", "internal/base/seldom", "internal/base/sleep",
+		"internal/base/backend", "internal/base/undo", "internal/front/etcdauth", "internal/front/etcdfile",
 		"internal/front/listener", "internal/front/top", "internal/storage/badgerfile", "kv",
 	},
 	// Counts the busiest prefixes, keys and clients.
@@ -130,7 +134,7 @@ var ours = map[string][]string{
 	"internal/front/etcdapi": {
 		"internal/base/budget", "internal/base/sleep", "internal/front/etcdauth", "internal/front/etcdfile",
 		"internal/front/gate", "internal/front/httprules", "internal/front/listener", "internal/front/locks",
-		"kv",
+		"internal/base/backend", "kv",
 	},
 	// Converts between etcd's users and roles, and tokens and policies.
 	"internal/front/etcdauth": {"kv"},
@@ -155,11 +159,14 @@ var ours = map[string][]string{
 	"internal/front/dump": {"kv", "wire"},
 
 	// Connections between nodes, and the packages that use them.
-	"peer":      {"kv", "internal/base/seldom"},
-	"cluster":   {"kv", "peer", "internal/base/files", "internal/base/seldom", "internal/base/sleep"},
+	"peer": {"kv", "internal/base/seldom"},
+	"cluster": {
+		"kv", "peer", "internal/base/etcdadvice", "internal/base/files", "internal/base/seldom", "internal/base/sleep",
+	},
 	"consensus": {"kv", "peer", "internal/base/seldom", "internal/base/sleep"},
 
 	"fsm": {
+		"internal/base/expect",
 		"kv", "engine", "snapshot", "internal/storage/manifest", "internal/base/budget", "internal/state/clock", "internal/state/watch", "internal/state/codec",
 		"internal/state/command", "internal/state/mvcc", "internal/state/integrity", "internal/state/leasetimer", "internal/state/cost",
 		"internal/state/accessedit", "internal/state/results", "internal/base/author", "internal/base/undo",
@@ -169,7 +176,9 @@ var ours = map[string][]string{
 	// The parts of the state machine. The format of the log and the keyspaces don't know each other.
 	"internal/state/codec":      {"kv"},
 	"internal/state/accessedit": {"kv", "internal/state/codec"},
-	"internal/state/command":    {"kv", "internal/state/codec", "internal/base/numbered", "internal/base/author"},
+	"internal/state/command": {
+		"kv", "internal/state/codec", "internal/base/numbered", "internal/base/author", "internal/base/expect",
+	},
 	"internal/state/results": {
 		"engine", "internal/state/codec", "internal/state/command", "internal/state/mvcc", "kv",
 	},
@@ -186,6 +195,13 @@ var ours = map[string][]string{
 	// Watch fan-out and the cluster clock, which are not replicated state.
 	"internal/state/watch": {"kv", "internal/base/budget"},
 	"internal/state/clock": {},
+
+	// The conditions on policies and quotas.
+	"internal/base/expect": {"kv"},
+	// The contract between the gate and the store.
+	"internal/base/backend": {
+		"kv", "internal/base/author", "internal/base/budget", "internal/base/expect", "internal/base/undo",
+	},
 
 	// Gives a cluster the tokens, policies, quotas and settings of another one.
 	"internal/state/setup": {
@@ -248,12 +264,11 @@ var ours = map[string][]string{
 	"internal/base/login":         {"kv", "internal/base/sleep"},
 	"internal/base/files":         {},
 	"internal/base/yamlfile":      {},
-	"internal/base/arrival":       {},
 	"internal/base/deadline":      {},
-	"internal/base/staged":        {"kv"},
 	"internal/base/author":        {"kv"},
 	"internal/base/undo":          {"kv"},
 	"internal/base/numbered":      {},
+	"internal/base/etcdadvice":    {},
 	"internal/base/seldom":        {},
 	"internal/base/sleep":         {},
 	"kv":                          {},
@@ -283,6 +298,10 @@ var ours = map[string][]string{
 	"internal/testing/badgertest": {"internal/testing/check", "internal/storage/dbdir", "internal/testing/crash"},
 	// Simulates crashes.
 	"internal/testing/crash": {},
+	// A state machine without Raft, for the tests of the packages below fsm.
+	"internal/testing/testfsm": {
+		"engine", "fsm", "internal/state/command", "internal/state/mvcc", "internal/testing/check", "kv", "snapshot",
+	},
 	"internal/testing/procs": {},
 	"internal/testing/check": {},
 
@@ -305,8 +324,10 @@ var ours = map[string][]string{
 		"client", "internal/base/sleep", "internal/cli/bench", "internal/cli/kubebench",
 		"internal/testing/blackbox", "internal/testing/nocloud", "internal/testing/procs", "kv",
 	},
-	"scripts/image": {},
-	"scripts/smoke": {"internal/testing/procs", "internal/testing/blackbox", "client", "kv"},
+	"scripts/image":  {},
+	"scripts/style":  {},
+	"scripts/mutate": {},
+	"scripts/smoke":  {"internal/testing/procs", "internal/testing/blackbox", "client", "kv"},
 	// The tests of make kube-test.
 	"scripts/kube-test": {"kv"},
 }
@@ -321,15 +342,15 @@ var oursInTests = map[string][]string{
 	},
 	everywhere:               {"internal/testing/long", "internal/testing/nocloud", "internal/testing/check", "internal/testing/procs", "internal/testing/property"},
 	"internal/front/tracing": {"config", "node", "internal/testing/testnode"},
-	"internal/front/locks":   {"replica", "internal/base/sleep", "internal/testing/testnode"},
+	"internal/front/locks":   {"replica", "internal/base/backend", "internal/base/sleep", "internal/testing/testnode"},
 	"internal/front/gate":    {"config", "httpapi", "node", "internal/testing/testnode"},
 	"httpapi": {
-		"client", "config", "internal/base/undo", "internal/testing/faultnet", "internal/testing/testnode",
+		"client", "config", "internal/testing/faultnet", "internal/testing/testnode",
 		"node", "replica",
 	},
 	"internal/front/etcdapi": {
 		"client", "config", "internal/cli/etcdimport", "internal/testing/blackbox", "internal/testing/testnode",
-		"node",
+		"node", "internal/base/login",
 	},
 	"peer": {"internal/testing/faultnet"},
 	"internal/standin/takeover": {
@@ -358,6 +379,13 @@ var oursInTests = map[string][]string{
 	"snapshot":                    {"internal/testing/crash"},
 	"fsm":                         {"internal/testing/crash", "internal/base/numbered"},
 	"backup":                      {"internal/storage/dbdir"},
+
+	"internal/state/cost":       {"fsm", "internal/testing/testfsm"},
+	"internal/state/leasetimer": {"fsm", "internal/testing/testfsm"},
+	"internal/state/mvcc":       {"fsm", "internal/testing/testfsm"},
+	"internal/state/integrity": {
+		"fsm", "internal/state/command", "internal/testing/crash", "internal/testing/testfsm", "snapshot",
+	},
 }
 
 // reach is the part of a package that may import a library.
@@ -379,7 +407,7 @@ const everywhere = "*"
 var doors = map[string]map[string]reach{
 	"github.com/hashicorp/raft": {
 		"raftstore": anywhere, "consensus": anywhere, "fsm": oneFile, "snapshot": oneFile, "internal/storage/format1": oneFile, "node": inTests, "internal/testing/testcluster": inTests,
-		"engine": inTests,
+		"engine": inTests, "internal/testing/testfsm": oneFile,
 	},
 	"github.com/BBVA/raft-badger": {"raftstore": anywhere, "internal/storage/format1": oneFile},
 	badger: {

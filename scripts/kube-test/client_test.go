@@ -125,7 +125,7 @@ func (w *writer) during(t *testing.T, put func(key string) error, work func()) {
 	write := func() error { return w.write(put) }
 	await(t, "a write", write)
 	wg.Go(func() {
-		for tick := time.Tick(250 * time.Millisecond); ctx.Err() == nil; <-tick {
+		for tick := time.Tick(500 * time.Millisecond); ctx.Err() == nil; <-tick {
 			_ = write() // a write may fail, but must not be lost
 		}
 	})

@@ -129,7 +129,8 @@ func expectStore(all []host, program string) {
 		h.t.Helper()
 		h.await(fmt.Sprintf(`set -x; [ "$(readlink /proc/$(pgrep -x etcd)/exe)" = %s ]
 			%s member list -w json | jq -e '.members | length == %d and all(.isLearner | not)'
-			curl -sSf -m 10 http://127.0.0.1:2381/readyz --cacert /etc/kubernetes/pki/ca.crt https://%s:6443/readyz`,
+			curl -sSf -m 10 http://127.0.0.1:2381/readyz
+			curl -sSf -m 10 --cacert /etc/kubernetes/pki/ca.crt https://%s:6443/readyz`,
 			program, etcdctl, len(all), h.address()))
 	}
 }

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # `make kube-test`: the release's files under real systemd, containerd, kubelet and kubeadm. It needs root on Debian
-# for amd64, cgroup v1, and 8 GB of memory. The first run compiles Kubernetes, which takes some 20 minutes of CPU.
+# for amd64, cgroup v1, and 10 GB of memory. The first run compiles Kubernetes, which takes some 20 minutes of CPU.
 #
 # Each argument is a test, which gets three new hosts: Move or New. It may select steps as `go test -run` does.
 # KEEP=1 leaves the hosts running, and the next such run goes on with them and with their release:

@@ -30,5 +30,6 @@ networking: {podSubnet: 10.244.0.0/16, serviceSubnet: 10.96.0.0/16}
 apiServer:
   extraVolumes: &bin [{name: bin, hostPath: /opt/bin, mountPath: /opt/bin, readOnly: true}]
   extraArgs: [{name: shutdown-watch-termination-grace-period, value: 2s}]
+  extraEnvs: [{name: GOGC, value: "400"}]
 controllerManager: {extraVolumes: *bin}
 scheduler: {extraVolumes: *bin}

@@ -46,7 +46,7 @@ unit containerd "" Type=notify Delegate=yes KillMode=process TasksMax=infinity L
   "ExecStartPre=sysctl net.ipv4.ip_forward=1"
 unit kubelet "--bootstrap-kubeconfig /etc/kubernetes/bootstrap-kubelet.conf --kubeconfig /etc/kubernetes/kubelet.conf \
   --config /var/lib/kubelet/config.yaml --node-ip 10.77.0.$n \$KUBELET_KUBEADM_ARGS" \
-  EnvironmentFile=/var/lib/kubelet/kubeadm-flags.env
+  EnvironmentFile=/var/lib/kubelet/kubeadm-flags.env Environment=GOGC=400
 # The zeros leave the kernel's parameters alone.
 unit kube-proxy "--kubeconfig $KUBECONFIG --cluster-cidr 10.244.0.0/16 --oom-score-adj 0 --conntrack-max-per-core 0 \
   --conntrack-tcp-timeout-established 0 --conntrack-tcp-timeout-close-wait 0"

@@ -139,7 +139,8 @@ func (r *release) install(n int, values string) {
 func (r *release) serviceName() string { return "sett." + r.namespace + ".svc.cluster.local" }
 
 func (r *release) uninstall() {
-	r.run("helm uninstall sett --wait --cascade foreground")
+	r.run("helm uninstall sett") // its --wait can end before the pods do
+	r.await(`kubectl get pods -l app.kubernetes.io/component=node -o json | jq -e ".items == []"`)
 }
 
 func (r *release) scale(n int) {

@@ -247,7 +247,8 @@ type TxnResult struct {
 	Replayed bool
 }
 
-// Results iterates over the results of all executed operations. That of an OpTxn is followed by its own.
+// Results iterates over the results of all executed operations. For a nested transaction it yields that
+// transaction's result, then the results of its operations.
 func (r TxnResult) Results(yield func(*OpResult) bool) { walkResults(r.Ops, yield) }
 
 // walkResults is Results. It reports whether it has reached the end.

@@ -184,7 +184,9 @@ func (w *world) isOnTheRoster(a applicant) *refusal {
 	// A successor adopts the cluster before the lost server is removed, and is invited afterwards.
 	hasReplaced := p.ClusterID == w.clusterID && w.hasRecordOf(p.Name)
 	hasFiles := p.origin().member != 0 // isMemberOfEtcd has checked them
-	if awaited || replaces || hasReplaced || hasFiles {
+	// A restored or recovered cluster begins with one member, whose own list names the others.
+	listed := tokenOf(w.clusterID) == "" && leadsTo(w.own.Join, p.RaftAddr) && !w.hasRecordOf(p.Name)
+	if awaited || replaces || hasReplaced || hasFiles || listed {
 		return nil
 	}
 	return refuse("this node %s", etcdadvice.NotAdded)

@@ -67,7 +67,7 @@ func TestEachWayInAsksTheSameRules(t *testing.T) {
 func TestRosterOnlyAdmitsNamedNodes(t *testing.T) {
 	w := testWorld("a", "b", "c")
 	w.lose("c", time.Hour)
-	w.rosterOnly = true
+	w.rosterOnly, w.own.Join = true, []string{"flags:7000"}
 	w.records["out"] = kv.MemberRecord{ServerID: "out", ID: "gone", Removed: true}
 	w.records["u"] = kv.MemberRecord{ServerID: "u", ID: "listed", Number: 9, PeerURLs: "http://added:7000"}
 	for _, tt := range []struct {
@@ -82,6 +82,8 @@ func TestRosterOnlyAdmitsNamedNodes(t *testing.T) {
 		{viaGossip, "name-c", "d:7000", "", true},
 		{viaGossip, "listed", "d:7000", "", true},
 		{viaGossip, "d", "added:7000", "", true},
+		{viaGossip, "d", "flags:7000", "", true}, // after a restore
+		{viaGossip, "gone", "flags:7000", "", false},
 		{viaJoin, "d", "d:7000", "", true},
 	} {
 		id := identity{ServerID: "d", ID: tt.name, RaftAddr: tt.addr}

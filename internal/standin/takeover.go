@@ -30,7 +30,7 @@ func serveInPlace(ctx context.Context, plan *etcdflags.Plan, loaded *config.Load
 		o.Takeover, o.ClusterToken, m.Listed, m.ForceNew = t.Options(), "", t.Members, false
 		useStoredMembers(c, t)
 	} else if err := takeover.CheckFounder(c.DataDir); err != nil && c.BootstrapExpect > 0 {
-		if len(c.Join) == 0 {
+		if len(c.Join) == 0 || m.ForceNew {
 			return err
 		}
 		o.Logger.Warn("this member founds no cluster, and waits to join one", "error", err)

@@ -176,6 +176,7 @@ func (c *cluster) testWatcher(t *testing.T) {
 	for _, n := range c.nodes {
 		must(t, n.Start())
 	}
+	await(t, "the cluster", func(ctx context.Context) error { return blackbox.AwaitReady(ctx, c.urls...) })
 	commit(remove("c/a"))
 	commit(put("c/c", "3"))
 	_, err = c.Compact(t.Context(), commit(put("c/c", "4")))

@@ -58,6 +58,9 @@ func TestDocsNameCommandsThatExist(t *testing.T) {
 
 // checkCommandLine returns the mistake in the command or the flags of a command line, or "".
 func checkCommandLine(root *cobra.Command, args []string) string {
+	if len(args) > 0 && args[0] == `"$@"` { // a function of the shell passes any client command on
+		args[0] = "status"
+	}
 	cmd, rest, err := root.Find(args)
 	if err != nil {
 		return err.Error()
@@ -68,6 +71,9 @@ func checkCommandLine(root *cobra.Command, args []string) string {
 	cmd.InitDefaultHelpFlag()
 	cmd.InitDefaultVersionFlag()
 	for _, arg := range rest {
+		if arg == "--" { // the rest is for another program
+			break
+		}
 		name, isFlag := strings.CutPrefix(arg, "--")
 		name, _, _ = strings.Cut(name, "=")
 		if isFlag && name != "" && !cmd.DisableFlagParsing && cmd.Flags().Lookup(name) == nil {

@@ -58,9 +58,6 @@ func TestDocsNameCommandsThatExist(t *testing.T) {
 
 // checkCommandLine returns the mistake in the command or the flags of a command line, or "".
 func checkCommandLine(root *cobra.Command, args []string) string {
-	if len(args) > 0 && args[0] == `"$@"` { // a function of the shell passes any client command on
-		args[0] = "status"
-	}
 	cmd, rest, err := root.Find(args)
 	if err != nil {
 		return err.Error()

@@ -175,19 +175,19 @@ func (s Session) Watch(ctx context.Context, q kv.Watch) (w kv.Watcher, life cont
 	if !s.c.Metered {
 		return s.WatchDozing(ctx, q)
 	}
-	return openWatch(ctx, s, q, s.c.backend.Watch)
+	return startWatch(ctx, s, q, s.c.backend.Watch)
 }
 
 // WatchDozing is Watch for a call that is not Metered. Its watcher counts the bytes, and can wait without a goroutine.
 func (s Session) WatchDozing(ctx context.Context, q kv.Watch) (w Dozer, life context.Context, err error) {
-	w, life, err = openWatch(ctx, s, q, s.c.backend.WatchDozing)
+	w, life, err = startWatch(ctx, s, q, s.c.backend.WatchDozing)
 	if err != nil {
 		return nil, nil, err
 	}
 	return meteredWatcher{w, s.c}, life, nil
 }
 
-func openWatch[W kv.Watcher](
+func startWatch[W kv.Watcher](
 	ctx context.Context, s Session, q kv.Watch, open func(context.Context, kv.Watch) (W, error),
 ) (w W, life context.Context, err error) {
 	c := s.c

@@ -152,6 +152,10 @@ func runExamples(t *testing.T, list []example, urls []string) (problems []string
 	script.WriteString("curl() { command curl -s --http1.1 --cacert \"$SETT_CACERT\" \"$@\"; }\n")
 	for _, e := range list {
 		fmt.Fprintf(&script, "%s\necho \"%s $?\"\n", e.command, mark)
+		if strings.Contains(e.command, "sett serve") && strings.HasSuffix(e.command, "&") {
+			// A reader takes longer to type the next command than the fourth node takes to listen.
+			script.WriteString("until curl -o /dev/null http://127.0.0.1:8083/healthz || ! kill -0 $!; do sleep 0.1; done\n")
+		}
 	}
 	text := script.String()
 	for i, url := range urls {

@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/distribution/reference"
 )
 
 // seek advances the archive to the named entry.
@@ -35,8 +37,10 @@ func TestContainerdGetsTheFullName(t *testing.T) {
 	if err := json.NewDecoder(archive).Decode(&index); err != nil {
 		t.Fatal(err)
 	}
-	if got := index.Manifests[0].Annotations["io.containerd.image.name"]; got != impliedPrefix+"sett:v1" {
-		t.Errorf("the name is %s", got)
+	got := index.Manifests[0].Annotations["io.containerd.image.name"]
+	name, err := reference.ParseNamed(got) // it rejects a short name
+	if err != nil || reference.FamiliarString(name) != "sett:v1" {
+		t.Errorf("the name is %s: %v", got, err)
 	}
 }
 

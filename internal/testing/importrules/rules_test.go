@@ -417,6 +417,7 @@ var doors = map[string]map[string]reach{
 		"internal/storage/tree": anywhere, "internal/storage/recovery": anywhere, "internal/storage/supervisor": anywhere, "internal/testing/badgertest": anywhere,
 		"internal/storage/badgerdir": anywhere, "cmd/sett": inTests, "internal/storage/badgerfile": inTests, "snapshot": inTests,
 	},
+	"github.com/distribution/reference":  {"scripts/image": anywhere},
 	"github.com/golang/snappy":           {"internal/storage/table": anywhere},
 	"github.com/dgraph-io/ristretto":     {"internal/storage/badgerhook": oneFile, "internal/storage/table": anywhere},
 	"github.com/dgryski/go-farm":         {"internal/storage/table": anywhere},

@@ -92,6 +92,9 @@ func TestDeliveryEndsWithItsLastStep(t *testing.T) {
 		if it, _, err := m.Get("0", 0); err != nil || string(it.Value) != fmt.Sprint(i) {
 			t.Fatalf("write %d was applied; a read returns %q, %v", i, it.Value, err)
 		}
-		m.checkDigest()
+		if err := m.Scrub(t.Context()); err != nil {
+			t.Fatal(err)
+		}
 	}
+	m.checkDigest()
 }

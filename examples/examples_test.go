@@ -32,6 +32,7 @@ import (
 )
 
 func TestExamples(t *testing.T) {
+	long.Test(t)
 	c := startCluster(t)
 	t.Run("lock", c.testLock)
 	t.Run("election", c.testElection)

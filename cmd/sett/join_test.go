@@ -19,6 +19,7 @@ import (
 	"github.com/settkv/sett/internal/cli/certs"
 	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/internal/testing/faultnet"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/node"
 )
 
@@ -162,6 +163,7 @@ func TestJoinAddsTheNodeAtAnAddress(t *testing.T) {
 }
 
 func TestRemovalOfAReplacedVoterRestoresTheMargin(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	var urls []string
 	var last *node.Node

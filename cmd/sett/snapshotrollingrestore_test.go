@@ -10,6 +10,7 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -48,6 +49,7 @@ func keepCounting(t *testing.T, cl *client.Client) (verify func()) {
 }
 
 func TestRollingRestoreContinuesAfterInterruptions(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	dev := startDev(t, os.TempDir(), "--http-base", "0", "--data-dir", t.TempDir())
 	urls, dir, state := dev.endpoints(3), t.TempDir(), t.TempDir()

@@ -13,6 +13,7 @@ import (
 
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/node"
 )
 
@@ -71,6 +72,7 @@ func TestMetricsOfEtcdCountCallsAndKeys(t *testing.T) {
 }
 
 func TestLostQuorumShowsInTheSeriesOfEtcdsAlertsAndInItsProbes(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	n1, c := start(t, steady)
 	join := func(id string) *node.Node {

@@ -22,6 +22,7 @@ import (
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/cli/etcdimport"
 	"github.com/settkv/sett/internal/front/etcdauth"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
 )
@@ -78,6 +79,7 @@ func TestSnapshotHasKeysLeasesAndTheLastDeletion(t *testing.T) {
 }
 
 func TestSurvivorOfALostQuorumGivesASnapshot(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	n1, c := start(t, steady)
 	join := func(id string) *node.Node {

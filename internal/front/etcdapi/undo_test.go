@@ -10,11 +10,13 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
 // The history is compacted as Kubernetes does it, and later by the retention.
 func TestUndoAfterACompaction(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	n, c := start(t)
 	ctx := t.Context()

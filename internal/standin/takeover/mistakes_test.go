@@ -72,6 +72,7 @@ func TestFenceWithoutDataJoins(t *testing.T) {
 
 // The test is not parallel, because a process that another test starts shares the locks for a moment.
 func TestHandBackKeepsToItsOwnLog(t *testing.T) {
+	long.Test(t)
 	s := newStandIns(t, 1)
 	dir, clone := s.dirs[0], t.TempDir()
 	walDir, other := t.TempDir(), t.TempDir()

@@ -271,6 +271,7 @@ func TestPromotedLearnersVote(t *testing.T) {
 }
 
 func TestNoticesLaterChangesOfEtcdFiles(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	s := newStandIns(t, 1)
 	// restart applies change to the stopped member, and checks whether a key that Sett has written is there afterwards.

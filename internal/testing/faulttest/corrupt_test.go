@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // send sends a write and fails the test if the write is rejected. While the cluster is unavailable, as in an election, it
@@ -56,6 +57,7 @@ func (c *cluster) followers() []*node {
 // A follower catches up on three writes to one big key at once. The touch does not carry the value, but the append needs
 // it.
 func TestFollowerReplaysTouchedBigValue(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := newCluster(t)
 	ids := c.serverIDs()
@@ -79,6 +81,7 @@ func TestFollowerReplaysTouchedBigValue(t *testing.T) {
 // The data of a stopped node is corrupt. While there is no quorum without it, the node keeps the data, reports the
 // corruption, and still stops on SIGTERM. Later it is rebuilt from the others.
 func TestCorruptNodeWaitsForQuorum(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := newCluster(t, "--replace-after", "2s")
 	ids := c.serverIDs()

@@ -94,6 +94,7 @@ func TestRESTGuide(t *testing.T) {
 
 // TestTutorial does the same for docs/use/tutorial.md, on the cluster of sett dev.
 func TestTutorial(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	checkPage(t, "use/tutorial.md", 23, func() []string { return startDev(t) })
 }

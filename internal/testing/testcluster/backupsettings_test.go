@@ -82,6 +82,7 @@ func TestOneNodeCannotWeakenTheBackups(t *testing.T) {
 }
 
 func TestAllNodesChangeTheBackupSettings(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	dir := t.TempDir()
 	c := StartWith(t, 1, seedOf(t), func(n *Node) { n.backUpTo(dir, publicKeyFile(t, firstKey)) })

@@ -242,6 +242,7 @@ func healSmallFiles(t *testing.T, c *Cluster, files []smallFile, before func(*No
 
 // Before the first snapshot, only cluster.json names the cluster.
 func TestNodeWithACorruptIdentityIsRebuilt(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := Start(t, 3, seedOf(t))
 	files := []smallFile{{"cluster.json", `"cluster_id":"`}, {"node.json", `"server_id": "`}}

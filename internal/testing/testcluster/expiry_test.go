@@ -167,6 +167,7 @@ func TestExpiryKeepsTheTime(t *testing.T) {
 // A node that was down at the last write receives that write late. If it leads next, the cluster's clock must not go on
 // from the time of that write: keys would live longer by the time since then.
 func TestReturningNodeKnowsTheTime(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := startSteady(t, 3, seedOf(t))
 	leader := c.Leader()

@@ -105,6 +105,7 @@ func TestNewerFormatIsNotCorruption(t *testing.T) {
 
 // A node comes back after the others have dropped the log entries that it needs. It must install a snapshot.
 func TestInstallOverNetwork(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := Start(t, 3, 1)
 	away := c.Nodes[1]

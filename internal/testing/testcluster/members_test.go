@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // addNode adds the node n4, which joins the others when it is started.
@@ -60,6 +62,7 @@ func TestReadReplica(t *testing.T) {
 // TestNewNodeStoppedDuringItsFirstInstall stops a node that a running cluster has just taken in, while the snapshot is on its way to
 // it. Nothing is lost on its disk: it must go on as the server it is.
 func TestNewNodeStoppedDuringItsFirstInstall(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := startSteady(t, 3, 1)
 	big := strings.Repeat("v", 200<<10)

@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/settkv/sett/internal/testing/faultnet"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/peer"
 )
 
@@ -110,6 +111,7 @@ func crowd(t *testing.T, clients *faultnet.Stream, n *Node) (stop func()) {
 // The HTTP ports of all followers are filled with client connections. Then the connections between the nodes break once,
 // and later the leader is lost. The cluster must work as if there were no clients.
 func TestClientsCannotDisconnectNodes(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := startSteady(t, 3, seedOf(t), func(n *Node) { n.cfg.MaxConnections = 50 })
 	leader := c.Leader()

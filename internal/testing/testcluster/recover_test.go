@@ -20,6 +20,7 @@ import (
 // TestRecoverLostQuorum loses three of five nodes for good and recovers the cluster from the survivor with the newest
 // entry. The other survivor joins it as a new server. A lost node that returns is rejected.
 func TestRecoverLostQuorum(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := Start(t, 5, seedOf(t))
 	newest, older, lost := c.Nodes[0], c.Nodes[1], c.Nodes[2:]

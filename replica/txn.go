@@ -28,10 +28,7 @@ func (s *Session) begin(call *backend.Call, t kv.Txn, w *kv.Trace) *write {
 
 // Stage begins t and stages it. It returns nil, and has no effect, unless this node leads and can admit t before ctx
 // ends. Otherwise the caller must call Propose and then Result.
-func (s *Session) Stage(ctx context.Context, t kv.Txn, w *kv.Trace) interface {
-	backend.Staged
-	Result(ctx context.Context) (kv.TxnResult, error)
-} {
+func (s *Session) Stage(ctx context.Context, t kv.Txn, w *kv.Trace) backend.Txn {
 	if begun := s.begin(new(backend.CallOf(ctx)), t, w); begun.stage(ctx) {
 		return begun
 	}

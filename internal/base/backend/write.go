@@ -28,6 +28,13 @@ type Staged interface {
 	Await(ctx context.Context) bool
 }
 
+// Txn is a staged write with its result. The released replica.Session.Stage returns it, so its name and methods stay.
+type Txn interface {
+	Staged
+	// Result is Write.Result.
+	Result(ctx context.Context) (kv.TxnResult, error)
+}
+
 // WriteFunc is a Write that can't be staged.
 type WriteFunc func(ctx context.Context) (kv.TxnResult, error)
 

@@ -24,7 +24,7 @@ func build(ctx context.Context, mutants []*mutant, work string) error {
 	shared := map[string]func() error{}
 	for _, m := range mutants {
 		m.shared = filepath.Join(work, "shared", m.pkg, filepath.Base(m.pkg)+".test")
-		m.binary = m.shared
+		m.binary, m.overlay = m.shared, overlay
 		shared[m.shared] = sync.OnceValue(func() error { return buildTests(ctx, m.pkg, overlay, m.shared) })
 	}
 	inParallel(runtime.GOMAXPROCS(0), mutants, func(m *mutant) {
@@ -42,6 +42,7 @@ func buildSeparately(ctx context.Context, m *mutant, dir string) error {
 		return err
 	}
 	m.binary = filepath.Join(dir, filepath.Base(m.shared))
+	m.overlay = overlay
 	return buildTests(ctx, m.pkg, overlay, m.binary)
 }
 
@@ -111,7 +112,15 @@ func writeGuards(mutants []*mutant, dir string) (map[string]string, error) {
 
 // writeOverlay writes the file for Go's flag -overlay into dir, and returns its path.
 func writeOverlay(dir string, files map[string]string) (string, error) {
-	content, err := json.Marshal(struct{ Replace map[string]string }{files})
+	absolute := map[string]string{} // a test builds from its own directory
+	for file, replacement := range files {
+		path, err := filepath.Abs(file)
+		if err != nil {
+			return "", err
+		}
+		absolute[path] = replacement
+	}
+	content, err := json.Marshal(struct{ Replace map[string]string }{absolute})
 	if err != nil {
 		return "", err
 	}

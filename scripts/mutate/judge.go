@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"os"
 	"os/exec"
 	"regexp"
 	"sync"
@@ -45,7 +46,7 @@ func (j *judge) try(ctx context.Context, m *mutant) (verdict, string) {
 	for _, long := range []string{"0", "1"} {
 		c := control{m.shared, m.pkg, m.tests, long}
 		var err error
-		out, err = j.run(ctx, c, m.binary, m.name)
+		out, err = j.run(ctx, c, m.binary, m.environment()...)
 		if err == nil {
 			continue
 		}
@@ -70,7 +71,7 @@ func (j *judge) once(ctx context.Context, c control) func() error {
 	defer j.mu.Unlock()
 	if j.controls[c] == nil {
 		j.controls[c] = sync.OnceValue(func() error {
-			if out, err := j.run(ctx, c, c.binary, ""); err != nil || !passedTest.Match(out) {
+			if out, err := j.run(ctx, c, c.binary, switchVariable+"="); err != nil || !passedTest.Match(out) {
 				return fmt.Errorf("%s does not pass without the patch either\n%s", c.tests, out)
 			}
 			return nil
@@ -79,15 +80,21 @@ func (j *judge) once(ctx context.Context, c control) func() error {
 	return j.controls[c]
 }
 
-// run runs the tests of c from binary, with the named mutant switched on.
-func (j *judge) run(ctx context.Context, c control, binary, name string) ([]byte, error) {
+// environment switches m on, also in the programs that its tests build.
+func (m *mutant) environment() []string {
+	return []string{switchVariable + "=" + m.name, "GOFLAGS=" + os.Getenv("GOFLAGS") + " '-overlay=" + m.overlay + "'"}
+}
+
+// run runs the tests of c from binary, with more variables in their environment.
+func (j *judge) run(ctx context.Context, c control, binary string, env ...string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, j.limit)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, binary, "-test.v", "-test.failfast", "-test.run", c.tests)
 	cmd.Dir = c.pkg
 	// A failed property test needs no smallest example, and must leave no file in the working tree.
 	cmd.Env = append(cmd.Environ(), "RAPID_NOFAILFILE=true", "RAPID_SHRINKTIME=0s")
-	cmd.Env = append(cmd.Env, "TEST_LONG="+c.long, switchVariable+"="+name)
+	cmd.Env = append(cmd.Env, "TEST_LONG="+c.long)
+	cmd.Env = append(cmd.Env, env...)
 	cmd.WaitDelay = 10 * time.Second // a child of a killed test may hold the output open
 	out, err := cmd.CombinedOutput()
 	if ctx.Err() != nil {

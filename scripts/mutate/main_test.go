@@ -33,9 +33,10 @@ func Calm() {
 `
 
 const tests = `package p
-import ("os"; "testing")
+import ("os"; "os/exec"; "testing")
 func TestSum(t *testing.T) { if Sum("", 1, 2) != 3 { t.Fail() } }
 func TestLong(t *testing.T) { if os.Getenv("TEST_LONG") != "1" { t.Skip() }; TestSum(t) }
+func TestBuilds(t *testing.T) { if exec.Command("go", "test", "-vet=off", "-run=Sum").Run() != nil { t.Fail() } }
 func TestFails(t *testing.T) { t.Fail() }
 func TestSkips(t *testing.T) { t.Skip() }
 func TestExit(t *testing.T) { Exit(os.Exit) }
@@ -65,6 +66,7 @@ func TestVerdicts(t *testing.T) {
 		"import":          {withImport, "caught", false},
 		"same-import":     {withImport, "caught", false},
 		"constant":        {change("TestSum", "start = 0", "start = 1"), "caught", true},
+		"built-by-test":   {change("TestBuilds", "+=", "-="), "caught", false},
 		"harmless":        {change("TestSum", "v * step", "step * v"), "MISSED", false},
 		"recover":         {change("TestCalm", "_ = recover", "recover"), "MISSED", true},
 		"compile-error":   {change("TestSum", "v * step", "missing"), "ERROR.*does not build", true},
@@ -85,8 +87,6 @@ func TestVerdicts(t *testing.T) {
 	var out strings.Builder
 	if err := run(t.Context(), &out, slices.Sorted(maps.Keys(cases))); err == nil {
 		t.Error("the run passed although mutants were missed")
-	} else {
-		t.Log(err, "\n", &out)
 	}
 	has := func(line string) bool { return regexp.MustCompile("(?m)^" + line).MatchString(out.String()) }
 	for name, c := range cases {
@@ -96,5 +96,8 @@ func TestVerdicts(t *testing.T) {
 	}
 	if !maps.Equal(before, check.Files(t, ".")) {
 		t.Error("the working tree has changed")
+	}
+	if t.Failed() { // the output has results of tests, which CI would take for this package's
+		t.Log(&out)
 	}
 }

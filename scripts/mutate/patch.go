@@ -27,6 +27,8 @@ type mutant struct {
 	unguarded error // why the mutant needs a separate binary
 
 	binary, shared string // the test binaries of the mutant and of its control
+	// overlay is the file with which binary was built.
+	overlay string
 }
 
 // load reads a patch, and applies it to copies of its files in a new directory below work.

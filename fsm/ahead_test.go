@@ -83,7 +83,7 @@ func TestDeliveryEndsWithItsLastStep(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	m.stepBytes = 1
-	for i := range 200 {
+	for i := range long.Size(25, 200) {
 		ops := make([]kv.Op, 4*fewHashes)
 		for k := range ops {
 			ops[k] = put(fmt.Sprint(k), fmt.Sprint(i))
@@ -92,9 +92,6 @@ func TestDeliveryEndsWithItsLastStep(t *testing.T) {
 		if it, _, err := m.Get("0", 0); err != nil || string(it.Value) != fmt.Sprint(i) {
 			t.Fatalf("write %d was applied; a read returns %q, %v", i, it.Value, err)
 		}
-		if err := m.Scrub(t.Context()); err != nil {
-			t.Fatal(err)
-		}
+		m.checkDigest()
 	}
-	m.checkDigest()
 }

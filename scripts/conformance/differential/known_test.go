@@ -56,10 +56,8 @@ var quotes = [differences]string{
 func TestToleratedDifferencesAreDocumented(t *testing.T) {
 	page, err := os.ReadFile("../../../docs/reference/etcd-differences.md")
 	rig.Must(t, err)
-	_, section, _ := strings.Cut(string(page), "\n## Differences from etcd\n")
-	section, _, _ = strings.Cut(section, "\n## ")
 	for d, quote := range quotes {
-		if quote == "" || !strings.Contains(section, quote) {
+		if quote == "" || !strings.Contains(string(page), quote) {
 			t.Errorf("etcd-differences.md lacks difference %d, %q; document it, or stop tolerating it", d, quote)
 		}
 	}

@@ -107,6 +107,7 @@ func TestDiskStaysBounded(t *testing.T) {
 
 // TestDeletedDataGoesFromAnIdleStore: deleted data is freed although there are no more writes and no call of Compact.
 func TestDeletedDataGoesFromAnIdleStore(t *testing.T) {
+	long.Test(t)
 	e := open(t, freshDir(t), busyUpkeep)
 	const keys, valueSize = 700, 64 << 10
 	value := noise(valueSize)

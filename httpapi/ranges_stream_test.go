@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/internal/testing/testnode"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
@@ -202,6 +203,7 @@ type countedScanner struct {
 func (s *countedScanner) Next() bool { s.n--; return s.n >= 0 }
 
 func TestStreamOfControlCharactersLoadsWithTheDefaultLimits(t *testing.T) {
+	long.Test(t)
 	f := fixtureOf(t, testnode.Start(t))
 	zeros := make([]byte, f.store.Settings().MaxValueBytes)
 	f.store.set(kv.Item{Key: "few", Value: zeros[:1]}, kv.Item{Key: "many", Value: zeros})

@@ -77,6 +77,7 @@ func burst(t *testing.T, n int, call func(i int) (status int)) {
 }
 
 func TestBurstOverHTTP2Succeeds(t *testing.T) {
+	long.Test(t)
 	for name, tt := range map[string]struct{ conns, calls int }{
 		"one connection":        {1, long.Size(2500, 50_000)},
 		"more calls than slots": {20, long.Size(1500, 20_000)},

@@ -93,6 +93,7 @@ func TestStandInRestrictsTLSOnEverySocket(t *testing.T) {
 }
 
 func TestStandInAppliesOnlyChangedFlags(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	dir, urls := t.TempDir(), freeURLs(t, "http", 2)
 	run := func(flags string, want ...string) (stop func() string) {

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -24,6 +25,7 @@ func TestWrongRestoreIsTakenBack(t *testing.T) {
 }
 
 func TestReplacedDataEnds(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	o := newOperator(t, t.TempDir())
 	o.do("backup DIR/empty")

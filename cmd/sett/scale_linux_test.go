@@ -6,10 +6,13 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // The nodes share their ports, as pods do. Only Linux has the loopback addresses for that.
 func TestScaleRemovesMembersAndAddsThemAgain(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	network, hosts := fmt.Sprintf("127.%d.%d.", 1+rand.N(254), rand.N(256)), map[string]string{}
 	var endpoint string

@@ -3,9 +3,12 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 func TestUsageAndQuotas(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	_, addr := serveNode(t, t.TempDir())
 	run := func(args ...string) string {

@@ -53,6 +53,7 @@ func getOrPut(ctx context.Context, c *clientv3.Client, i int) (err error) {
 }
 
 func TestBurstOnOneConnectionSucceeds(t *testing.T) {
+	long.Test(t)
 	c := connect(t, startNode(t, steady), smallWindows)
 	if _, err := c.Put(withinAMinute(t), "a", strings.Repeat("v", 1<<10)); err != nil {
 		t.Fatal(err)
@@ -61,6 +62,7 @@ func TestBurstOnOneConnectionSucceeds(t *testing.T) {
 }
 
 func TestBurstOnManyConnectionsWaitsForSlots(t *testing.T) {
+	long.Test(t)
 	n := startNode(t, steady, func(c *config.Config, _ *node.Options) { c.MaxInflightBytes = 2 << 20 }) // about 150 slots
 	clients := make([]*clientv3.Client, 20)
 	for i := range clients {

@@ -17,11 +17,13 @@ import (
 
 	"github.com/settkv/sett/internal/front/etcdfile"
 	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/internal/testing/procs"
 	"github.com/settkv/sett/kv"
 )
 
 func TestPrecheckListsEveryStopAndChangesNothing(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	s := newStandIns(t, 1)
 	s.user = "root"

@@ -1,6 +1,10 @@
 package faulttest
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/settkv/sett/internal/testing/long"
+)
 
 // TestBadgerPage runs the commands of docs/use/badger.md. Those with Badger's own program run in scripts/badger.
 func TestBadgerPage(t *testing.T) {

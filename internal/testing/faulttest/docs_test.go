@@ -81,6 +81,7 @@ func pattern(output []string) *regexp.Regexp {
 // TestAPIExamples runs the commands of docs/reference/api.md on a new cluster, in order and in one shell. Each must
 // print the documented output.
 func TestAPIExamples(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	checkPage(t, "reference/api.md", 30, func() []string { return newClusterOf(t, mustBinary(t)).URLs() })
 }

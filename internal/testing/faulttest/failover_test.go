@@ -21,6 +21,7 @@ import (
 
 // TestFaultDeadLeaders kills the leader repeatedly under load.
 func TestFaultDeadLeaders(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := newCluster(t)
 	c.replaceLeaders(func(leader *node) (back func()) {

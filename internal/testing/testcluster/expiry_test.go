@@ -63,6 +63,7 @@ func (m *expiringKeys) waiting() (n int) {
 // No key expires early, despite faults of the leader, the network and the clock of one node. Every key expires in the
 // end.
 func TestExpiryKeepsTheTime(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	seed := seedOf(t)
 	faults := long.Size(2, 5)
@@ -191,6 +192,7 @@ func TestReturningNodeKnowsTheTime(t *testing.T) {
 // A load leaves out the keys that have expired. A follower must know the time for that, also if the last write was long
 // ago. Otherwise the load would replace newer keys, which would then expire.
 func TestFollowerImportsNoExpiredKeys(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := startSteady(t, 3, seedOf(t))
 	leader := c.Leader()
@@ -211,6 +213,7 @@ func TestFollowerImportsNoExpiredKeys(t *testing.T) {
 // After a start of all nodes, only a leader knows how long they were down. A load must wait for it, or it would take keys
 // that have expired meanwhile for live ones.
 func TestImportAfterAStartKnowsTheTime(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := Start(t, 3, seedOf(t))
 	c.must(c.Nodes[0], Request{Method: http.MethodPut, Path: "/v1/kv/a", Body: "new"}, http.StatusCreated)

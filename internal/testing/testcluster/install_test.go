@@ -107,6 +107,7 @@ func tryLateSnapshot(t *testing.T) bool {
 // TestRestartedLeaderSendsASnapshotBeforeItsFirstCommit: the only other running voter needs a snapshot, so nothing is
 // committed until it has one.
 func TestRestartedLeaderSendsASnapshotBeforeItsFirstCommit(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := StartWith(t, 3, 1, func(n *Node) { n.cfg.TrailingLogs, n.cfg.SnapshotInterval = 2, time.Hour })
 	gone := c.Leader()

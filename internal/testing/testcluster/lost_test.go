@@ -131,6 +131,7 @@ func TestInstallOverNetwork(t *testing.T) {
 
 // The founder loses its data and forms a cluster of its own before the other members reach it.
 func TestFounderGivesUpItsEmptyCluster(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := StartWith(t, 3, seedOf(t), func(n *Node) {
 		FastElections(n)
@@ -244,6 +245,7 @@ func termOf(t *testing.T, n *Node) uint64 {
 // TestMemoryMode: a node in memory mode that stops frees its memory and comes back as a new server with all data. If the
 // others are no quorum, it keeps the data, and continues as the same server.
 func TestMemoryMode(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	_, err := os.Stat("/dev/shm")
 	long.Need(t, "/dev/shm", err, os.ErrNotExist)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -122,6 +123,7 @@ func TestUncommittedMemberChangeIsNotReported(t *testing.T) {
 
 // etcd's clients repeat a MemberAdd that has timed out, and each call gets another number.
 func TestRepeatedMemberAddMakesOneMember(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := startSteady(t, 3, seedOf(t))
 	leader := c.Leader()

@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 const (
@@ -122,6 +124,7 @@ func heapGrowth(before, want int) int {
 // TestStalledReadersTakeBoundedMemory: on each path, clients ask for different big values and then read nothing. The node's
 // memory stays near its budget, and writes and small reads go on.
 func TestStalledReadersTakeBoundedMemory(t *testing.T) {
+	long.Test(t)
 	s := startStalling(t, 1, stalledKeys)
 	n := s.Nodes[0]
 	get := func(path, accept string) Request {

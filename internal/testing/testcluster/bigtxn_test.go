@@ -38,7 +38,6 @@ func heapBy() map[string]int64 {
 // With too many copies, the heap reaches the memory limit, and the garbage collector takes all of the CPU.
 func TestLeaderFreesABigCommandWhileItIsApplied(t *testing.T) {
 	long.Test(t)
-	long.NoRace(t)
 	const keys, keyBytes = 20_000, 400
 	const copyBytes = keys * keyBytes
 	c := Start(t, 1, seedOf(t))

@@ -12,6 +12,7 @@ import (
 
 // TestDefaultCompressesOlderData stores documents that resemble each other, and reads them with compression turned off.
 func TestDefaultCompressesOlderData(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	dir, want, shared := freshDir(t), model{}, string(noise(8<<10))
 	e := open(t, dir, func(c *Config) {

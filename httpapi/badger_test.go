@@ -12,6 +12,7 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -30,6 +31,7 @@ func beginBadgerSnapshot(t *testing.T, f *fixture) *http.Response {
 }
 
 func TestBadgerSnapshotEqualsTheExportOfItsRevision(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	f := newFixture(t)
 	resp := beginBadgerSnapshot(t, f)

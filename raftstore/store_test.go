@@ -134,6 +134,7 @@ func TestEntryTooBigIsRejected(t *testing.T) {
 
 // An entry of exactly the maximum size is accepted, together with small ones.
 func TestMaxEntryFits(t *testing.T) {
+	long.Test(t)
 	s := mustOpen(t, testConfig(t, t.TempDir()))
 	logs := entries(1, 3, 1, 10)
 	logs = append(logs, &raft.Log{Index: 4, Term: 1, Data: make([]byte, MaxEntryBytes)})

@@ -102,6 +102,7 @@ func TestTutorial(t *testing.T) {
 
 // TestReadme does the same for README.md. scripts/compose-smoke.sh runs its commands for Docker Compose.
 func TestReadme(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	checkPage(t, "../README.md", 10, func() []string { return startDev(t) })
 }

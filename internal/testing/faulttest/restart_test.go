@@ -119,6 +119,7 @@ func (c *cluster) sendLater(method, url string) <-chan string {
 
 // A read that waits for a future revision must not use up the time of a shutdown, and must get a response.
 func TestShutdownEndsAWaitingRead(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := emptyCluster(t)
 	n := c.add(mustBinary(t), "n1")

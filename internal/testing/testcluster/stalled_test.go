@@ -188,6 +188,7 @@ func TestStalledReadersTakeBoundedMemory(t *testing.T) {
 
 // TestPageOfABigValueIsNotBuiltWhole: a page with one value whose JSON is longer than a page costs about the value.
 func TestPageOfABigValueIsNotBuiltWhole(t *testing.T) {
+	long.Test(t)
 	const size = 4 << 20
 	s := startStalling(t, 1, 0)
 	n := s.Nodes[0]

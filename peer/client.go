@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/settkv/sett/kv"
 )
 
@@ -35,7 +37,7 @@ var (
 // unknown. The client sends no request twice.
 type Client struct {
 	port *Port
-	big  chan struct{} // holds a token for each big request in flight
+	big  *semaphore.Weighted // of bigWindowBytes
 
 	mu      sync.Mutex
 	streams map[lane]*leaderStream
@@ -50,20 +52,38 @@ type lane struct {
 	big    bool
 }
 
-// maxBig bounds the number of big requests in flight, because their responses are held in memory.
-const maxBig = 16
+const (
+	// bigWindowBytes bounds the big requests in flight and their responses, which are held in memory. A bound of their
+	// number would let only so many pass in each round trip.
+	bigWindowBytes = 16 << 20
+	// maxShareBytes is the most that one request counts for, so that a huge one doesn't hold up all others.
+	maxShareBytes = bigWindowBytes / 16
+)
 
 // NewClient returns a client without open connections.
 func NewClient(p *Port) *Client {
-	return &Client{port: p, big: make(chan struct{}, maxBig), streams: make(map[lane]*leaderStream)}
+	return &Client{port: p, big: semaphore.NewWeighted(bigWindowBytes), streams: make(map[lane]*leaderStream)}
 }
 
 // Request is a request to the leader at To.
 type Request struct {
 	To   Target
 	Body []byte
-	// BigAnswer says that the response may be big. It is not needed for a request with a big body.
+	// BigAnswer says that the response may have any size.
 	BigAnswer bool
+	// AnswerBytes is the expected size of the response, unless BigAnswer is set.
+	AnswerBytes int64
+}
+
+// share returns how much of bigWindowBytes r takes. It is 0 for a small request.
+func (r Request) share() int64 {
+	switch size := max(int64(len(r.Body)), r.AnswerBytes); {
+	case r.BigAnswer:
+		return maxShareBytes
+	case size > maxSmallBytes:
+		return min(size, maxShareBytes)
+	}
+	return 0
 }
 
 // leaderStream is a connection to one leader, with its calls in flight.
@@ -92,14 +112,13 @@ type reply struct {
 // is a *kv.Error with the exact outcome: the leader's own error, kv.CodeNoLeader if nothing was sent, or an
 // unknown outcome.
 func (c *Client) Do(ctx context.Context, r Request) (Answer, error) {
-	l := lane{server: r.To.Server, big: r.BigAnswer || len(r.Body) > maxSmallBytes}
+	share := r.share()
+	l := lane{server: r.To.Server, big: share > 0}
 	if l.big {
-		select {
-		case c.big <- struct{}{}:
-			defer func() { <-c.big }()
-		case <-ctx.Done():
+		if c.big.Acquire(ctx, share) != nil {
 			return Answer{}, notSent(context.Cause(ctx))
 		}
+		defer c.big.Release(share)
 	}
 	return c.send(ctx, l, r)
 }

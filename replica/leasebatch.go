@@ -13,6 +13,8 @@ import (
 const (
 	// leaseBatch is the largest number of questions about leases that share a request to the leader.
 	leaseBatch = 1000
+	// leaseAnswerBytes is about the size of the answer to one question.
+	leaseAnswerBytes = 64
 	// busyBatch is the size of a batch from which the next one waits for leasePause. A round costs the leader as much
 	// as hundreds of renewals.
 	busyBatch  = 4
@@ -84,7 +86,8 @@ func (r *Replica) askLeases(ctx context.Context, questions []fsm.LeaseQuestion) 
 		if r.leads(leader) {
 			a.Result, err = r.answerLeases(ctx, body)
 		} else {
-			a, err = r.ask(ctx, leader, request{kind: askLeases, body: body, big: len(questions) > leaseBatch})
+			size := int64(len(questions)) * leaseAnswerBytes
+			a, err = r.ask(ctx, leader, request{kind: askLeases, body: body, answerBytes: size})
 		}
 		if err == nil {
 			answers, err = fsm.DecodeLeaseAnswers(a.Result, questions)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"math"
 	"strings"
 
 	"github.com/settkv/sett/consensus"
@@ -29,12 +30,17 @@ type request struct {
 	kind   byte
 	permit fsm.Permit // see Session.allow
 	body   []byte
-	big    bool // whether the response may be big
+	// answerBytes is the expected size of the response. It may be 0 for a small one.
+	answerBytes int64
 }
+
+// anySize is the expected size of a response that may be big, and has no estimate.
+const anySize = math.MaxInt64
 
 func (r *Replica) ask(ctx context.Context, leader kv.LeaderInfo, q request) (peer.Answer, error) {
 	body := fsm.AppendPermit(append(make([]byte, 0, 2+len(q.permit)+len(q.body)), q.kind), q.permit)
-	return r.leaders.Do(ctx, peer.Request{To: r.cluster.Target(leader.ServerID), Body: append(body, q.body...), BigAnswer: q.big})
+	to := r.cluster.Target(leader.ServerID)
+	return r.leaders.Do(ctx, peer.Request{To: to, Body: append(body, q.body...), AnswerBytes: q.answerBytes})
 }
 
 // serveFollower is serveRequest for a leader that may serve clients. Its followers must not serve in its place.

@@ -23,7 +23,7 @@ func (s *Session) Begin(call *backend.Call, t kv.Txn, w *kv.Trace) backend.Write
 }
 
 func (s *Session) begin(call *backend.Call, t kv.Txn, w *kv.Trace) *write {
-	return &write{s: s, call: call, trace: w, c: command{txn: t, big: readsValues(&t)}}
+	return &write{s: s, call: call, trace: w, c: command{txn: t}}
 }
 
 // Stage begins t and stages it. It returns nil, and has no effect, unless this node leads and can admit t before ctx
@@ -83,7 +83,7 @@ func (w *write) encode(ctx context.Context) error {
 	}
 	body, err := encode(t)
 	if err == nil {
-		w.c = command{txn: t, body: body, encode: encode, big: w.c.big}
+		w.c = command{txn: t, body: body, encode: encode}
 	}
 	return err
 }
@@ -112,7 +112,7 @@ func (w *write) Stage() backend.Staged {
 func (w *write) stage(ctx context.Context) bool {
 	r := w.s.r
 	leader, ok := r.leadership.Leader()
-	if !ok || !r.leads(leader) || w.c.big || w.encode(ctx) != nil {
+	if !ok || !r.leads(leader) || readsValues(&w.c.txn) || w.encode(ctx) != nil {
 		return false
 	}
 	first, err := w.s.authorize(ctx, w.allowed, &w.c)
@@ -148,12 +148,16 @@ func (w *write) Result(ctx context.Context) (kv.TxnResult, error) {
 		return kv.TxnResult{}, err
 	}
 	r, t := w.s.r, &w.c.txn
-	hold, err := r.reserveResult(w.call.Hold, t)
-	if err != nil {
-		return kv.TxnResult{}, err
+	hold, returnsItems := w.call.Hold, readsValues(t)
+	if returnsItems {
+		expected, err := r.reserveResult(hold, t)
+		if err != nil {
+			return kv.TxnResult{}, err
+		}
+		w.c.answerBytes = expected
 	}
 	res, err := w.execute(ctx, txnRetryPolicy(t))
-	if hold != nil && hold.Resize(res.ItemBytes()) != nil {
+	if returnsItems && hold != nil && hold.Resize(res.ItemBytes()) != nil {
 		return kv.TxnResult{}, errDropped()
 	}
 	if got, want := len(res.Txn.Ops), len(t.Branch(res.Txn.Succeeded)); err == nil && got != want {

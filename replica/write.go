@@ -142,7 +142,8 @@ type command struct {
 	body []byte
 	// encode, if not nil, makes body from txn again. body can then be freed while the command is applied.
 	encode func(kv.Txn) ([]byte, error)
-	big    bool // whether the response may be big
+	// answerBytes is the expected size of the items in the result.
+	answerBytes int64
 	// permit is that of the caller. It is nil for the leader's background jobs.
 	permit *fsm.Permit
 }
@@ -206,7 +207,7 @@ func (r *Replica) forward(ctx context.Context, leader kv.LeaderInfo, c command, 
 		return fsm.Result{}, err
 	}
 	start := time.Now()
-	a, err := r.ask(ctx, leader, request{kind: askCommand, permit: *c.permit, body: c.body, big: c.big})
+	a, err := r.ask(ctx, leader, request{kind: askCommand, permit: *c.permit, body: c.body, answerBytes: c.answerBytes})
 	a.Work.By, a.Work.Forward = w.By, max(0, time.Since(start)-a.Work.Queue-a.Work.Replicate-a.Work.Apply)
 	*w = a.Work
 	if err != nil {
@@ -224,19 +225,20 @@ func (r *Replica) forward(ctx context.Context, leader kv.LeaderInfo, c command, 
 // resultCopies is how many times a result is in memory while it passes between two nodes: decoded and encoded.
 const resultCopies = 2
 
-// reserveResult reserves memory in h for the items that t is expected to return. It returns h, or nil if t needs none.
-// The size is estimated from this node's data: the state machine can't ask the budget, because it must never wait and
-// must decide alike on all nodes. The caller resizes h to the real result, and drops the result if that fails.
-func (r *Replica) reserveResult(h *budget.Hold, t *kv.Txn) (*budget.Hold, error) {
-	if h == nil || !readsValues(t) {
-		return nil, nil
-	}
-	// A node that can't read its data at the moment can still pass a write on.
+// reserveResult returns the expected size of the items that t returns, and reserves memory for them in h, unless h is
+// nil. The size is estimated from this node's data: the state machine can't ask the budget, because it must never wait
+// and must decide alike on all nodes. The caller resizes h to the real result, and drops the result if that fails.
+func (r *Replica) reserveResult(h *budget.Hold, t *kv.Txn) (int64, error) {
 	expected, err := r.fsm.ReturnedBytes(t)
-	if errors.Is(err, kv.ErrCorruption) {
-		return nil, notApplied(err)
+	switch {
+	case errors.Is(err, kv.ErrCorruption):
+		return 0, notApplied(err)
+	case err != nil: // a node that can't read its data at the moment can still pass a write on
+		return anySize, nil
+	case h == nil:
+		return expected, nil
 	}
-	return h, h.Resize(resultCopies * expected)
+	return expected, h.Resize(resultCopies * expected)
 }
 
 func errDropped() error {

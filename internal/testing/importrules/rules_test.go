@@ -458,7 +458,7 @@ var doors = map[string]map[string]reach{
 		"internal/testing/testcluster": inTests, "replica": oneFile, "scripts/bench": anywhere,
 		"internal/standin/takeover": oneFile,
 	},
-	"golang.org/x/sync/semaphore": {"consensus": anywhere, "replica": anywhere},
+	"golang.org/x/sync/semaphore": {"consensus": anywhere, "peer": oneFile, "replica": anywhere},
 	"golang.org/x/sys": {
 		"cmd/sett": inTests, "internal/base/files": oneFile, "internal/cli/supervise": oneFile,
 		"internal/storage/dbdir": anywhere, "internal/storage/lthash": oneFile,

@@ -3,12 +3,11 @@ package consensus
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/raft"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/settkv/sett/kv"
 )
@@ -44,10 +43,6 @@ const (
 	// wait for the next entries, at most maxSkips of them.
 	maxGather = 10 * time.Millisecond
 	maxSkips  = 63
-	// chunkWindow is how many chunk entries of one large command are in flight.
-	chunkWindow = 4
-	// bigCommands is how many large commands are proposed at a time.
-	bigCommands = 2
 )
 
 // Timing reports how long the parts of a proposal took, and the index of its entry.
@@ -98,14 +93,14 @@ type queue struct {
 	wake             chan struct{} // holds a token while an entry is due
 	inflight         atomic.Int64  // bytes of the commands that have no result yet
 	limit            int64
-	bigTokens        chan struct{}
+	chunks           *semaphore.Weighted // see chunkWindow
 }
 
 func (q *queue) init(limit int64) {
 	q.limit = limit
 	q.wake = make(chan struct{}, 1)
 	q.gathered = make(chan struct{}, 1)
-	q.bigTokens = make(chan struct{}, bigCommands)
+	q.chunks = semaphore.NewWeighted(maxFlight)
 }
 
 // admit reserves n bytes. A command is always admitted if no other is in flight.
@@ -415,58 +410,3 @@ func (c *Consensus) apply(ctx context.Context, entry []byte, want int) ([]any, u
 // maxEntryWait bounds the wait for an entry. Every caller has a shorter deadline of its own. This one frees the
 // proposer for other entries.
 const maxEntryWait = 30 * time.Second
-
-// proposeChunks proposes a command in parts. The parts before the last one change nothing that a reader can
-// see, so the outcome of the command is the outcome of the last part.
-func (c *Consensus) proposeChunks(ctx context.Context, cmd []byte, start time.Time) outcome {
-	select {
-	case c.queue.bigTokens <- struct{}{}:
-		defer func() { <-c.queue.bigTokens }()
-	case <-ctx.Done():
-		return outcome{err: noLeader(context.Cause(ctx), "the request timed out before the leader could propose the write")}
-	case <-c.ctx.Done():
-		return outcome{err: noLeader(errStopping, "this node is shutting down")}
-	}
-	timing := Timing{Queue: time.Since(start)}
-	sealed := time.Now()
-	fail := func(err error) outcome {
-		timing.Replicate = time.Since(sealed)
-		return outcome{timing: timing, err: err}
-	}
-	id := rand.Uint64()
-	window := make([]raft.ApplyFuture, 0, chunkWindow)
-	seq := 0
-	for ; len(cmd) > maxBatchBytes; seq++ {
-		part := c.cfg.Envelope.Chunk(id, seq, false, cmd[:maxBatchBytes])
-		cmd = cmd[maxBatchBytes:]
-		if len(window) == chunkWindow {
-			if err := c.waitChunk(ctx, window[0]); err != nil {
-				return fail(err)
-			}
-			window = append(window[:0], window[1:]...)
-		}
-		window = append(window, c.raft.Apply(part, c.enqueueTimeout(ctx)))
-	}
-	for _, f := range window {
-		if err := c.waitChunk(ctx, f); err != nil {
-			return fail(err)
-		}
-	}
-	results, index, err := c.apply(ctx, c.cfg.Envelope.Chunk(id, seq, true, cmd), 1)
-	if err != nil {
-		return fail(err)
-	}
-	timing.Replicate, timing.Index = time.Since(sealed), index
-	return outcome{result: results[0], timing: timing}
-}
-
-// waitChunk waits for a part that does not commit the command. If it fails, the last part was never proposed,
-// so nothing was applied.
-func (c *Consensus) waitChunk(ctx context.Context, f raft.ApplyFuture) error {
-	ctx, cancel := context.WithTimeout(ctx, maxEntryWait)
-	defer cancel()
-	if err := c.waitFuture(ctx, f.Error); err != nil {
-		return noLeader(err, "the leader could not store the whole write, and nothing of it was applied; try again")
-	}
-	return nil
-}

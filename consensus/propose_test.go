@@ -362,7 +362,7 @@ func TestChunkFailureIsNotApplied(t *testing.T) {
 		tc := newCluster(t, 3, nil)
 		l := tc.leader()
 		tc.net.Isolate(l.id, tc.ids()...)
-		big := bytes.Repeat([]byte("y"), 20*maxBatchBytes) // more chunks than chunkWindow
+		big := bytes.Repeat([]byte("y"), 20*maxBatchBytes) // more chunks than nearChunks
 		_, _, err := l.c.Propose(context.Background(), big)
 		if e := kv.AsError(err); e.Code != kv.CodeNoLeader || e.Outcome != kv.OutcomeNotApplied {
 			t.Fatalf("%v, outcome %q", err, e.Outcome)

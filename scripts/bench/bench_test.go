@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"encoding/xml"
+	"fmt"
 	"io"
 	"net"
 	"slices"
@@ -10,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/settkv/sett/internal/cli/kubebench"
 )
 
 func TestSidesTakeTurns(t *testing.T) {
@@ -36,6 +39,18 @@ func TestTableShowsTheMedianOfTheRatios(t *testing.T) {
 	const want = "| above 1, a is better | a | b | ratio | lowest to highest |\n|---|---|---|---|---|\n" +
 		"| rate | 400/s | 100/s | 2.00 | 1.00 to 4.00 |\n| time (6 requests failed) | 400ns | 100ns | 0.50 | 0.25 to 1.00 |\n"
 	if got := rows.markdown([2]store{{name: "a"}, {name: "b"}}); got != want {
+		t.Error(got)
+	}
+}
+
+func TestOnlyALongRowHasAP99(t *testing.T) {
+	var rows table
+	for _, seconds := range []int64{29, 30} {
+		r := kubebench.Row{Ops: 500 * seconds, PerSecond: 500, P50: 1, P99: 2}
+		rows.addKubeRow(fmt.Sprint(seconds), r, r)
+	}
+	got := mapped(rows, func(v verdict) string { return v.label })
+	if !slices.Equal(got, []string{"29: median", "30: median", "30: p99"}) {
 		t.Error(got)
 	}
 }

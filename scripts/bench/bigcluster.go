@@ -34,8 +34,9 @@ func (c bigColumn) cell() string {
 func (p bigPeriod) columns() []bigColumn {
 	return []bigColumn{
 		{"updates", perSecond, p.writes.PerSecond},
-		{"write, median", nanoseconds, p.writes.P50 * 1e6}, {"write, p99", nanoseconds, p.writes.P99 * 1e6},
-		{"event, median", nanoseconds, p.events.P50 * 1e6}, {"event, p99", nanoseconds, p.events.P99 * 1e6},
+		{"write, median", nanoseconds, p.writes.P50 * 1e6}, {"write, p99", nanoseconds, tailOf(p.writes)},
+		{"event, median", nanoseconds, p.events.P50 * 1e6}, {"event, p99", nanoseconds, tailOf(p.events)},
+		{"event, longest", nanoseconds, p.events.Max * 1e6},
 		{"anonymous memory", mebibytes, p.anon}, {"resident memory", mebibytes, p.resident}, {"disk", mebibytes, p.disk},
 	}
 }
@@ -55,7 +56,9 @@ func measureBigCluster(ctx context.Context, o options) error {
 	if ours.writes.Ops > 0 && theirs.writes.Ops > 0 {
 		var t table
 		for i, c := range ours.columns() {
-			t.add(c.name, c.unit, c.value, theirs.columns()[i].value, 0)
+			if other := theirs.columns()[i]; min(c.value, other.value) > 0 {
+				t.add(c.name, c.unit, c.value, other.value, 0)
+			}
 		}
 		fmt.Print("\n", t.markdown(stores))
 	}

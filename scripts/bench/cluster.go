@@ -31,6 +31,8 @@ type store struct {
 	certs      string // the directory of the nodes' certificate; empty without TLS
 	// roundTrip is the delay of the links between the nodes.
 	roundTrip time.Duration
+	// atFollower sends all requests to one follower.
+	atFollower bool
 	// access has the TLS settings and the token that clients need.
 	access bench.Target
 }
@@ -66,7 +68,11 @@ func (s store) start(ctx context.Context, nodes int) (_ *cluster, err error) {
 			return nil, fmt.Errorf("start %s (make bench or make bench-etcd builds it): %w", s.path, err)
 		}
 	}
-	return c, c.awaitReady(ctx)
+	err = c.awaitReady(ctx)
+	if err == nil && s.atFollower {
+		err = c.sortLeaderFirst(ctx)
+	}
+	return c, err
 }
 
 // add adds a node that is not started yet.
@@ -136,7 +142,7 @@ func (c *cluster) awaitReady(ctx context.Context) error {
 	defer cancel()
 	for _, n := range c.nodes {
 		t := c.target(bench.HTTP)
-		t.Endpoints, t.Timeout = []string{c.endpoint(n, t.API)}, time.Second
+		t.Endpoints, t.Timeout = []string{c.endpoint(n, t.API)}, 200*time.Millisecond+4*c.roundTrip
 		if err := blackbox.Await(ctx, c.name+" is ready", func(ctx context.Context) error { return bench.Check(ctx, t, bench.Load{}) }); err != nil {
 			return fmt.Errorf("%w\n%s", err, n.Output())
 		}
@@ -188,6 +194,9 @@ func (c *cluster) target(api bench.API) bench.Target {
 		t.API = bench.Etcd
 	}
 	t.Endpoints = mapped(c.nodes, func(n *procs.Node) string { return c.endpoint(n, api) })
+	if c.atFollower {
+		t.Endpoints = t.Endpoints[len(t.Endpoints)-1:]
+	}
 	return t
 }
 
@@ -287,9 +296,20 @@ func sampleMemory(interval time.Duration, read func() int) (stop func() []int) {
 	}
 }
 
+// writtenBytes returns the bytes that the nodes have sent towards their disks so far.
+func (c *cluster) writtenBytes() (sum int64) {
+	for _, pid := range c.pids() {
+		sum += procValue(pid, "io", "write_bytes:")
+	}
+	return sum
+}
+
 // memoryOf returns a value of a process's status in KiB, or 0 if it can't be read.
-func memoryOf(pid int, name string) (n int) {
-	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+func memoryOf(pid int, name string) int { return int(procValue(pid, "status", name)) }
+
+// procValue returns the number after a name in a file of a process, or 0 if it can't be read.
+func procValue(pid int, file, name string) (n int64) {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, file))
 	_, rest, _ := strings.Cut(string(text), "\n"+name)
 	_, _ = fmt.Sscan(rest, &n)
 	return n

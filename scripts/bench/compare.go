@@ -14,7 +14,7 @@ import (
 // manyClients is the number of clients where -clients does not apply.
 const manyClients = 64
 
-// sample has the figures of one round.
+// sample has the figures of one round. P99 and P999 are 0 if it was shorter than tailSpan.
 type sample struct {
 	bench.Stats
 	// nodeCPU is the CPU time of all nodes, and loadCPU that of this process, for each operation.
@@ -37,6 +37,9 @@ func (c *cluster) observe(ctx context.Context, t bench.Target, l bench.Load) (s 
 		return s, fmt.Errorf("%s: %w", c.name, err)
 	}
 	s.Stats = r.Stats
+	if l.Duration < tailSpan {
+		s.P99, s.P999 = 0, 0
+	}
 	s.loadCPU = (cpuTime(self) - s.loadCPU) / time.Duration(s.Count)
 	for _, pid := range pids {
 		s.anonBytes += anonBytes(pid) / float64(len(pids))
@@ -98,10 +101,10 @@ func (o options) compare(ctx context.Context, p pair, api bench.API, w workload)
 	return alternate(ctx, w.String(), o.rounds, mapped(p[:], func(c *cluster) side { return o.side(c, api, w) }))
 }
 
-// prepare creates the keys in both clusters, and warms them up with puts: the first use of memory is slow.
-func (o options) prepare(ctx context.Context, p pair) error {
-	o.duration *= 2
-	for _, c := range p {
+// prepare creates the keys in the clusters, and warms them up with puts: the first use of memory is slow.
+func (o options) prepare(ctx context.Context, clusters ...*cluster) error {
+	o.duration = min(2*o.duration, 10*time.Second)
+	for _, c := range clusters {
 		if _, err := bench.Fill(ctx, c.target(bench.Go), o.load(put, 1)); err != nil {
 			return fmt.Errorf("fill %s: %w", c.name, err)
 		}
@@ -112,15 +115,11 @@ func (o options) prepare(ctx context.Context, p pair) error {
 	return nil
 }
 
-// alternate runs two sides in turn, and every second round in reverse order. Other load on the machine then affects all
-// alike. It prints the medians, and returns the rounds of each side.
+// alternate runs two sides in turn. It prints the medians, and returns the rounds of each side.
 func alternate(ctx context.Context, title string, rounds int, sides []side) ([][]sample, error) {
 	all := make([][]sample, len(sides))
 	for round := range rounds {
-		for i := range sides {
-			if round%2 == 1 {
-				i = len(sides) - 1 - i
-			}
+		for _, i := range turns(round, len(sides)) {
 			s, err := sides[i].run(ctx)
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", title, err)
@@ -128,15 +127,26 @@ func alternate(ctx context.Context, title string, rounds int, sides []side) ([][
 			all[i] = append(all[i], s)
 		}
 	}
-	const format = "%-32s %9s %9s %9s %9s %10s %10s %7s\n"
+	printRounds(title, mapped(sides, func(s side) string { return s.name }), all)
+	return all, nil
+}
+
+// printRounds prints the medians of two sides, and their ratios.
+func printRounds(title string, sides []string, all [][]sample) {
+	const format = "%-42s %9s %9s %9s %9s %10s %10s %7s\n"
 	fmt.Printf(format, title, "ops/s", "p50", "p99", "p99.9", "nodes' cpu", "load's cpu", "errors")
 	figures := []figure{throughput, p50, p99, p999, nodeCPU, loadCPU}
 	line := func(name, errors string, cell func(figure) string) {
-		c := mapped(figures, cell)
+		c := mapped(figures, func(f figure) string {
+			if f.of(all[0][0]) == 0 {
+				return "-"
+			}
+			return cell(f)
+		})
 		fmt.Printf(format, "  "+name, c[0], c[1], c[2], c[3], c[4], c[5], errors)
 	}
-	for i, s := range sides {
-		line(s.name, fmt.Sprint(failures(all[i])), func(f figure) string { return f.format(median(mapped(all[i], f.of))) })
+	for i, name := range sides {
+		line(name, fmt.Sprint(failures(all[i])), func(f figure) string { return f.format(median(mapped(all[i], f.of))) })
 	}
 	for i, pick := range []func([]float64) float64{median, slices.Min[[]float64], slices.Max[[]float64]} {
 		line([]string{"ratio", "lowest", "highest"}[i], "", func(f figure) string {
@@ -144,7 +154,6 @@ func alternate(ctx context.Context, title string, rounds int, sides []side) ([][
 		})
 	}
 	fmt.Println()
-	return all, nil
 }
 
 // figure is one number of a sample.

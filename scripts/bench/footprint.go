@@ -33,7 +33,7 @@ func (c *comparison) measureMemory(ctx context.Context, p pair) error {
 	o := c.options
 	o.keys = o.memoryKeys
 	// The warm-up also pushes the big entries of the fill out of the log that etcd keeps in memory.
-	if err := o.prepare(ctx, p); err != nil {
+	if err := o.prepare(ctx, p[:]...); err != nil {
 		return err
 	}
 	all, err := o.compare(ctx, p, bench.HTTP, workload{op: mixed, clients: manyClients})
@@ -53,7 +53,7 @@ func (c *comparison) measureColdGets(ctx context.Context) error {
 	o.keys, o.valueBytes, stores[0].memoryMiB = 200_000, 4096, 0
 	return withPair(ctx, stores, 1, func(p pair) error {
 		// etcd needs more memory for the fill. The warm-up pushes its big entries out of the log that a start reads.
-		if err := o.prepare(ctx, p); err != nil {
+		if err := o.prepare(ctx, p[:]...); err != nil {
 			return err
 		}
 		for _, cl := range p {

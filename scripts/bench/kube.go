@@ -1,10 +1,10 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/settkv/sett/internal/cli/bench"
@@ -19,55 +19,67 @@ func (c *cluster) kubeConfig(scale float64) kubebench.Config {
 	return cfg
 }
 
-// measureKubernetes measures the chosen loads. A round in which either store fails does not count.
+// measureKubernetes measures the chosen loads. A round in which either store fails does not count. All loads have their
+// first round before any has its second, so an interrupted run has all rows.
 func (c *comparison) measureKubernetes(ctx context.Context) error {
 	loads, err := kubebench.Loads(c.rows)
-	for _, load := range loads {
-		for round := 0; round < c.rounds && ctx.Err() == nil; round++ {
-			if roundErr := c.kubeRound(ctx, load, round); roundErr != nil {
-				err = errors.Join(err, fmt.Errorf("round %d: %w", round+1, roundErr))
-			}
-		}
+	for i := 0; i < c.rounds*len(loads) && ctx.Err() == nil; i++ {
+		err = errors.Join(err, c.kubeRound(ctx, c.round(loads[i%len(loads)], i/len(loads))))
 	}
-	return cmp.Or(ctx.Err(), err)
+	return errors.Join(err, ctx.Err())
 }
 
-// kubeRound runs a load on a new cluster of each store. The stores take turns to be first.
-func (c *comparison) kubeRound(ctx context.Context, load string, round int) (err error) {
-	var rows [2][]kubebench.Row
-	stores, label := c.stores(), ""
-	for _, i := range []int{round % 2, 1 - round%2} {
-		if load == "link" {
-			stores[i].roundTrip, label = c.roundTrip, fmt.Sprintf("links of %v: ", c.roundTrip)
-		}
-		began := time.Now()
-		if rows[i], err = c.runKubeLoad(ctx, stores[i], load); err != nil {
-			return fmt.Errorf("%s: %w", stores[i].name, err)
-		}
-		fmt.Printf("%s, round %d, %s: %v\n", load, round+1, stores[i].name, short(time.Since(began)))
+func (c *comparison) kubeRound(ctx context.Context, r round) error {
+	label := ""
+	if r.load == "link" {
+		label = fmt.Sprintf("links of %v: ", c.roundTrip)
+		r.stores[0].roundTrip, r.stores[1].roundTrip = c.roundTrip, c.roundTrip
+	}
+	rows, err := play(ctx, r, func(ctx context.Context, on *cluster) ([]kubebench.Row, error) {
+		return c.runKubeLoad(ctx, on, r.load)
+	})
+	if err != nil {
+		return err
 	}
 	for i, ours := range rows[0] {
-		if theirs := rows[1][i]; ours.P99 > 0 {
-			c.table.add(label+ours.Work+": median", nanoseconds, ours.P50*1e6, theirs.P50*1e6, 0)
-			c.table.add(label+ours.Work+": p99", nanoseconds, ours.P99*1e6, theirs.P99*1e6, 0)
-		} else {
-			c.table.add(label+ours.Work, perSecond, ours.PerSecond, theirs.PerSecond, 0)
-		}
+		c.table.addKubeRow(label+ours.Work, ours, rows[1][i])
 	}
 	return nil
 }
 
-func (o options) runKubeLoad(ctx context.Context, s store, load string) (rows []kubebench.Row, err error) {
-	c, err := s.start(ctx, o.nodes)
-	if err != nil {
-		return nil, err
+// addKubeRow adds a round of each figure that both stores have.
+func (t *table) addKubeRow(label string, ours, theirs kubebench.Row) {
+	if ours.P50 == 0 {
+		t.add(label, perSecond, ours.PerSecond, theirs.PerSecond, 0)
+	} else {
+		t.add(label+": median", nanoseconds, ours.P50*1e6, theirs.P50*1e6, 0)
 	}
-	defer c.stop()
+	if min(tailOf(ours), tailOf(theirs)) > 0 {
+		t.add(label+": p99", nanoseconds, tailOf(ours), tailOf(theirs), 0)
+	}
+	if min(ours.WrittenBytes, theirs.WrittenBytes) > 0 { // a file system in memory counts none
+		work, _, _ := strings.Cut(label, ",")
+		t.add(work+": bytes to the disks for each", kilobytes, float64(ours.WrittenBytes), float64(theirs.WrittenBytes), 0)
+	}
+}
+
+// tailOf returns the p99 of a row in nanoseconds, or 0 if the row is too short.
+func tailOf(r kubebench.Row) float64 {
+	if !hasTail(r.Ops, r.PerSecond) {
+		return 0
+	}
+	return r.P99 * 1e6
+}
+
+func (o options) runKubeLoad(ctx context.Context, c *cluster, load string) (rows []kubebench.Row, err error) {
 	cfg := c.kubeConfig(o.scale)
-	cfg.Rows = o.rows
+	cfg.Rows, cfg.WrittenBytes = o.rows, c.writtenBytes
+	if o.tails {
+		cfg.LatencySpan = tailSpan
+	}
 	cfg.Report = func(r kubebench.Row) {
 		if rows = append(rows, r); r.Note != "" {
-			fmt.Printf("%s, %s: %s\n", r.Name, s.name, r.Note)
+			fmt.Printf("%s, %s: %s\n", r.Name, c.name, r.Note)
 		}
 	}
 	err = kubebench.Run(ctx, cfg, load)

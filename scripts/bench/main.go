@@ -37,6 +37,7 @@ type options struct {
 	nodes       int
 	roundTrip   time.Duration
 	memoryKeys  int
+	far, tails  bool
 
 	bigCluster                  time.Duration
 	pods, rate                  int
@@ -68,7 +69,9 @@ func main() {
 	})
 	flag.Float64Var(&o.scale, "scale", 1, "multiplies the keys, watchers, waiters and leases of the part kube")
 	flag.DurationVar(&o.roundTrip, "round-trip", 30*time.Millisecond, "between the nodes, in the load link of the part kube")
-	flag.IntVar(&o.nodes, "nodes", 3, "nodes of the part kube and of -big-cluster")
+	flag.IntVar(&o.nodes, "nodes", 3, "nodes of the parts kube, http, go and kv, and of -big-cluster")
+	flag.BoolVar(&o.far, "far", false, "with -etcd or -against: run each load at one follower, with -round-trip")
+	flag.BoolVar(&o.tails, "p99", false, "with -etcd or -against: run each row that has a p99 for the 30 s that it needs")
 	flag.DurationVar(&o.bigCluster, "big-cluster", 0, "measure only the big cluster for this time: on Sett, and then on the store of -etcd or -against")
 	flag.IntVar(&o.pods, "pods", 150_000, "with -big-cluster: pods of 10 to 20 KB")
 	flag.IntVar(&o.rate, "rate", 1000, "with -big-cluster: updates a second")
@@ -111,10 +114,16 @@ func (o options) store() store {
 
 // stores returns Sett and the store that it is compared with, whose path is empty if there is none.
 func (o options) stores() [2]store {
+	stores := [2]store{o.store(), {name: "etcd", path: o.etcd, isEtcd: true}}
 	if o.against != "" {
-		return [2]store{o.store(), {name: "other", path: o.against, flags: strings.Fields(o.againstFlags)}}
+		stores[1] = store{name: "other", path: o.against, flags: strings.Fields(o.againstFlags)}
 	}
-	return [2]store{o.store(), {name: "etcd", path: o.etcd, isEtcd: true}}
+	if o.far {
+		for i := range stores {
+			stores[i].roundTrip, stores[i].atFollower = o.roundTrip, true
+		}
+	}
+	return stores
 }
 
 // scenario is a measurement that flags choose.

@@ -21,7 +21,7 @@ type part struct {
 func parts() []part {
 	return []part{
 		{[]string{"kube"}, (*comparison).measureKubernetes},
-		{slices.Compact(mapped(speedRows(), func(r speedRow) string { return r.part })), onPair((*comparison).measureSpeed)},
+		{slices.Compact(mapped(speedRows(), func(r speedRow) string { return r.part })), (*comparison).measureSpeed},
 		{[]string{"idle"}, onPair((*comparison).measureIdleCPU)},
 		{[]string{"memory"}, onPair((*comparison).measureMemory)},
 		{[]string{"cold"}, (*comparison).measureColdGets},
@@ -67,6 +67,9 @@ func measureParts(ctx context.Context, o options) (err error) {
 	}
 	if o.scale != 1 {
 		fmt.Printf("\nThe sizes in the rows of Kubernetes are multiplied by %g.\n", o.scale)
+	}
+	if o.far {
+		fmt.Printf("\nAll requests went to one follower, and the links between the nodes took %v.\n", o.roundTrip)
 	}
 	fmt.Print("\n", c.table.markdown(o.stores()))
 	if err != nil || o.chart == "" { // a chart must not hide missing rows

@@ -33,7 +33,7 @@ func measureSecure(ctx context.Context, o options) error {
 		if p[0].access.Token, err = procs.Run(ctx, o.sett, "auth", "enable", "--endpoints", strings.Join(p[0].urls(), ","), "--timeout", "1m", "--cacert", ca); err != nil {
 			return err
 		}
-		if err := o.prepare(ctx, p); err != nil {
+		if err := o.prepare(ctx, p[:]...); err != nil {
 			return err
 		}
 		for _, clients := range o.clients {

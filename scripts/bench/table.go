@@ -28,6 +28,7 @@ var (
 		return fmt.Sprintf("%.0f/s", v)
 	}}
 	nanoseconds = unit{formatTime, true}
+	kilobytes   = unit{func(v float64) string { return fmt.Sprintf("%.1f KB", v/1000) }, true}
 	mebibytes   = unit{func(v float64) string { return fmt.Sprintf("%.0f MiB", v/(1<<20)) }, true}
 )
 

@@ -2,30 +2,79 @@ package kubebench
 
 import (
 	"context"
-	"slices"
 	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/settkv/sett/internal/cli/bench"
 )
 
-// link measures puts at the leader. They show the cost of the network between the nodes.
-func link(t *trial) {
-	conns := t.dial(len(t.Target.Endpoints))
-	leader := slices.IndexFunc(conns, func(c client) (leads bool) {
-		err := t.request(func(ctx context.Context) error {
-			status, err := c.Status(ctx, c.Endpoints()[0])
-			leads = err == nil && status.Leader == status.Header.MemberId
+// roles returns a connection to the leader and one to a follower. Each is nil if no endpoint has that role.
+func (t *trial) roles() (leader, follower client) {
+	for _, c := range t.dial(len(t.Target.Endpoints)) {
+		var status *clientv3.StatusResponse
+		err := t.request(func(ctx context.Context) (err error) {
+			status, err = c.Status(ctx, c.Endpoints()[0])
 			return err
 		})
-		return err == nil && leads
-	})
-	if leader < 0 {
-		t.note = "no endpoint is known to be the leader"
-	} else {
-		t.clients = conns[leader:][:1]
+		switch {
+		case err != nil: // the user may lack the permission
+		case status.Leader == status.Header.MemberId:
+			leader = c
+		default:
+			follower = c
+		}
 	}
-	t.advance() // the first write of a new cluster is slow
+	return leader, follower
+}
+
+// sendTo makes the next rows use the connection to a node with that role. If there is none, their note says so.
+func (t *trial) sendTo(c client, role string) {
+	t.note = ""
+	if c == nil {
+		t.note = "no endpoint is known to be " + role
+	} else {
+		t.clients = []client{c}
+	}
+	t.advance() // the first write through a new node is slow
 	t.settle()
+}
+
+// lone measures one client that waits for each put.
+func lone(t *trial) {
+	measure := func(name string, c client, role string) {
+		if !t.wants(name) {
+			return
+		}
+		t.sendTo(c, role)
+		var times bench.Histogram
+		began := time.Now()
+		for i := 0; i < t.few(1000) || time.Since(began) < t.LatencySpan; i++ {
+			t.timePut(t.client(i), i, &times)
+		}
+		t.report(name, latencies(&times, time.Since(began)))
+	}
+	leader, follower := t.roles()
+	measure("leader", leader, "the leader")
+	measure("follower", follower, "a follower")
+}
+
+// timePut puts 256 bytes to the key with the number i, and adds its latency to times.
+func (t *trial) timePut(c client, i int, times *bench.Histogram) {
+	began := time.Now()
+	t.put(c, t.key("pods", i), 256)
+	times.Add(time.Since(began))
+}
+
+// link measures writes that show the cost of the network between the nodes.
+func link(t *trial) {
+	leader, follower := t.roles()
+	if t.wants("far") {
+		t.sendTo(follower, "a follower")
+		create := func(c client, i int) { t.change(c, 0, putOp(t.key("jobs", i), 500)) }
+		t.report("far", rate(t.loop(200, 2*t.span(), create)))
+	}
+	t.sendTo(leader, "the leader")
 	put := func(sizeBytes int) func(client, int) {
 		return func(c client, i int) { t.put(c, t.key("pods", i), sizeBytes) }
 	}
@@ -34,11 +83,7 @@ func link(t *trial) {
 			return
 		}
 		var times bench.Histogram
-		took := t.paced(t.few(max(100, 3*perSecond)), perSecond, func(c client, i int) {
-			began := time.Now()
-			put(256)(c, i)
-			times.Add(time.Since(began))
-		})
+		_, took := t.paced(t.few(max(100, 3*perSecond)), perSecond, func(c client, i int) { t.timePut(c, i, &times) })
 		t.report(name, latencies(&times, took))
 	}
 	timed("idle", 10)

@@ -28,14 +28,15 @@ func (t *trial) each(n, workers int, f func(c client, i int)) {
 	t.must(nil)
 }
 
-// paced is like each, at so many calls a second. It returns the time that they took.
-func (t *trial) paced(n, perSecond int, f func(c client, i int)) time.Duration {
+// paced is like each, at so many calls a second. It makes more than n calls if LatencySpan needs that.
+func (t *trial) paced(n, perSecond int, f func(c client, i int)) (calls int, took time.Duration) {
+	n = max(n, 1+int(t.LatencySpan.Seconds()*float64(perSecond)))
 	began := time.Now()
 	t.each(n, controllers, func(c client, i int) {
 		t.sleep(time.Until(dueAt(began, i, perSecond)))
 		f(c, i)
 	})
-	return time.Since(began)
+	return n, time.Since(began)
 }
 
 func dueAt(began time.Time, i, perSecond int) time.Time {
@@ -55,16 +56,16 @@ func (t *trial) writes(name string, n, workers int, f func(c client, i int)) (to
 // repeat measures a row in which so many goroutines call f again and again, if the row is wanted.
 func (t *trial) repeat(name string, workers int, f func(c client, i int)) {
 	if t.wants(name) {
-		t.report(name, rate(t.loop(workers, f)))
+		t.report(name, rate(t.loop(workers, t.span(), f)))
 	}
 }
 
 // loop calls f from so many goroutines for the span, and at least once from each.
-func (t *trial) loop(workers int, f func(c client, i int)) (calls int, took time.Duration) {
+func (t *trial) loop(workers int, span time.Duration, f func(c client, i int)) (calls int, took time.Duration) {
 	var claimed atomic.Int64
 	began := time.Now()
 	t.each(workers, workers, func(client, int) {
-		for again := true; again; again = time.Since(began) < t.span() {
+		for again := true; again; again = time.Since(began) < span {
 			i := int(claimed.Add(1)) - 1
 			f(t.client(i), i)
 		}
@@ -96,6 +97,8 @@ func rate(ops int, took time.Duration) Row {
 
 func latencies(h *bench.Histogram, took time.Duration) Row {
 	r := rate(int(h.Count()), took)
-	r.P50, r.P99 = float64(h.Quantile(0.5).Microseconds())/1000, float64(h.Quantile(0.99).Microseconds())/1000
+	ms := func(q float64) float64 { return float64(h.Quantile(q).Microseconds()) / 1000 }
+	r.P50, r.P99 = ms(0.5), ms(0.99)
+	r.Max = ms(1)
 	return r
 }

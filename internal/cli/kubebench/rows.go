@@ -19,6 +19,9 @@ type Row struct {
 	PerSecond float64 `json:"ops_per_second"`
 	P50       float64 `json:"p50_ms,omitzero"`
 	P99       float64 `json:"p99_ms,omitzero"`
+	Max       float64 `json:"max_ms,omitzero"`
+	// WrittenBytes is the growth of Config.WrittenBytes for an operation. Only updates at full speed have it.
+	WrittenBytes int64 `json:"-"`
 	// LeftOut is true, and all figures are 0, if the row needs a compaction and none is allowed.
 	LeftOut bool `json:"left_out,omitzero"`
 	// Note says how the measurement differed from Work.
@@ -93,7 +96,12 @@ var loads = []load{
 		{"renew", "renew one of 20 000 leases"},
 		{"expire", "20 000 leases expire together"},
 	}},
+	{"lone", lone, []rowInfo{
+		{"leader", "a lone put at the leader"},
+		{"follower", "a lone put at a follower"},
+	}},
 	{"link", link, []rowInfo{
+		{"far", "200 guarded writers at a follower"},
 		{"idle", "a put at the leader, 10 a second"},
 		{"busy", "a put at the leader, 300 a second"},
 		{"small", "puts of 256 bytes at the leader, 64 writers"},

@@ -24,6 +24,8 @@ type Config struct {
 	Scale float64
 	// Duration is the length of a row that has no fixed number of requests. Default: 1.5 s, and 30 minutes for Big.
 	Duration time.Duration
+	// LatencySpan is the least length of a row of latencies, except in Big. By default such a row takes seconds.
+	LatencySpan time.Duration
 	// Pods and Rate are the pods of Big and its updates a second. Default: 150 000 times Scale, and 1 000.
 	Pods, Rate int
 	// Compact allows compactions, which discard the history of the whole store.
@@ -32,6 +34,8 @@ type Config struct {
 	Keep bool
 	// Settle waits for the background work that follows writes. Default: a pause of a second.
 	Settle func(context.Context)
+	// WrittenBytes, if not nil, returns the bytes that all nodes have written to their disks so far.
+	WrittenBytes func() int64
 	// Report is called with each row when it is measured, never concurrently.
 	Report func(Row)
 }

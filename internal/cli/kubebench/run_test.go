@@ -78,6 +78,7 @@ func TestEachLoadReportsItsRowsAndCleansUp(t *testing.T) {
 	ops := map[string]int64{
 		"update/event": 60, "update/pods": 60, "churn/job": 30, "churn/revoke": 80, "churn/queue": 12, "catchup/many": 5, "fanout/few": 3,
 		"fanout/same": 10, "fanout/own": 20, "hot/put": 1000, "leases/renew": 400, "link/busy": 9, "big/create": 20, "big/write": 20, "big/event": 60,
+		"lone/follower": 10,
 	}
 	for _, l := range loads {
 		for name, compact := range map[string]bool{l.name: false, l.name + " with compactions": true} {
@@ -115,6 +116,32 @@ func TestPeriodsOfTheBigClusterAddUp(t *testing.T) {
 	}
 	if p := r.reported; p[0].Ops+p[1].Ops+p[2].Ops != 20 || p[2].Until != 0.02 || p[3].Ops != 20 {
 		t.Errorf("%+v", p)
+	}
+}
+
+func TestUpdatesCountTheWritesThatFollowThem(t *testing.T) {
+	r := newRig(t)
+	var written int64
+	r.cfg.Settle, r.cfg.WrittenBytes = func(context.Context) { written += 6000 }, func() int64 { return written }
+	r.cfg.Rows = []string{"update/pods"}
+	if err := Run(t.Context(), r.cfg, "update"); err != nil || r.reported[0].WrittenBytes != 6000/60 {
+		t.Errorf("%+v, %v", r.reported, err)
+	}
+}
+
+func TestLatencySpanAddsRequests(t *testing.T) {
+	r := newRig(t)
+	r.cfg.Rows, r.cfg.LatencySpan = []string{"fanout/few"}, 100*time.Millisecond
+	if err := Run(t.Context(), r.cfg, "fanout"); err != nil || r.reported[0].Ops != 6*apiServers {
+		t.Errorf("%+v, %v", r.reported, err)
+	}
+}
+
+func TestRowWithoutItsFollowerSaysSo(t *testing.T) {
+	r := newRig(t)
+	err := Run(t.Context(), r.cfg, "lone")
+	if err != nil || r.reported[0].Note != "" || !strings.Contains(r.reported[1].Note, "a follower") {
+		t.Errorf("%+v, %v", r.reported, err)
 	}
 }
 

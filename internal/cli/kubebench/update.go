@@ -27,7 +27,7 @@ func update(t *trial) {
 	nodes.watch("leases", func(time.Duration) {})
 	t.settle()
 	if t.wants("event") {
-		took := t.paced(t.few(2000), 500, pods.contend)
+		_, took := t.paced(t.few(2000), 500, pods.contend)
 		pods.awaitEvents()
 		t.report("event", latencies(&lags, took))
 	}
@@ -44,7 +44,7 @@ func (r *resource) saturate(name string, n int) {
 	if !t.wants(name, name+"-writes") {
 		return
 	}
-	began := time.Now()
+	before, began := t.writtenBytes(), time.Now()
 	t.each(n, controllers, func(c client, i int) {
 		if r.contend(c, i); i%quarter == quarter/2 {
 			t.must(r.compact(c))
@@ -52,7 +52,16 @@ func (r *resource) saturate(name string, n int) {
 	})
 	written := time.Since(began)
 	r.awaitEvents()
-	t.report(name, rate(n, time.Since(began)))
-	t.report(name+"-writes", rate(n, written))
+	figures := rate(n, time.Since(began))
 	t.settle()
+	figures.WrittenBytes = (t.writtenBytes() - before) / int64(n)
+	t.report(name, figures)
+	t.report(name+"-writes", rate(n, written))
+}
+
+func (t *trial) writtenBytes() int64 {
+	if t.WrittenBytes == nil {
+		return 0
+	}
+	return t.WrittenBytes()
 }

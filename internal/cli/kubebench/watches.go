@@ -40,7 +40,7 @@ func catchUp(t *trial) {
 		t.writes("many", t.few(500), 500, narrow)
 	}
 	if t.wants("all") {
-		watches, took := t.loop(1, func(client, int) { replay(t.client(0), all, n, clientv3.WithPrevKV()) })
+		watches, took := t.loop(1, t.span(), func(client, int) { replay(t.client(0), all, n, clientv3.WithPrevKV()) })
 		t.report("all", rate(watches*n, took))
 	}
 }
@@ -71,7 +71,7 @@ func (a *audience) add(stream clientv3.Watcher, i int) {
 // measure reports the lag of the events of paced puts, each of which reaches so many watches. It then ends the watches.
 func (a *audience) measure(name string, puts, perSecond, reach int) {
 	t := a.t
-	took := t.paced(puts, perSecond, func(c client, i int) { t.put(c, a.key(i), 200) })
+	puts, took := t.paced(puts, perSecond, func(c client, i int) { t.put(c, a.key(i), 200) })
 	t.await("the events of all puts", a.lags.Count, puts*reach)
 	t.expect("the number of events", int(a.lags.Count()), puts*reach)
 	t.report(name, latencies(&a.lags, took))

@@ -20,7 +20,7 @@ type WriteOptions struct {
 	IfMatch kv.Revision
 	// IfExists makes the write fail if the key is absent, and IfAbsent if it exists.
 	IfExists, IfAbsent bool
-	// TTL is the time after which the key expires; 0 means never. Put only.
+	// TTL is the time after which the key expires; 0 means never. Put only; IncrCounter has its own.
 	TTL time.Duration
 	// Lease makes the key end with that lease, instead of a TTL. Put only.
 	Lease kv.LeaseID
@@ -73,9 +73,21 @@ func (c *Client) Delete(ctx context.Context, key string, o WriteOptions) (WriteR
 // absent key counts as 0. Incr returns kv.ErrConflict if the value or the sum is not a 64-bit
 // integer.
 func (c *Client) Incr(ctx context.Context, key string, by int64, o WriteOptions) (WriteResult, error) {
+	return c.IncrCounter(ctx, key, by, kv.Counter{}, o)
+}
+
+// IncrCounter is Incr with bounds for the sum, and a time to live for a new key. Outside the bounds it changes nothing,
+// and returns kv.ErrConflict with kv.ReasonOutOfBounds. A node of version 0.1.0 rejects these options.
+func (c *Client) IncrCounter(
+	ctx context.Context, key string, by int64, counter kv.Counter, o WriteOptions,
+) (WriteResult, error) {
 	r := keyRequest(http.MethodPost, key)
 	r.query.Set("op", "incr")
 	r.query.Set("by", strconv.FormatInt(by, 10))
+	bound := func(n *int64) string { return strconv.FormatInt(*n, 10) }
+	setParam(r.query, "min", counter.Min, bound)
+	setParam(r.query, "max", counter.Max, bound)
+	setParam(r.query, "ttl", counter.TTL, time.Duration.String)
 	res, a, err := c.writeWithResponse(ctx, r, o)
 	if err != nil {
 		return res, err

@@ -17,16 +17,16 @@ func (t *txn) holds(c *kv.Cond) (ok bool, failed kv.Revision, err error) {
 		var s *slot
 		if s, err = t.at(c.Key); err == nil {
 			last = s.next
-			ok, err = t.meets(c, last)
+			ok, err = t.meets(c, c.Key, last)
 		}
 	} else {
-		err = t.each(t.v, *c.Range, false, func(_ string, _ *slot, r *mvcc.Record) (_ bool, err error) {
+		err = t.each(t.v, *c.Range, false, func(key string, _ *slot, r *mvcc.Record) (_ bool, err error) {
 			last = r
-			ok, err = t.meets(c, r)
+			ok, err = t.meets(c, key, r)
 			return ok, err
 		})
 		if err == nil && last == nil {
-			ok, err = t.meets(c, nil)
+			ok, err = t.meets(c, "", nil)
 		}
 	}
 	if !ok && last != nil {
@@ -36,7 +36,10 @@ func (t *txn) holds(c *kv.Cond) (ok bool, failed kv.Revision, err error) {
 }
 
 // meets reports whether a key meets a condition. r is nil if the key is absent.
-func (t *txn) meets(c *kv.Cond, r *mvcc.Record) (bool, error) {
+func (t *txn) meets(c *kv.Cond, key string, r *mvcc.Record) (bool, error) {
+	if c.Target == kv.CondInteger {
+		return meetsInteger(c, key, r)
+	}
 	exists := r != nil
 	if !exists {
 		r = &mvcc.Record{}

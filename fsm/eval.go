@@ -1,10 +1,7 @@
 package fsm
 
 import (
-	"bytes"
-	"math"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/settkv/sett/internal/state/codec"
@@ -270,34 +267,6 @@ func (t *txn) putValue(op *kv.Op, s *slot) error {
 	r := *s.next
 	r.Expires, r.Lease = t.expiry(op), lease
 	return t.change(s, &r)
-}
-
-func (t *txn) incr(op *kv.Op, s *slot) (n int64, err error) {
-	r := mvcc.Record{}
-	if s.next != nil {
-		// No int64 is longer than 20 characters.
-		if s.next.Size <= 20 {
-			n, err = strconv.ParseInt(string(s.next.Value), 10, 64)
-		}
-		if err != nil || s.next.Size > 20 {
-			return 0, kv.NotApplied(kv.CodeConflict, "incr: the value is not a 64-bit decimal integer%s", newlineHint(s.next.Value))
-		}
-		r.ContentType, r.Expires, r.Lease = s.next.ContentType, s.next.Expires, s.next.Lease
-	}
-	if (op.By > 0 && n > math.MaxInt64-op.By) || (op.By < 0 && n < math.MinInt64-op.By) {
-		return 0, kv.NotApplied(kv.CodeConflict, "incr: %d plus %d overflows a 64-bit integer", n, op.By)
-	}
-	n += op.By
-	r.Value = strconv.AppendInt(nil, n, 10)
-	return n, t.set(s, r, nil)
-}
-
-// newlineHint explains the most common reason why a value that looks like a number is not one.
-func newlineHint(v []byte) string {
-	if bytes.HasSuffix(v, []byte{'\n'}) {
-		return " (it ends in a newline; store it without one, for example with printf)"
-	}
-	return ""
 }
 
 func (t *txn) appendValue(op *kv.Op, s *slot) error {

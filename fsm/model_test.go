@@ -54,11 +54,31 @@ func randomQuery(rng *rand.Rand, rev kv.Revision) *kv.Query {
 	return q
 }
 
+// nearInteger returns a number that is mostly within one of the item's value.
+func nearInteger(rng *rand.Rand, it kv.Item) int64 {
+	n, _ := modelInteger(it)
+	return n + []int64{-1000, -1, 0, 0, 1, 1000}[rng.IntN(6)]
+}
+
+func randomCounter(rng *rand.Rand, it kv.Item, by int64) *kv.Counter {
+	c := &kv.Counter{TTL: time.Duration(rng.IntN(3)) * time.Minute}
+	if rng.IntN(2) == 0 {
+		c.Min = new(nearInteger(rng, it) + by)
+	}
+	if rng.IntN(2) == 0 {
+		c.Max = new(nearInteger(rng, it) + by)
+	}
+	return c
+}
+
 func randomCond(rng *rand.Rand, o *model) kv.Cond {
-	c := kv.Cond{Key: modelKeys[rng.IntN(len(modelKeys))], Target: kv.CondTarget(1 + rng.IntN(6)), Op: kv.CondOp(1 + rng.IntN(6))}
+	c := kv.Cond{Key: modelKeys[rng.IntN(len(modelKeys))]}
+	c.Target, c.Op = kv.CondTarget(1+rng.IntN(7)), kv.CondOp(1+rng.IntN(6))
 	switch c.Target {
 	case kv.CondExists:
 		c.Op, c.Number = kv.CmpEqual, rng.Uint64N(2)
+	case kv.CondInteger:
+		c.Number = uint64(nearInteger(rng, o.keys[c.Key]))
 	case kv.CondVersion:
 		c.Number = rng.Uint64N(3)
 	case kv.CondLease:
@@ -126,7 +146,10 @@ func randomBranch(rng *rand.Rand, o *model, depth int) []kv.Op {
 		case 5, 6:
 			op.Kind = kv.OpDelete
 		case 7:
-			op.Kind, op.By = kv.OpIncr, rng.Int64N(100)
+			op.Kind, op.By = kv.OpIncr, rng.Int64N(200)-100
+			if rng.IntN(2) == 0 {
+				op.Counter = randomCounter(rng, o.keys[op.Key], op.By)
+			}
 		case 8:
 			op.Kind, op.Value = kv.OpAppend, []byte("+")
 			if rng.IntN(4) == 0 { // often up to the end of a piece

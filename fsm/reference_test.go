@@ -126,30 +126,58 @@ func (o *model) reject(e *kv.Error) Result { return Result{Txn: kv.TxnResult{Rev
 func (o *model) txn(tx kv.Txn) Result { return o.do(tx.Once, func() Result { return o.decide(tx) }) }
 
 // holds evaluates a condition on the committed keys. If it fails, it returns the mod revision of the first key at fault.
-func (o *model) holds(c kv.Cond) (bool, kv.Revision) {
+func (o *model) holds(c kv.Cond) (bool, kv.Revision, *kv.Error) {
 	keys := []string{c.Key} // with a range, the empty key stands for an absent one
 	if c.Range != nil && len(within(o.keys, *c.Range, false)) > 0 {
 		keys = within(o.keys, *c.Range, false)
 	}
 	for _, key := range keys {
 		it, exists := o.keys[key]
+		n, err := modelInteger(it)
+		if c.Target == kv.CondInteger && err != nil {
+			return false, 0, err
+		}
 		order := map[kv.CondTarget]int{
 			kv.CondModRevision: cmp.Compare(uint64(it.ModRevision), c.Number), kv.CondCreateRevision: cmp.Compare(uint64(it.CreateRevision), c.Number),
 			kv.CondVersion: cmp.Compare(it.Version, c.Number), kv.CondExists: cmp.Compare(min(it.Version, 1), c.Number),
 			kv.CondLease: cmp.Compare(int64(it.Lease), int64(c.Number)), kv.CondValue: bytes.Compare(it.Value, c.Value),
+			kv.CondInteger: cmp.Compare(n, int64(c.Number)),
 		}[c.Target]
 		accepted := []string{kv.CmpEqual: "=", kv.CmpNotEqual: "<>", kv.CmpLess: "<", kv.CmpGreater: ">", kv.CmpLessEqual: "<=", kv.CmpGreaterEqual: ">="}[c.Op]
 		if !strings.ContainsRune(accepted, rune("<=>"[order+1])) || c.Target == kv.CondValue && !exists {
-			return false, it.ModRevision
+			return false, it.ModRevision, nil
 		}
 	}
-	return true, 0
+	return true, 0, nil
+}
+
+// modelInteger returns the number in an item. That of an absent key is 0.
+func modelInteger(it kv.Item) (int64, *kv.Error) {
+	n, err := strconv.ParseInt(string(it.Value), 10, 64)
+	if it.Version > 0 && (err != nil || len(it.Value) > 20) {
+		return 0, kv.ErrConflict
+	}
+	return n, nil
+}
+
+// choose evaluates the conditions of tx. An error in those of a nested transaction precedes all operations too.
+func (o *model) choose(tx *kv.Txn) (res kv.TxnResult, err *kv.Error) {
+	res.Succeeded = true
+	for i := 0; res.Succeeded && i < len(tx.If); i++ {
+		res.Succeeded, res.FailedRevision, err = o.holds(tx.If[i])
+	}
+	for _, op := range tx.Branch(res.Succeeded) {
+		if op.Txn != nil && err == nil {
+			_, err = o.choose(op.Txn)
+		}
+	}
+	return res, err
 }
 
 func (w *modelWork) txn(tx *kv.Txn) (res kv.TxnResult, err *kv.Error) {
-	res.Succeeded = true
-	for i := 0; res.Succeeded && i < len(tx.If); i++ {
-		res.Succeeded, res.FailedRevision = w.o.holds(tx.If[i])
+	res, err = w.o.choose(tx)
+	if err != nil {
+		return res, err
 	}
 	for _, op := range tx.Branch(res.Succeeded) {
 		r, err := w.op(&op)
@@ -447,14 +475,18 @@ func (w *modelWork) op(op *kv.Op) (kv.OpResult, *kv.Error) {
 		}
 		w.set(op.Key, it)
 	case kv.OpIncr:
-		if exists {
-			var err error
-			if r.Number, err = strconv.ParseInt(string(old.Value), 10, 64); err != nil || len(old.Value) > 20 {
-				return r, kv.ErrConflict
-			}
+		n, err := modelInteger(old)
+		if err != nil {
+			return r, err
 		}
-		r.Created = w.creates(op.Key)
-		r.Number += op.By
+		r.Created, r.Number = w.creates(op.Key), n+op.By
+		c := cmp.Or(op.Counter, &kv.Counter{})
+		if r.Number < *cmp.Or(c.Min, &r.Number) || r.Number > *cmp.Or(c.Max, &r.Number) {
+			return r, &kv.Error{Code: kv.CodeConflict, Reason: kv.ReasonOutOfBounds}
+		}
+		if !exists {
+			old.ExpiresAt = w.expiry(&kv.Op{TTL: c.TTL})
+		}
 		w.set(op.Key, kv.Item{Value: strconv.AppendInt(nil, r.Number, 10), ContentType: old.ContentType, ExpiresAt: old.ExpiresAt, Lease: old.Lease})
 	case kv.OpTouch:
 		if !exists {

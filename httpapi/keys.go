@@ -113,29 +113,21 @@ func (s *Server) postKey(ctx context.Context, x *exchange) (err error) {
 	var op kv.Op
 	switch v := x.params.get("op"); v {
 	case "incr":
-		op.Kind, op.By = kv.OpIncr, 1
-		if by, ok := x.params.lookup("by"); ok {
-			if op.By, err = input.Int(by); err != nil {
-				return badParam("by", "%s is not a 64-bit integer", quote(by))
-			}
-		}
+		op, err = x.params.incr()
 	case "append":
-		op.Kind = kv.OpAppend
+		op.Kind, err = kv.OpAppend, x.params.reject("op=append does not take it", "by", "min", "max", "ttl")
 	case "touch":
 		op.Kind = kv.OpTouch
+		op.TTL, err = x.params.ttl()
 		if !x.params.has("ttl") {
 			return badParam("ttl", "op=touch needs it, for example ttl=30s")
 		}
-		if op.TTL, err = x.params.ttl(); err != nil {
-			return err
-		}
+		err = cmp.Or(err, x.params.reject("op=touch does not take it", "by", "min", "max"))
 	default:
-		return badParam("op", "%s is unknown; use incr, append or touch", quote(v))
+		err = badParam("op", "%s is unknown; use incr, append or touch", quote(v))
 	}
-	for name, kind := range map[string]kv.OpKind{"by": kv.OpIncr, "ttl": kv.OpTouch} {
-		if x.params.has(name) && op.Kind != kind {
-			return badParam(name, "op=%s does not take it", op.Kind)
-		}
+	if err != nil {
+		return err
 	}
 	return x.writeKey(ctx, op, func(r kv.OpResult) error {
 		if op.Kind == kv.OpIncr {
@@ -143,6 +135,35 @@ func (s *Server) postKey(ctx context.Context, x *exchange) (err error) {
 		}
 		return x.writeBytes(http.StatusOK, "", nil)
 	})
+}
+
+// incr parses the parameters of an increment.
+func (p params) incr() (kv.Op, error) {
+	by, badBy := p.integer("by")
+	low, badMin := p.integer("min")
+	high, badMax := p.integer("max")
+	ttl, badTTL := p.ttl()
+	op := kv.Op{Kind: kv.OpIncr, By: 1}
+	if by != nil {
+		op.By = *by
+	}
+	if c := (kv.Counter{Min: low, Max: high, TTL: ttl}); c != (kv.Counter{}) {
+		op.Counter = new(c)
+	}
+	return op, cmp.Or(badBy, badMin, badMax, badTTL)
+}
+
+// integer parses a signed number. It returns nil if the parameter is missing.
+func (p params) integer(name string) (*int64, error) {
+	v, ok := p.lookup(name)
+	if !ok {
+		return nil, nil
+	}
+	n, err := input.Int(v)
+	if err != nil {
+		return nil, badParam(name, "%s is not a 64-bit integer", quote(v))
+	}
+	return &n, nil
 }
 
 // writeKey executes op on the request's key, with its preconditions and the value in its body. respond writes the response to

@@ -154,7 +154,9 @@ func TestPost(t *testing.T) {
 		{req: "GET /v1/kv/n", status: 200, has: map[string]string{"Sett-Expires-At": "2030-01-02T03:05:35.678Z", "Sett-Version": "5"}},
 	})
 	for _, q := range []string{
-		"", "?op=", "?op=cas", "?op=incr&by=", "?op=incr&by=x", "?op=incr&by=1.5", "?op=incr&by=9223372036854775808", "?op=incr&ttl=1s",
+		"", "?op=", "?op=cas", "?op=incr&by=", "?op=incr&by=x", "?op=incr&by=1.5", "?op=incr&by=9223372036854775808",
+		"?op=incr&min=", "?op=incr&max=1.5", "?op=incr&min=2&max=1", "?op=incr&ttl=1ms", "?op=append&max=1",
+		"?op=touch&ttl=1s&min=0",
 		"?op=append&by=1", "?op=append&ttl=1s", "?op=touch", "?op=touch&ttl=", "?op=touch&ttl=1s&by=2", "?op=increase", "?op=incr&op=incr",
 	} {
 		runSteps(t, sharedFixture(t), []step{{req: "POST /v1/kv/n" + q, status: 400, code: kv.CodeInvalidArgument}})

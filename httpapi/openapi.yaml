@@ -128,6 +128,8 @@ paths:
       parameters:
         - {name: op, in: query, required: true, schema: {enum: [incr, append, touch]}}
         - {name: by, in: query, description: "for incr, default 1", schema: {type: integer, format: int64}}
+        - {$ref: "#/components/parameters/min"}
+        - {$ref: "#/components/parameters/max"}
         - {$ref: "#/components/parameters/ttl"}
         - {$ref: "#/components/parameters/previous"}
         - {$ref: "#/components/parameters/if-match"}
@@ -302,6 +304,8 @@ paths:
         - {$ref: "#/components/parameters/key"}
         - {name: op, in: query, schema: {enum: [incr, append, touch]}}
         - {name: by, in: query, schema: {type: integer, format: int64}}
+        - {$ref: "#/components/parameters/min"}
+        - {$ref: "#/components/parameters/max"}
         - {$ref: "#/components/parameters/ttl"}
         - {$ref: "#/components/parameters/previous"}
         - {$ref: "#/components/parameters/if-match"}
@@ -1981,6 +1985,16 @@ components:
     timing: {name: timing, in: query, description: adds Server-Timing, schema: {$ref: "#/components/schemas/Switch"}}
     previous: {name: previous, in: query, description: asks for the previous item, schema: {$ref: "#/components/schemas/Switch"}}
     force: {name: force, in: query, description: even if the quorum would be lost, schema: {$ref: "#/components/schemas/Switch"}}
+    min:
+      name: min
+      in: query
+      description: for incr; a smaller sum changes nothing, and is 409 with the reason out-of-bounds
+      schema: {type: integer, format: int64}
+    max:
+      name: max
+      in: query
+      description: for incr; a greater sum changes nothing, and is 409 with the reason out-of-bounds
+      schema: {type: integer, format: int64}
     ttl: {name: ttl, in: query, description: "a duration, or seconds; 100ms to 100 years", schema: {type: string}, example: 30s}
     lease: {name: lease, in: query, description: the key is deleted when this lease ends; not with ttl, schema: {$ref: "#/components/schemas/LeaseID"}}
     holder: {name: lease, in: query, required: true, description: the lease that holds the lock or waits for it, schema: {$ref: "#/components/schemas/LeaseID"}}
@@ -2520,8 +2534,21 @@ components:
       maxProperties: 1
       additionalProperties: false
       properties: {eq: {type: string}, ne: {type: string}, lt: {type: string}, gt: {type: string}, le: {type: string}, ge: {type: string}}
+    CompareInteger:
+      description: compares the decimal integer in the value; an absent key is 0, and any other value is a conflict
+      type: object
+      minProperties: 1
+      maxProperties: 1
+      additionalProperties: false
+      properties:
+        eq: {type: integer, format: int64}
+        ne: {type: integer, format: int64}
+        lt: {type: integer, format: int64}
+        gt: {type: integer, format: int64}
+        le: {type: integer, format: int64}
+        ge: {type: integer, format: int64}
     Condition:
-      description: on one key, or on every key of a range; an absent one compares as revision and version 0 and lease none, and fails every comparison of its value
+      description: on one key, or on every key of a range; an absent one compares as revision and version 0 and lease none, and fails every comparison of its value with text
       type: object
       minProperties: 2
       maxProperties: 3
@@ -2539,7 +2566,7 @@ components:
         mod_revision: {$ref: "#/components/schemas/Compare"}
         create_revision: {$ref: "#/components/schemas/Compare"}
         version: {$ref: "#/components/schemas/Compare"}
-        value: {$ref: "#/components/schemas/CompareText"}
+        value: {anyOf: [{$ref: "#/components/schemas/CompareText"}, {$ref: "#/components/schemas/CompareInteger"}]}
         value_base64: {$ref: "#/components/schemas/CompareText"}
         lease: {$ref: "#/components/schemas/CompareText"}
         fence: {type: integer, format: int64, minimum: 1, description: the lock with this key and this fence is still held}
@@ -2594,6 +2621,9 @@ components:
             key: {type: string, minLength: 1}
             key_base64: {$ref: "#/components/schemas/Base64"}
             by: {type: integer, format: int64, default: 1}
+            min: {type: integer, format: int64, description: a smaller sum fails the transaction}
+            max: {type: integer, format: int64, description: a greater sum fails the transaction}
+            ttl: {$ref: "#/components/schemas/TTL"}
         touch:
           type: object
           required: [ttl]
@@ -2689,7 +2719,7 @@ components:
         detail: {type: string, description: for people; says what to do}
         instance: {type: string}
         code: {$ref: "#/components/schemas/Code"}
-        reason: {type: string, description: "tells errors with the same code apart: no-lease, lease-exists, lock-held, not-holder, vacant, future-revision, forgotten, no-token, bad-login"}
+        reason: {type: string, description: "tells errors with the same code apart: no-lease, lease-exists, lock-held, not-holder, vacant, out-of-bounds, future-revision, forgotten, no-token, bad-login"}
         hint: {type: string, description: "the remedy or parameter that the detail mentions: token, retry-later, readiness, same-key, timeout, pages, force, limits, parameter, unknown-parameter, unknown-route, json"}
         hint_text: {type: string, description: "the part of the detail that words the hint, for clients that replace it by their own words; absent if that is the whole detail"}
         param: {type: string, description: "the parameter of the hint, or the JSON pointer of a bad value"}

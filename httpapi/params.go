@@ -169,9 +169,9 @@ func (p params) number(name string, low, high, otherwise int) (int, error) {
 	return int(n), nil
 }
 
-// ttl parses the ttl parameter. It returns 0 if there is none, or if a put says "never". A touch can't remove a TTL.
+// ttl parses the ttl parameter. It returns 0 if there is none, or if it is "never". A touch can't remove a TTL.
 func (p params) ttl() (time.Duration, error) {
-	if !p.has("ttl") || input.Off(p.get("ttl")) && !p.has("op") {
+	if !p.has("ttl") || input.Off(p.get("ttl")) && p.get("op") != "touch" {
 		return 0, nil
 	}
 	d, err := wire.ParseTTL(p.get("ttl"))

@@ -88,7 +88,8 @@ func (x *exchange) writeProblem(err error) {
 	if p.Status == http.StatusUnauthorized {
 		h.Set("WWW-Authenticate", `Bearer realm="sett"`)
 	}
-	if p.Status == http.StatusTooManyRequests || p.Status == http.StatusServiceUnavailable {
+	counterExpires := e.Reason == kv.ReasonOutOfBounds && e.RetryAfter > 0
+	if p.Status == http.StatusTooManyRequests || p.Status == http.StatusServiceUnavailable || counterExpires {
 		h.Set("Retry-After", strconv.Itoa(int(max(1, math.Ceil(e.RetryAfter.Seconds())))))
 	}
 	if p.Status == http.StatusServiceUnavailable && x.s.cfg.Store.Absent() != nil {

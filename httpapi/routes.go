@@ -59,7 +59,7 @@ func (s *Server) routeTable() []route {
 		return map[string]endpoint{
 			http.MethodGet:    {handle: s.getKey, params: with(append(readParams(), "raw")...)},
 			http.MethodPut:    {handle: s.putKey, params: with("ttl", "lease", "previous"), leader: true},
-			http.MethodPost:   {handle: s.postKey, params: with("op", "by", "ttl", "previous"), leader: true},
+			http.MethodPost:   {handle: s.postKey, params: with("op", "by", "min", "max", "ttl", "previous"), leader: true},
 			http.MethodDelete: {handle: s.deleteKey, params: with("previous"), leader: true},
 		}
 	}

@@ -55,6 +55,10 @@ func (s ClusterSettings) CheckOp(op *Op) error {
 		return Errorf(CodeInvalidArgument, "limit must be 1 to %d, not %d", MaxRangeLimit, op.Limit)
 	case op.Kind == OpRange || op.Kind == OpDeleteRange:
 		return op.Range.Check()
+	case op.Counter != nil:
+		if err := op.Counter.Check(); err != nil {
+			return err
+		}
 	case op.TTL != 0 || op.Kind == OpTouch:
 		if err := CheckTTL(op.TTL); err != nil {
 			return err

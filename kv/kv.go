@@ -98,6 +98,8 @@ type Op struct {
 	Query *Query
 	// Txn is the nested transaction of an OpTxn. Its conditions see the state before the outermost transaction.
 	Txn *Txn
+	// Counter, if not nil, refines an incr.
+	Counter *Counter
 }
 
 // CondTarget is the property of a key that a Cond compares.
@@ -111,6 +113,7 @@ const (
 	CondExists         CondTarget = 4 // Number is 1 (exists) or 0
 	CondValue          CondTarget = 5 // compares bytewise with Value
 	CondLease          CondTarget = 6 // Number is a LeaseID, and compares as a signed number
+	CondInteger        CondTarget = 7 // Number is an int64; see CompareInteger
 )
 
 // CondOp is the comparison of a Cond. The numbers are part of the command format.
@@ -127,7 +130,7 @@ const (
 )
 
 // Cond is a condition on one key, or on all keys of a range. An absent key has revision 0, version 0 and lease 0, and
-// fails every comparison of its value.
+// fails every bytewise comparison of its value.
 type Cond struct {
 	Key    string
 	Target CondTarget

@@ -43,7 +43,10 @@ type (
 	}
 	incrForm struct {
 		keyForm
-		By *int64 `json:"by,omitzero"`
+		By  *int64 `json:"by,omitzero"`
+		Min *int64 `json:"min,omitzero"`
+		Max *int64 `json:"max,omitzero"`
+		TTL TTL    `json:"ttl,omitzero"`
 	}
 	touchForm struct {
 		keyForm
@@ -85,13 +88,13 @@ type (
 	condForm struct {
 		keyForm
 		rangeForm
-		ModRevision    map[string]uint64  `json:"mod_revision,omitzero"`
-		CreateRevision map[string]uint64  `json:"create_revision,omitzero"`
-		Version        map[string]uint64  `json:"version,omitzero"`
-		Value          map[string]text    `json:"value,omitzero"`
-		ValueBase64    map[string]blob    `json:"value_base64,omitzero"`
-		Exists         *bool              `json:"exists,omitzero"`
-		Lease          map[string]LeaseID `json:"lease,omitzero"`
+		ModRevision    comparison[uint64]       `json:"mod_revision,omitzero"`
+		CreateRevision comparison[uint64]       `json:"create_revision,omitzero"`
+		Version        comparison[uint64]       `json:"version,omitzero"`
+		Value          comparison[valueOperand] `json:"value,omitzero"`
+		ValueBase64    comparison[blob]         `json:"value_base64,omitzero"`
+		Exists         *bool                    `json:"exists,omitzero"`
+		Lease          comparison[LeaseID]      `json:"lease,omitzero"`
 		// Fence is short for a create revision that is equal to it.
 		Fence *uint64 `json:"fence,omitzero"`
 	}
@@ -219,6 +222,9 @@ func newOpForm(op *kv.Op) (*opForm, error) {
 	if op.Previous {
 		return nil, errors.New("previous values are not part of a transaction's response; get the key in an operation before")
 	}
+	if op.Counter != nil && op.Kind != kv.OpIncr {
+		return nil, errors.New("only an OpIncr takes a Counter")
+	}
 	key := newKeyForm(op.Key)
 	switch op.Kind {
 	case kv.OpPut:
@@ -237,7 +243,8 @@ func newOpForm(op *kv.Op) (*opForm, error) {
 	case kv.OpTouch:
 		return &opForm{Touch: &touchForm{key, TTL(op.TTL)}}, nil
 	case kv.OpIncr:
-		return &opForm{Incr: &incrForm{key, &op.By}}, nil
+		c := cmp.Or(op.Counter, &kv.Counter{})
+		return &opForm{Incr: &incrForm{key, &op.By, c.Min, c.Max, TTL(c.TTL)}}, nil
 	case kv.OpGet:
 		return &opForm{Get: &key}, nil
 	case kv.OpDelete:
@@ -282,11 +289,7 @@ func (f *opForm) op() (op kv.Op, err error) {
 		op.Kind = kv.OpGet
 		op.Key, err = f.Get.key()
 	case f.Incr != nil:
-		op.Kind, op.By = kv.OpIncr, 1
-		if f.Incr.By != nil {
-			op.By = *f.Incr.By
-		}
-		op.Key, err = f.Incr.key()
+		return f.Incr.op()
 	case f.Touch != nil:
 		op.Kind, op.TTL = kv.OpTouch, time.Duration(f.Touch.TTL)
 		if op.TTL == 0 {
@@ -321,6 +324,18 @@ func (f *putForm) op() (op kv.Op, err error) {
 	default:
 		op.Key, err = f.key()
 	}
+	return op, err
+}
+
+func (f *incrForm) op() (op kv.Op, err error) {
+	op = kv.Op{Kind: kv.OpIncr, By: 1}
+	if f.By != nil {
+		op.By = *f.By
+	}
+	if c := (kv.Counter{Min: f.Min, Max: f.Max, TTL: time.Duration(f.TTL)}); c != (kv.Counter{}) {
+		op.Counter = &c
+	}
+	op.Key, err = f.key()
 	return op, err
 }
 
@@ -409,7 +424,7 @@ func newCondForm(c *kv.Cond) (*condForm, error) {
 		return nil, fmt.Errorf("no such comparison: %d", c.Op)
 	}
 	name := comparisons[c.Op]
-	number := map[string]uint64{name: c.Number}
+	number := comparison[uint64]{name: c.Number}
 	switch c.Target {
 	case kv.CondModRevision:
 		f.ModRevision = number
@@ -418,17 +433,19 @@ func newCondForm(c *kv.Cond) (*condForm, error) {
 	case kv.CondVersion:
 		f.Version = number
 	case kv.CondLease:
-		f.Lease = map[string]LeaseID{name: LeaseID(c.Number)}
+		f.Lease = comparison[LeaseID]{name: LeaseID(c.Number)}
 	case kv.CondExists:
 		f.Exists = new(c.Number == 1)
 		if c.Op != kv.CmpEqual || c.Number > 1 {
 			return nil, errors.New("existence is compared with CmpEqual, to 1 or 0")
 		}
+	case kv.CondInteger:
+		f.Value = comparison[valueOperand]{name: {integer: int64(c.Number)}}
 	case kv.CondValue:
 		if t, b := split(c.Value); t != nil {
-			f.Value = map[string]text{name: t}
+			f.Value = comparison[valueOperand]{name: {text: t}}
 		} else {
-			f.ValueBase64 = map[string]blob{name: b}
+			f.ValueBase64 = comparison[blob]{name: b}
 		}
 	default:
 		return nil, fmt.Errorf("no such target: %d", c.Target)
@@ -437,7 +454,7 @@ func newCondForm(c *kv.Cond) (*condForm, error) {
 }
 
 // compared appends the condition that m describes, unless m is nil. Its Op is 0 unless m has exactly one known comparison.
-func compared[T any](list []kv.Cond, target kv.CondTarget, m map[string]T, operand func(T) kv.Cond) []kv.Cond {
+func compared[T any](list []kv.Cond, target kv.CondTarget, m comparison[T], operand func(T) kv.Cond) []kv.Cond {
 	if m == nil {
 		return list
 	}
@@ -448,7 +465,7 @@ func compared[T any](list []kv.Cond, target kv.CondTarget, m map[string]T, opera
 			c.Op = kv.CondOp(max(0, slices.Index(comparisons, name)))
 		}
 	}
-	c.Target = target
+	c.Target = cmp.Or(c.Target, target)
 	return append(list, c)
 }
 
@@ -459,7 +476,7 @@ func (f *condForm) comparison() (c kv.Cond, err error) {
 	list = compared(list, kv.CondCreateRevision, f.CreateRevision, number)
 	list = compared(list, kv.CondVersion, f.Version, number)
 	list = compared(list, kv.CondLease, f.Lease, func(id LeaseID) kv.Cond { return number(uint64(id)) })
-	list = compared(list, kv.CondValue, f.Value, func(v text) kv.Cond { return kv.Cond{Value: v} })
+	list = compared(list, kv.CondValue, f.Value, valueOperand.cond)
 	list = compared(list, kv.CondValue, f.ValueBase64, func(v blob) kv.Cond { return kv.Cond{Value: v} })
 	if f.Exists != nil {
 		c = kv.Cond{Target: kv.CondExists, Op: kv.CmpEqual}

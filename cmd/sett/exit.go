@@ -51,6 +51,9 @@ func exitCode(err error) int {
 	if e.Outcome == kv.OutcomeUnknown || e.Code == kv.CodeOutcomeUnknown {
 		return exitOutcomeUnknown
 	}
+	if e.Reason == kv.ReasonOutOfBounds {
+		return exitPrecondition
+	}
 	switch e.Code {
 	case kv.CodeInvalidArgument:
 		if e.Line != 0 { // the error is in the input of a load, not in the command line

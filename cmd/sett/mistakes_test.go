@@ -50,3 +50,18 @@ func TestTouchRenewsTheExpiry(t *testing.T) {
 		{line: "touch k never", code: 2, stderr: "can't remove"},
 	})
 }
+
+func TestIncrKeepsItsBounds(t *testing.T) {
+	t.Parallel()
+	const take = `{"if":[{"key":"n","value":{"gt":-3}}],"then":[{"incr":{"key":"n","by":-1,"min":-2}}]}`
+	runWriteSteps(t, []writeStep{
+		{line: "incr n 9 --max 9 --ttl 1h", out: "9"},
+		{line: "get n -o json", out: `"expires_at":`},
+		{line: "incr n --max 9", code: 4, stderr: "more than the max of 9"},
+		{line: "incr n -10 --min 0", code: 4, stderr: "less than the min of 0"},
+		{line: "incr n --min -2 -11", out: "-2"},
+		{line: "txn", in: take, code: 4, stderr: "less than the min of -2"},
+		{line: "incr n --max=", code: 2, stderr: "--max"},
+		{line: "incr n --min 2 --max 1", code: 2, stderr: "greater than max"},
+	})
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -15,23 +16,19 @@ import (
 )
 
 func (a *app) putCommand() *cobra.Command {
-	var ttl, lease string
+	var lease string
 	var o client.WriteOptions
 	cmd := &cobra.Command{
 		Use: "put KEY [VALUE]", Aliases: []string{"set"}, Short: "Store a value (default: from standard input)", Args: cobra.RangeArgs(1, 2),
 		Long: "Store a value.\n\n" + valueHelp,
 	}
-	cmd.Flags().StringVar(&ttl, "ttl", "", "expire the key after this time, such as 30s or 7d (default never)")
-	config.DeclareLimit(cmd.Flags(), "ttl")
+	ttlFlag(cmd, &o.TTL, "expire the key after this time, such as 30s or 7d (default never)")
 	cmd.Flags().Var((*nonEmpty)(&lease), "lease", "delete the key when the lease with this id ends")
 	cmd.Flags().StringVar(&o.ContentType, "content-type", "", "media type to store with the value")
 	cmd.Flags().BoolVar(&o.IfAbsent, "if-absent", false, "only if the key does not exist")
 	conditionFlags(cmd, &o)
 	prepare(cmd, func([]string) (err error) {
-		if cmd.Flags().Changed("ttl") { // FinishFlags has cleared it for never, off and their like
-			o.TTL, err = positiveDuration("--ttl", ttl)
-		}
-		if err == nil && lease != "" {
+		if lease != "" {
 			o.Lease, err = kv.ParseLeaseID(lease)
 		}
 		return err
@@ -46,6 +43,18 @@ func (a *app) putCommand() *cobra.Command {
 			return conn.printWrite("created", r)
 		}
 		return conn.printWrite("replaced", r)
+	})
+}
+
+// ttlFlag adds an optional --ttl, which sets ttl.
+func ttlFlag(cmd *cobra.Command, ttl *time.Duration, usage string) {
+	text := cmd.Flags().String("ttl", "", usage)
+	config.DeclareLimit(cmd.Flags(), "ttl")
+	prepare(cmd, func([]string) (err error) {
+		if cmd.Flags().Changed("ttl") { // FinishFlags has cleared it for never, off and their like
+			*ttl, err = positiveDuration("--ttl", *text)
+		}
+		return err
 	})
 }
 
@@ -149,12 +158,30 @@ func (a *app) appendCommand() *cobra.Command {
 	})
 }
 
+// counterFlags adds the flags that set the returned options of an increment.
+func counterFlags(cmd *cobra.Command) *kv.Counter {
+	var c kv.Counter
+	bound := func(to **int64) func(string) error {
+		return func(text string) error {
+			n, err := input.Int(text)
+			*to = &n
+			return err
+		}
+	}
+	cmd.Flags().Func("min", "change nothing and exit with 4 if the sum is less than this `int`", bound(&c.Min))
+	cmd.Flags().Func("max", "change nothing and exit with 4 if the sum is more than this `int`", bound(&c.Max))
+	ttlFlag(cmd, &c.TTL, "if the key is new, expire it after this time, such as 30s or 7d (default never)")
+	return &c
+}
+
 func (a *app) incrCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "incr KEY [N]",
-		Short: "Add N (default 1, may be negative) to an integer, and print the result",
-		Args:  cobra.RangeArgs(1, 2),
+		Use:     "incr KEY [N]",
+		Short:   "Add N (default 1, may be negative) to an integer, and print the result",
+		Example: "  sett incr stock/tea -3 --min 0\n  sett incr rate/ann --max 100 --ttl 1m",
+		Args:    cobra.RangeArgs(1, 2),
 	}
+	counter := counterFlags(cmd)
 	var key string
 	onceFlag(cmd, &key)
 	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
@@ -167,7 +194,7 @@ func (a *app) incrCommand() *cobra.Command {
 		}
 		// WriteResult.Created is valid only with Previous.
 		o := client.WriteOptions{Previous: conn.output == outputJSON, IdempotencyKey: key}
-		r, err := cl.Incr(ctx, args[0], by, o)
+		r, err := cl.IncrCounter(ctx, args[0], by, *counter, o)
 		if err != nil {
 			return err
 		}

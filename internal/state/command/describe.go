@@ -79,6 +79,8 @@ func writeOp(b *strings.Builder, o *kv.Op) {
 		fmt.Fprintf(b, " %v %q", o.Kind, o.Key)
 	}
 	switch {
+	case o.Counter != nil:
+		writeCounter(b, o.Counter)
 	case o.Query != nil:
 		fmt.Fprintf(b, " query %+v", *o.Query)
 	case o.Lease != 0:

@@ -31,8 +31,13 @@ var (
 		kv.OpPut: 1, kv.OpDelete: 1, kv.OpIncr: 1, kv.OpAppend: 1, kv.OpTouch: 1, kv.OpGet: 1, kv.OpRange: 1, kv.OpDeleteRange: 1, kv.OpTxn: 2,
 	}
 	opFlagLevels     = [256]uint8{opPrevious: 1, opReverse: 1, opKeysOnly: 1, opExpiresAt: 1, opLease: 2, opKeepValue: 2, opKeepLease: 2, opQuery: 2}
-	condTargetLevels = [256]uint8{kv.CondModRevision: 1, kv.CondCreateRevision: 1, kv.CondVersion: 1, kv.CondExists: 1, kv.CondValue: 1, kv.CondLease: 2}
-	condOpLevels     = [256]uint8{kv.CmpEqual: 1, kv.CmpNotEqual: 1, kv.CmpLess: 1, kv.CmpGreater: 1, kv.CmpLessEqual: 1, kv.CmpGreaterEqual: 1}
+	condTargetLevels = [256]uint8{
+		kv.CondModRevision: 1, kv.CondCreateRevision: 1, kv.CondVersion: 1, kv.CondExists: 1, kv.CondValue: 1,
+		kv.CondLease: 2, kv.CondInteger: 4,
+	}
+	condOpLevels = [256]uint8{
+		kv.CmpEqual: 1, kv.CmpNotEqual: 1, kv.CmpLess: 1, kv.CmpGreater: 1, kv.CmpLessEqual: 1, kv.CmpGreaterEqual: 1,
+	}
 )
 
 // Level returns the feature level that a valid command needs, with all conditions, operations and flags of a
@@ -71,6 +76,9 @@ func txnLevel(body []byte) uint64 {
 			continue
 		}
 		level = max(level, opLevels[op.Kind])
+		if op.Counter != nil {
+			level = max(level, FourthLevel)
+		}
 		for flags := flagsOf(op); flags != 0; flags &= flags - 1 {
 			level = max(level, opFlagLevels[flags&-flags]) // the lowest bit
 		}

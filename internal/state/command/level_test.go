@@ -74,7 +74,10 @@ func TestEverythingInACommandHasALevel(t *testing.T) {
 		check(fmt.Sprint("operation ", i), kv.OpKind(i).String() != "invalid", uint64(opLevels[i]))
 		check(fmt.Sprint("flag ", i), bits.OnesCount(uint(i)) == 1 && i&opFlags != 0, uint64(opFlagLevels[i]))
 	}
-	for typ, fields := range map[reflect.Type]int{reflect.TypeFor[kv.Txn](): 5, reflect.TypeFor[kv.Cond](): 6, reflect.TypeFor[kv.Op](): 17, reflect.TypeFor[kv.Query](): 8} {
+	for typ, fields := range map[reflect.Type]int{
+		reflect.TypeFor[kv.Txn](): 5, reflect.TypeFor[kv.Cond](): 6, reflect.TypeFor[kv.Op](): 18,
+		reflect.TypeFor[kv.Query](): 8, reflect.TypeFor[kv.Counter](): 3,
+	} {
 		if typ.NumField() != fields {
 			t.Errorf("%v has %d fields; encode a new one behind a flag that has a level, then count it here", typ, typ.NumField())
 		}

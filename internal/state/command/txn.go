@@ -110,6 +110,9 @@ func EncodeTxnBody(e *codec.Encoder, t *kv.Txn) {
 }
 
 func encodeOp(e *codec.Encoder, op *kv.Op) {
+	if op.Counter != nil {
+		encodeCounter(e, op.Counter)
+	}
 	e.Byte(byte(op.Kind))
 	e.Byte(flagsOf(op))
 	if op.Kind == kv.OpTxn {
@@ -180,6 +183,10 @@ func decodeQuery(d *codec.Decoder) *kv.Query {
 
 func decodeOp(d *codec.Decoder, depth int) kv.Op {
 	op := kv.Op{Kind: kv.OpKind(d.Byte())}
+	if op.Kind == counterMark {
+		op.Counter = decodeCounter(d)
+		op.Kind = kv.OpKind(d.Byte())
+	}
 	flags := d.Flags(opFlags)
 	op.Previous, op.Reverse, op.KeysOnly = flags&opPrevious != 0, flags&opReverse != 0, flags&opKeysOnly != 0
 	op.KeepValue, op.KeepLease = flags&opKeepValue != 0, flags&opKeepLease != 0
@@ -228,6 +235,9 @@ func PartBytes(c *kv.Cond, op *kv.Op) int {
 	if op.Query != nil {
 		return 3*OperationBytes + len(op.Range.Start) + len(op.Range.End)
 	}
+	if op.Counter != nil {
+		return 2*OperationBytes + len(op.Key) + len(op.Value) + len(op.ContentType)
+	}
 	return OperationBytes + len(op.Key) + len(op.Value) + len(op.ContentType) + len(op.Range.Start) + len(op.Range.End)
 }
 
@@ -256,7 +266,7 @@ func ValidateTxn(t kv.Txn) (err error) {
 		if c != nil {
 			err = validateCond(c)
 		} else {
-			err = cmp.Or(validateOp(op), validateOptions(op))
+			err = cmp.Or(validateOp(op), validateOptions(op), validateCounter(op))
 		}
 		if err != nil {
 			break
@@ -287,6 +297,9 @@ func validateCond(c *kv.Cond) error {
 	return nil
 }
 
+// validTTL reports whether a command can hold d, in whole milliseconds.
+func validTTL(d time.Duration) bool { return d >= 0 && d <= MaxTTL && d%time.Millisecond == 0 }
+
 func validateOp(op *kv.Op) error {
 	// The end of a range that contains only the longest key is one byte longer than that key.
 	longest := max(len(op.Key), len(op.Range.Start)-1, len(op.Range.End)-1)
@@ -297,7 +310,7 @@ func validateOp(op *kv.Op) error {
 		return badTxn("an operation has an empty key")
 	case longest > kv.MaxKeyBytesBound:
 		return kv.NotApplied(kv.CodeTooLarge, "a key of %d bytes is longer than %d", longest, kv.MaxKeyBytesBound)
-	case op.TTL < 0 || op.TTL > MaxTTL || op.TTL%time.Millisecond != 0: // a command holds whole milliseconds
+	case !validTTL(op.TTL):
 		return badTxn("a ttl is out of range")
 	case !op.ExpiresAt.IsZero() && (op.Kind != kv.OpPut || op.TTL != 0):
 		return badTxn("an expiry time is allowed only for a put without a ttl")

@@ -315,6 +315,7 @@ func (e *estimator) write(op *kv.Op, old shape) {
 	switch op.Kind {
 	case kv.OpIncr:
 		value = numberBytes
+		next.expires = next.expires || op.Counter != nil && op.Counter.TTL != 0
 	case kv.OpAppend:
 		value += old.tail
 		e.MemoryBytes += int64(value)

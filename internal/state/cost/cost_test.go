@@ -51,6 +51,9 @@ func (d costDice) ops() (ops []kv.Op) {
 			}
 		case kv.OpIncr:
 			op.Key = "number" + d.key()
+			if d.IntN(2) == 0 {
+				op.Counter = &kv.Counter{Min: new(int64(-1 << 63)), Max: new(int64(1 << 62)), TTL: time.Hour}
+			}
 		case kv.OpTouch:
 			op.Key, op.TTL = d.key(), time.Duration(1+d.IntN(1000))*time.Hour
 		case kv.OpPut:

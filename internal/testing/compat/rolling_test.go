@@ -170,6 +170,7 @@ func upgradeFrom(t *testing.T, from release) {
 			c.refusesUsersAndMembers(upgraded, n3, from)
 		} else {
 			c.useLevel3(upgraded)
+			c.refusesIntegers(upgraded, n3, from)
 			c.awaitSaved(leader, target...)
 		}
 		if from.level < 2 {
@@ -208,6 +209,7 @@ func upgradeFrom(t *testing.T, from release) {
 		c.awaitLevel(m, thisLevel)
 		c.useLevel2(m)
 		c.useLevel3(m)
+		c.useIntegers(m)
 	}
 	hasUsersAndMembers := c.useUsersAndMembers(n1)
 	for _, list := range []string{"policy list", "token list"} {

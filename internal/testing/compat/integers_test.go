@@ -1,0 +1,36 @@
+package compat
+
+import (
+	"net/http"
+
+	"github.com/settkv/sett/internal/testing/blackbox"
+)
+
+// integerRequests are POST requests with the bounds and comparisons of feature level 4.
+var integerRequests = []struct{ path, body string }{
+	{"/v1/kv/bounded?op=incr&max=1000&", ""},
+	{"/v1/kv/bounded?op=incr&ttl=1h&", ""},
+	{"/v1/txn?", `{"then":[{"incr":{"key":"bounded","min":0}}]}`},
+	{"/v1/txn?", `{"if":[{"key":"bounded","value":{"ge":0}}],"then":[{"delete":{"key":"bounded"}}]}`},
+}
+
+// refusesIntegers checks that neither the upgraded node m nor the old one applies a write without its bounds.
+func (c *cluster) refusesIntegers(m, old *member, from release) {
+	c.t.Helper()
+	for _, q := range integerRequests {
+		c.awaitRefusal(4, old, from, func() blackbox.Response { return c.post(m, q.path+"timeout=300ms", q.body) })
+		if r := c.post(old, q.path+"timeout=60s", q.body); r.Status != http.StatusBadRequest {
+			c.t.Errorf("%v at the old node: %v", q, r)
+		}
+	}
+}
+
+// useIntegers sends integerRequests to a node. They must succeed.
+func (c *cluster) useIntegers(m *member) {
+	c.t.Helper()
+	for _, q := range integerRequests {
+		if r := c.post(m, q.path+"timeout=60s", q.body); !r.OK() {
+			c.t.Errorf("%v at %s: %v", q, m.ID, r)
+		}
+	}
+}

@@ -166,6 +166,7 @@ func (c *conn) readSnapshot(b []byte) (int, error) {
 // that moves leaves no idle connections behind.
 type streamLayer struct {
 	*peer.Streams
+	trans     *transport
 	ioTimeout time.Duration // bounds one message
 	// maxQuiet is how long the sender of a snapshot may be silent on all its connections.
 	maxQuiet time.Duration
@@ -199,7 +200,8 @@ func (s *streamLayer) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &conn{Conn: c, link: s.link(peer.Dialer(c)), ioTimeout: s.ioTimeout, maxQuiet: s.maxQuiet, ended: s.ended}, nil
+	in := &conn{Conn: c, link: s.link(peer.Dialer(c)), ioTimeout: s.ioTimeout, maxQuiet: s.maxQuiet, ended: s.ended}
+	return &pipeEnd{conn: in, trans: s.trans, begun: s.trans.c.cfg.withoutFrames}, nil
 }
 
 // locate stores the current address of server id, and returns the address that raft must pass to Dial.

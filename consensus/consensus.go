@@ -99,7 +99,8 @@ type Config struct {
 	// Registerer receives the metrics. If it is nil, they are not exported.
 	Registerer prometheus.Registerer
 
-	writeFirst bool // for benchmarks: the leader sends an entry only after it has written it
+	writeFirst    bool // for benchmarks: the leader sends an entry only after it has written it
+	withoutFrames bool // for tests: the server neither offers nor accepts frames, as 0.1.0
 }
 
 // maxAppendEntries bounds the number of entries in one write to the log, in one AppendEntries message and
@@ -157,6 +158,7 @@ type Consensus struct {
 	kick      chan struct{} // holds a token while raft should send heartbeats at once
 	keep      logKeeper
 	lastBatch atomic.Pointer[time.Time] // when the last entry of commands was done
+	quiet     atomic.Bool               // the newest entry of commands came after a quietGap
 	heard     atomic.Pointer[time.Time] // when the last message of a leader came, or when this server started
 	dead      atomic.Pointer[tenure]    // the leader that runFailover can't reach and is replacing; nil if there is none
 	stood     atomic.Uint64             // the last term whose leader this server tried to replace
@@ -229,6 +231,9 @@ func Open(cfg Config) (*Consensus, error) {
 	rc.Logger = bridge
 	// rc.RestoreCommittedLogs stays off: it deadlocks and loses the configuration.
 
+	if f, ok := cfg.FSM.(raft.BatchingFSM); ok {
+		cfg.FSM = announcingFSM{f, c}
+	}
 	var err error
 	c.raft, err = raft.NewRaft(rc, cfg.FSM, raftLogs{c.logs, c.trans}, &votes{StableStore: cfg.Stable, c: c}, &keepingSnapshots{cfg.Snapshots, c}, c.trans)
 	if err != nil {

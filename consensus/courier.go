@@ -8,19 +8,20 @@ import (
 )
 
 const (
-	// commitDelay is how long the leader waits before it sends a new commit index in a heartbeat. If more entries follow
+	// commitDelay is how long the leader waits before it sends a new commit index by itself. If more entries follow
 	// within that time, they carry the index and save the message.
 	commitDelay = time.Millisecond
 	// quietGap is the pause before an entry from which the leader expects no other to follow, and doesn't wait.
 	quietGap = commitDelay / 2
 )
 
-// courier sends extra heartbeats to one server, to confirm a read or to announce a commit index. raft itself can send
+// courier sends one server extra heartbeats, to confirm a read, and notices of the commit index. raft itself can send
 // heartbeats only to all servers at once, or at a fixed interval, which would also load an idle cluster.
 //
-// A courier sends each heartbeat once. If it is lost, raft's next one has the same effect.
+// A courier sends each message once. If it is lost, raft's next heartbeat has the same effect.
 type courier struct {
 	now   chan struct{} // holds a token while a heartbeat is due
+	tell  chan struct{} // holds a token while the server should learn the commit index
 	later *time.Timer   // fires commitDelay after the server has acknowledged its newest entries
 
 	told    atomic.Uint64 // the highest commit index in a message to the server
@@ -35,7 +36,7 @@ func (t *transport) courier(id raft.ServerID) *courier {
 	defer t.mu.Unlock()
 	k := t.couriers[id]
 	if k == nil {
-		k = &courier{now: make(chan struct{}, 1), later: time.NewTimer(commitDelay)}
+		k = &courier{now: make(chan struct{}, 1), tell: make(chan struct{}, 1), later: time.NewTimer(commitDelay)}
 		t.couriers[id] = k
 		t.c.goRun(func() { t.runCourier(id, k) })
 	}
@@ -46,17 +47,29 @@ func (t *transport) runCourier(id raft.ServerID, k *courier) {
 	for {
 		select {
 		case <-k.now:
+			t.sendHeartbeat(id)
+		case <-k.tell:
+			t.sendCommit(id, k)
 		case <-k.later.C:
-			if !t.commitIsDue(id, k) {
-				continue
-			}
+			t.sendCommit(id, k)
 		case <-t.c.ctx.Done():
 			return
 		}
-		if s, ok := t.c.server(id); ok {
-			args := &raft.AppendEntriesRequest{RPCHeader: t.header(), Term: t.c.raft.CurrentTerm()}
-			_ = t.AppendEntries(id, s.Address, args, new(raft.AppendEntriesResponse)) // raft's own heartbeats report errors
-		}
+	}
+}
+
+func (t *transport) sendHeartbeat(id raft.ServerID) {
+	if s, ok := t.c.server(id); ok {
+		args := &raft.AppendEntriesRequest{RPCHeader: t.header(), Term: t.c.raft.CurrentTerm()}
+		_ = t.AppendEntries(id, s.Address, args, new(raft.AppendEntriesResponse)) // raft's own heartbeats report errors
+	}
+}
+
+// sendCommit tells server id a commit index that is new to it: in a notice, or else in a heartbeat.
+func (t *transport) sendCommit(id raft.ServerID, k *courier) {
+	t.notify(k)
+	if t.commitIsDue(id, k) {
+		t.sendHeartbeat(id)
 	}
 }
 
@@ -77,7 +90,7 @@ func (t *transport) commitIsDue(id raft.ServerID, k *courier) bool {
 // delivered notes that the server has acknowledged entries.
 func (k *courier) delivered() {
 	if k.awaited.Load() > k.told.Load() {
-		signal(k.now)
+		signal(k.tell)
 	}
 	k.later.Reset(commitDelay)
 }
@@ -90,9 +103,8 @@ func (c *Consensus) Announce(id string, index uint64) {
 			continue
 		}
 		if k := c.trans.courier(s.ID); index > k.told.Load() {
-			if raise(&k.awaited, index); c.trans.commitIsDue(s.ID, k) { // otherwise delivered does it
-				signal(k.now)
-			}
+			raise(&k.awaited, index) // if the entries are not on their way yet, delivered tells the server
+			signal(k.tell)
 		}
 	}
 }

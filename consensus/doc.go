@@ -19,7 +19,7 @@
 //   - Heartbeats in the main loop: only raft's main loop changes the term, the role or the log.
 //     While it is busy, the inbox confirms the current leader without it (inbox.go).
 //   - One message at a time: one AppendEntries is in flight to each follower (transport.go).
-//   - Commit what matches: a message's commit index never exceeds its last entry (transport.go).
+//   - Commit what matches: a message's commit index never exceeds its last entry (transport.go, notice.go).
 //   - Candidate before term: a crash within a vote gives no server a vote (votes.go).
 //   - Quorum of the voters asked: a candidate whose voters may have changed gives up (votes.go).
 //   - Ask before voting: a starting server elects nobody who lacks what another voter knows to be committed (survey.go).

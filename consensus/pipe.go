@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"golang.org/x/sync/semaphore"
 )
 
 const (
@@ -214,7 +215,7 @@ func (p *pipe) wireLocked(term uint64) *wire {
 		p.closeLocked()
 	}
 	if p.wire == nil || p.wire.broken.Load() != nil {
-		p.wire = &wire{term: term}
+		p.wire = &wire{term: term, writing: semaphore.NewWeighted(1)}
 	}
 	if p.idle == nil {
 		p.idle = time.AfterFunc(idleWire, func() {

@@ -326,10 +326,10 @@ func (c *Consensus) runProposer() {
 				break
 			}
 			began := time.Now()
+			last := c.lastBatch.Load()
+			c.quiet.Store(last == nil || began.Sub(*last) >= quietGap)
 			c.proposeBatch(batch)
-			if last := c.lastBatch.Swap(new(time.Now())); last == nil || began.Sub(*last) >= quietGap {
-				c.Announce("", c.raft.CommitIndex())
-			}
+			c.lastBatch.Store(new(time.Now()))
 			if len(batch) >= lightLoad && distance < farQuorum {
 				c.queue.gather(len(batch), time.Since(began))
 			}

@@ -38,22 +38,25 @@ type transport struct {
 }
 
 func newTransport(c *Consensus, log hclog.Logger) *transport {
-	return &transport{
-		NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-			Logger:  log,
-			Stream:  c.stream,
-			MaxPool: maxPool,
-			// Invariant (one message at a time): raft waits for one AppendEntries to each follower. With two, a temporary
-			// error of a follower can end its replication for good (hashicorp/raft #612). 1 disables raft's pipelining; see pipe.
-			MaxRPCsInFlight: 1,
-			Timeout:         c.cfg.RPCTimeout,
-		}),
+	t := &transport{
 		c:        c,
 		ready:    make(chan struct{}),
 		inbox:    inbox{toRaft: make(chan raft.RPC), gate: semaphore.NewWeighted(wholeGate)},
 		log:      log,
 		couriers: make(map[raft.ServerID]*courier),
 	}
+	c.stream.trans = t
+	t.NetworkTransport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+		Logger:  log,
+		Stream:  c.stream,
+		MaxPool: maxPool,
+		// Invariant (one message at a time): raft waits for one AppendEntries to each follower. With two, a temporary
+		// error of a follower can end its replication for good (hashicorp/raft #612). 1 disables raft's pipelining;
+		// see pipe.
+		MaxRPCsInFlight: 1,
+		Timeout:         c.cfg.RPCTimeout,
+	})
+	return t
 }
 
 // SetHeartbeatHandler does nothing.

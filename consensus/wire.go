@@ -4,19 +4,21 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"io"
 	"net"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/raft"
+	"golang.org/x/sync/semaphore"
 )
 
 // sendBufferBytes is the size up to which the parts of a message share a write.
 const sendBufferBytes = 256 << 10
 
-// wire is the connection of a pipe. It speaks the protocol of raft.NetworkTransport, whose receiver handles the messages of a
-// connection in order. Each message has a goroutine, and those take turns.
+// wire is the connection of a pipe. It carries frames, or the protocol of raft.NetworkTransport to a follower that
+// refuses them. The follower handles the messages in order. Each message has a goroutine, and those take turns.
 type wire struct {
 	term       uint64                // of all its messages
 	newest     *message              // guarded by pipe.mu
@@ -25,9 +27,14 @@ type wire struct {
 
 	closer atomic.Pointer[context.CancelFunc] // closes conn
 	conn   net.Conn
+	framed atomic.Bool // set once conn is open, if the follower has accepted frames
+	in     *bufio.Reader
 	out    *bufio.Writer
 	enc    *codec.Encoder
 	dec    *codec.Decoder
+
+	writing *semaphore.Weighted // held while a message or a notice is written; it guards last
+	last    entryID             // of the newest message that was written
 }
 
 func (w *wire) dial(c *Consensus, to raft.ServerAddress) {
@@ -44,7 +51,43 @@ func (w *wire) dial(c *Consensus, to raft.ServerAddress) {
 	w.conn, w.out = conn, bufio.NewWriterSize(conn, sendBufferBytes)
 	format := new(codec.MsgpackHandle)
 	format.TimeNotBuiltin = true
-	w.enc, w.dec = codec.NewEncoder(w.out, format), codec.NewDecoder(bufio.NewReader(conn), new(codec.MsgpackHandle))
+	w.in = bufio.NewReader(conn)
+	w.enc, w.dec = codec.NewEncoder(w.out, format), codec.NewDecoder(w.in, new(codec.MsgpackHandle))
+	if !c.cfg.withoutFrames {
+		_ = w.try(func() error { return w.offerFrames(c.cfg.RPCTimeout) }) // the first message reports the error
+	}
+}
+
+func (w *wire) offerFrames(timeout time.Duration) error {
+	_ = w.conn.SetDeadline(time.Now().Add(timeout))
+	if _, err := io.WriteString(w.conn, framesOffer); err != nil {
+		return err
+	}
+	refusal, err := w.read(new(raft.AppendEntriesResponse))
+	w.framed.Store(err == nil && refusal == "")
+	return err
+}
+
+// write sends a message. The caller holds w.writing.
+func (w *wire) write(kind byte, args *raft.AppendEntriesRequest, deadline time.Time) error {
+	_ = w.conn.SetWriteDeadline(deadline)
+	w.last = lastOf(args)
+	if !w.framed.Load() {
+		return errors.Join(w.out.WriteByte(rpcAppendEntries), w.enc.Encode(args), w.out.Flush())
+	}
+	_, err := w.conn.Write(encodeAppend(w.out.AvailableBuffer(), kind, args))
+	return err
+}
+
+// read receives a response. refusal is the follower's error, or "".
+func (w *wire) read(resp *raft.AppendEntriesResponse) (refusal string, err error) {
+	if w.framed.Load() {
+		return readResponse(w.in, resp)
+	}
+	if err := w.dec.Decode(&refusal); err != nil {
+		return "", err
+	}
+	return refusal, w.dec.Decode(resp)
 }
 
 // fail breaks the wire, and returns its first error.
@@ -76,10 +119,9 @@ func (w *wire) carry(before, m *message, args *raft.AppendEntriesRequest, timeou
 	m.began = time.Now()
 	defer w.unanswered.Add(-m.bytes)
 	unanswered := w.unanswered.Add(m.bytes)
-	err := w.try(func() error {
-		_ = w.conn.SetWriteDeadline(deadlineOf(m.began, timeout, unanswered))
-		return errors.Join(w.out.WriteByte(rpcAppendEntries), w.enc.Encode(args), w.out.Flush())
-	})
+	_ = w.writing.Acquire(context.Background(), 1) // a notice has a deadline
+	err := w.try(func() error { return w.write(frameAppend, args, deadlineOf(m.began, timeout, unanswered)) })
+	w.writing.Release(1)
 	close(m.written)
 	if err != nil {
 		return err
@@ -92,10 +134,8 @@ func (w *wire) carry(before, m *message, args *raft.AppendEntriesRequest, timeou
 	var refusal string
 	err = w.try(func() error {
 		_ = w.conn.SetReadDeadline(deadlineOf(m.turn, timeout, m.bytes))
-		if err := w.dec.Decode(&refusal); err != nil {
-			return err
-		}
-		return w.dec.Decode(&m.resp)
+		refusal, err = w.read(&m.resp)
+		return err
 	})
 	if m.ended = time.Now(); err == nil && refusal != "" {
 		return errors.New(refusal)

@@ -164,7 +164,7 @@ var ours = map[string][]string{
 	"cluster": {
 		"kv", "peer", "internal/base/etcdadvice", "internal/base/files", "internal/base/seldom", "internal/base/sleep",
 	},
-	"consensus": {"kv", "peer", "internal/base/seldom", "internal/base/sleep"},
+	"consensus": {"kv", "peer", "internal/base/seldom", "internal/base/sleep", "internal/state/codec"},
 
 	"fsm": {
 		"internal/base/expect",

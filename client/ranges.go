@@ -28,6 +28,9 @@ type ListOptions struct {
 	// Delimiter, if not empty, groups keys as object stores do. If a key contains it after the
 	// prefix of the range, the page has only the common prefix that ends with the delimiter.
 	Delimiter string
+	// Match, from kv.Match, lists only the keys that it selects. The work for a page is bounded, so a
+	// page may then be empty and still have More.
+	Match *kv.Patterns
 }
 
 // Page is a part of a listing. All pages of a listing have the same revision.
@@ -45,6 +48,7 @@ type Page struct {
 func (c *Client) List(ctx context.Context, r kv.Range, o ListOptions) (Page, error) {
 	req := rangeRead(r, o.ReadOptions)
 	setParam(req.query, "limit", o.Limit, strconv.Itoa)
+	setMatch(req.query, o.Match)
 	setText(req.query, "after", o.After)
 	setText(req.query, "delimiter", o.Delimiter)
 	setFlag(req.query, "reverse", o.Reverse)
@@ -65,7 +69,15 @@ func (c *Client) List(ctx context.Context, r kv.Range, o ListOptions) (Page, err
 
 // Count returns the number of keys in r and the revision at which it counted them.
 func (c *Client) Count(ctx context.Context, r kv.Range, o kv.ReadOptions) (uint64, kv.Revision, error) {
+	return c.CountMatching(ctx, r, nil, o)
+}
+
+// CountMatching is Count for the keys that match selects.
+func (c *Client) CountMatching(
+	ctx context.Context, r kv.Range, match *kv.Patterns, o kv.ReadOptions,
+) (uint64, kv.Revision, error) {
 	req := rangeRead(r, o)
+	setMatch(req.query, match)
 	req.query.Set("count_only", "1")
 	var res wire.Page
 	err := c.call(ctx, req, &res)
@@ -80,6 +92,9 @@ type DeleteRangeOptions struct {
 	Paged bool
 	// IdempotencyKey is as in WriteOptions.
 	IdempotencyKey string
+	// Match, from kv.Match, deletes only the keys that it selects, and needs the permission to read the
+	// range. A key that is created during the call may stay. More than 10 000 keys need Paged.
+	Match *kv.Patterns
 }
 
 // DeleteRangeResult is the result of DeleteRange.
@@ -96,6 +111,7 @@ type DeleteRangeResult struct {
 func (c *Client) DeleteRange(ctx context.Context, r kv.Range, o DeleteRangeOptions) (DeleteRangeResult, error) {
 	req := change(http.MethodDelete, rangePath, nil)
 	setRange(req.query, r)
+	setMatch(req.query, o.Match)
 	if r == (kv.Range{}) {
 		req.query.Set("all", "true")
 	}
@@ -131,6 +147,12 @@ func setRange(q url.Values, r kv.Range) {
 	}
 	setText(q, "start", r.Start)
 	setText(q, "end", r.End)
+}
+
+func setMatch(q url.Values, match *kv.Patterns) {
+	if match != nil {
+		q["match"] = match.Texts()
+	}
 }
 
 // KeyRange returns the range that contains only key.

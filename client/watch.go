@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
+	"net/url"
+	"slices"
 	"time"
 
 	"github.com/cenkalti/backoff/v5"
@@ -17,6 +20,9 @@ import (
 // is three times the longest interval between two progress lines of a node.
 const watchIdle = 30 * time.Second
 
+// fromKeys is the position of a watch with Initial that needs the current keys.
+const fromKeys = 1
+
 // WatchOptions are the options of Watch.
 type WatchOptions struct {
 	// From is the first revision to return. 0 means the revision after the cluster's newest one
@@ -29,6 +35,12 @@ type WatchOptions struct {
 	Progress bool
 	// Attributed requests the time of each change, and its author if the token has the permission audit.
 	Attributed bool
+	// Initial makes the watch begin with the current keys, unless it can continue at a From above 1.
+	// It returns the keys again wherever another watch would end with kv.ErrCompacted. See
+	// kv.WatchBatch.Initial. It needs the permission to read.
+	Initial bool
+	// Match, from kv.Match, restricts the watch to the keys that it selects.
+	Match *kv.Patterns
 }
 
 // Watcher returns the changes of a range: each change once, in order, and all events of a
@@ -37,7 +49,7 @@ type WatchOptions struct {
 // may use it, and the caller must close it.
 type Watcher struct {
 	c    *Client
-	rng  kv.Range
+	keys url.Values // the parameters that name the key, the range or the prefixes
 	opts WatchOptions
 
 	// next is the first revision that Next has not returned.
@@ -47,6 +59,8 @@ type Watcher struct {
 	cluster string
 	// pending are the events of a revision whose last event has not arrived.
 	pending []*kv.Event
+	// listing is true while the stream sends the current keys.
+	listing bool
 	// fresh is true until the first line arrives. Only then may a watch go on after a restore, if it
 	// began at the restore's revision.
 	fresh bool
@@ -60,7 +74,28 @@ type Watcher struct {
 // Watch starts a watch of r. ctx and Config.Timeout bound only the start. It returns
 // kv.ErrCompacted if the history from o.From on is no longer kept.
 func (c *Client) Watch(ctx context.Context, r kv.Range, o WatchOptions) (*Watcher, error) {
-	w := &Watcher{c: c, rng: r, opts: o, next: o.From, fresh: true, pause: backoff.NewExponentialBackOff()}
+	keys := url.Values{}
+	if key := r.Start; key != "" && r == KeyRange(key) {
+		keys.Set("key", key)
+	} else {
+		setRange(keys, r)
+	}
+	return c.watch(ctx, keys, o)
+}
+
+// WatchPrefixes is Watch for the keys that have one of 1 to 100 prefixes.
+func (c *Client) WatchPrefixes(ctx context.Context, prefixes []string, o WatchOptions) (*Watcher, error) {
+	if len(prefixes) == 0 {
+		return nil, kv.Errorf(kv.CodeInvalidArgument, "the list of prefixes is empty; use Watch for all keys")
+	}
+	return c.watch(ctx, url.Values{"prefix": slices.Clone(prefixes)}, o)
+}
+
+func (c *Client) watch(ctx context.Context, keys url.Values, o WatchOptions) (*Watcher, error) {
+	if o.Initial {
+		o.From = max(o.From, fromKeys)
+	}
+	w := &Watcher{c: c, keys: keys, opts: o, next: o.From, fresh: true, pause: backoff.NewExponentialBackOff()}
 	w.pause.InitialInterval, w.pause.MaxInterval = firstPause, longestPause
 	if err := w.start(ctx); err != nil {
 		return nil, err
@@ -68,7 +103,8 @@ func (c *Client) Watch(ctx context.Context, r kv.Range, o WatchOptions) (*Watche
 	return w, nil
 }
 
-// Revision returns the revision up to which Next has returned all changes.
+// Revision returns the revision up to which Next has returned all changes. It is 0 while the keys of
+// WatchOptions.Initial are incomplete.
 func (w *Watcher) Revision() kv.Revision { return w.next - 1 }
 
 // Next waits for the next revision with changes and returns its events. With
@@ -94,7 +130,7 @@ func (w *Watcher) Next(ctx context.Context) (kv.WatchBatch, error) {
 		}
 		switch line, err := w.stream.next(ctx, watchIdle); {
 		case err == nil:
-			if b := w.take(line); len(b.Events) > 0 || b.Restored || w.opts.Progress && b.Revision != 0 {
+			if b := w.take(line); len(b.Events) > 0 || b.Restored || b.Initial || w.opts.Progress && b.Revision != 0 {
 				return b, nil
 			}
 		case errors.Is(err, kv.ErrTooLarge):
@@ -113,6 +149,8 @@ func (w *Watcher) take(line []byte) kv.WatchBatch {
 	switch l, err := wire.ParseWatchLine(line); {
 	case err != nil:
 		w.err = errNotAKey(w.stream, err)
+	case l.Reset || w.listing && l.Err == nil:
+		return w.key(l)
 	case l.Event != nil:
 		return w.event(l)
 	case l.Err != nil && final(l.Err):
@@ -138,6 +176,24 @@ func (w *Watcher) take(line []byte) kv.WatchBatch {
 		}
 	}
 	return kv.WatchBatch{}
+}
+
+// key handles the lines from a reset to the end of the current keys. Each key is a batch.
+func (w *Watcher) key(l wire.WatchLine) kv.WatchBatch {
+	b := kv.WatchBatch{Revision: l.Revision, Initial: true, Reset: l.Reset, Synced: l.Synced}
+	switch {
+	case l.Reset:
+		w.listing, w.next = true, fromKeys
+		w.pending = nil
+	case l.Synced:
+		w.listing, w.next = false, l.Revision+1
+		w.stuck = 0
+	case l.Event != nil:
+		b.Events = []*kv.Event{l.Event}
+	default:
+		return kv.WatchBatch{}
+	}
+	return b
 }
 
 // event handles an event. It returns the batch of a revision with the revision's last event.
@@ -175,7 +231,7 @@ func (w *Watcher) drop() {
 		w.stream.close()
 		w.stream = nil
 	}
-	w.pending = nil
+	w.pending, w.listing = nil, false
 }
 
 // resume tries once to start a new stream after the last complete revision. It pauses first if
@@ -186,7 +242,11 @@ func (w *Watcher) resume(ctx context.Context) {
 	} else if !sleep.For(ctx, w.pause.NextBackOff()) {
 		return
 	}
-	if err := w.start(ctx); err != nil && ctx.Err() == nil && final(kv.AsError(err)) {
+	switch err := w.start(ctx); {
+	case err == nil || ctx.Err() != nil:
+	case w.opts.Initial && errors.Is(err, kv.ErrCompacted): // the endpoints lead only to another cluster
+		w.cluster, w.next = "", fromKeys
+	case final(kv.AsError(err)):
 		w.err = err
 	}
 }
@@ -204,11 +264,9 @@ func final(e *kv.Error) bool {
 func (w *Watcher) start(ctx context.Context) error {
 	r := read("/v1/watch")
 	r.heartbeat, r.cluster = true, w.cluster
-	if key := w.rng.Start; key != "" && w.rng == KeyRange(key) {
-		r.query.Set("key", key)
-	} else {
-		setRange(r.query, w.rng)
-	}
+	maps.Copy(r.query, w.keys)
+	setMatch(r.query, w.opts.Match)
+	setFlag(r.query, "initial", w.opts.Initial)
 	setParam(r.query, "from", w.next, formatRevision)
 	setFlag(r.query, "previous", w.opts.Previous)
 	setFlag(r.query, "attributed", w.opts.Attributed)

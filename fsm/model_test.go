@@ -226,9 +226,10 @@ type modelRun struct {
 	o        *model
 	before   []kv.Txn
 	// want contains the expected results to all entries of m.log except the first.
-	want [][]Result
-	term uint64
-	big  []*bigTxn // not complete yet
+	want   [][]Result
+	term   uint64
+	big    []*bigTxn // not complete yet
+	copies []*modelCopy
 }
 
 // bigTxn is a transaction that is split over several entries.
@@ -251,6 +252,7 @@ func runModel(t *testing.T, seed uint64) {
 		r.deliver(r.m)
 		r.event(r.m)
 		r.compareTimeline()
+		r.followCopies()
 	}
 	r.m.checkDigest()
 	r.m.checkSpace()

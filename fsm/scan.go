@@ -131,6 +131,10 @@ func (s *Scanner) next() (bool, error) {
 		return false, err
 	}
 	s.begun = true
+	if !s.q.Match.Matches(key) {
+		s.entry = kv.ScanEntry{Item: kv.Item{Key: key}, Skipped: true}
+		return true, nil
+	}
 	if s.q.Delimiter != "" && len(key) > len(s.q.Prefix) {
 		if i := strings.Index(key[len(s.q.Prefix):], s.q.Delimiter); i >= 0 {
 			s.entry = kv.ScanEntry{CommonPrefix: key[:len(s.q.Prefix)+i+len(s.q.Delimiter)]}

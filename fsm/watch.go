@@ -33,8 +33,11 @@ func (f *FSM) Watch(q kv.Watch) (*Watcher, error) {
 		s.Compact = max(s.Compact, p.floor)
 	}
 	if q.From != 0 && q.From < s.Compact {
-		w.Close()
-		return nil, s.Compacted(q.From)
+		if !q.Initial {
+			w.Close()
+			return nil, s.Compacted(q.From)
+		}
+		w.Reset()
 	}
 	if q.From != 0 && f.isErased(q.From) {
 		w.BeginInHistory() // the events in memory still have the erased values
@@ -161,6 +164,9 @@ func (f history) Read(ctx context.Context, from kv.Revision, r *watch.Reading) e
 }
 
 func (f history) readEvents(from kv.Revision, r *watch.Reading) error {
+	if keys, ok := r.Keys(); ok {
+		return f.readKeys(from, keys, r)
+	}
 	im, err := f.imageAt(0)
 	if err != nil {
 		return err
@@ -223,6 +229,42 @@ func (f history) addEvent(im *mvcc.Image, r *watch.Reading, c *mvcc.KeyChange, o
 	}
 	r.Add(e) // the watcher discards the batch after an error
 	return err
+}
+
+// Hold implements watch.History.
+func (f history) Hold(rev kv.Revision) (release func()) {
+	release, _ = f.holds.take(rev, maxHold)
+	return release
+}
+
+// readKeys offers r the keys of a range at rev.
+func (f history) readKeys(rev kv.Revision, keys kv.Range, r *watch.Reading) error {
+	im, err := f.reopen(rev, rev)
+	if err != nil {
+		return err
+	}
+	defer im.Close()
+	im.Replayed = true
+	scan := im.Scan(keys, false)
+	defer scan.Close()
+	for !r.Done() {
+		key, rec, err := scan.Next()
+		if err != nil || rec == nil {
+			return err
+		}
+		if !r.OfferKey(key) || !r.Admit(key, inEvent(rec), budget.Value{}) {
+			continue
+		}
+		it, err := im.Item(key, rec)
+		if err != nil {
+			return err
+		}
+		if !rec.InPieces() {
+			it.Value = slices.Clone(it.Value) // the scan reuses its memory
+		}
+		r.Add(&kv.Event{Type: kv.EventPut, Revision: rev, Item: *it})
+	}
+	return nil
 }
 
 // inEvent returns the memory of the value of r in an event. r may be nil.

@@ -120,5 +120,8 @@ func cursorTag(l *listing, head []byte) [cursorTagBytes]byte {
 	}
 	r := l.scan.Range
 	sum := gate.Digest([]byte("cursor"), []byte(r.Start), []byte(r.End), []byte(l.scan.Prefix), []byte(l.scan.Delimiter), flags[:], head)
+	for _, pattern := range l.scan.Match.Texts() {
+		sum = gate.Digest(sum[:], []byte(pattern))
+	}
 	return [cursorTagBytes]byte(sum[:])
 }

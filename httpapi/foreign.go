@@ -65,7 +65,23 @@ func (s *foreignSession) Begin(_ *backend.Call, t kv.Txn, w *kv.Trace) backend.W
 	return backend.WriteFunc(func(ctx context.Context) (kv.TxnResult, error) { return s.Txn(ctx, t, w) })
 }
 
-// ChangePolicyIf calls ChangeAccess, for the same reason. The check and the change are therefore two steps.
+// Scan rejects patterns, and Watch the options that are as new. A Session that does not know them would ignore them,
+// or pass them on unchecked.
+func (s *foreignSession) Scan(ctx context.Context, q kv.Scan, o kv.ReadOptions, w *kv.Trace) (kv.Scanner, error) {
+	if q.Match != nil {
+		return nil, errUnsupported()
+	}
+	return s.Session.Scan(ctx, q, o, w)
+}
+
+func (s *foreignSession) Watch(ctx context.Context, q kv.Watch) (kv.Watcher, error) {
+	if q.Initial || q.Match != nil || q.Ranges()[0] != q.Range {
+		return nil, errUnsupported()
+	}
+	return s.Session.Watch(ctx, q)
+}
+
+// ChangePolicyIf calls ChangeAccess, as Begin calls Txn. The check and the change are therefore two steps.
 func (s *foreignSession) ChangePolicyIf(
 	ctx context.Context, cond expect.Condition, c kv.AccessChange, once kv.Idempotency, w *kv.Trace,
 ) (replayed bool, err error) {

@@ -202,6 +202,7 @@ paths:
         - {$ref: "#/components/parameters/prefix"}
         - {$ref: "#/components/parameters/start"}
         - {$ref: "#/components/parameters/end"}
+        - {$ref: "#/components/parameters/patterns"}
         - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 10000, default: 1000}}
         - {name: after, in: query, description: "the previous page's next, unchanged; of the listing's parameters only limit may differ", schema: {type: string}}
         - {name: reverse, in: query, schema: {$ref: "#/components/schemas/Switch"}}
@@ -346,6 +347,7 @@ paths:
         - {$ref: "#/components/parameters/prefix"}
         - {$ref: "#/components/parameters/start"}
         - {$ref: "#/components/parameters/end"}
+        - {$ref: "#/components/parameters/patterns"}
         - {name: all, in: query, description: all keys, schema: {$ref: "#/components/schemas/Switch"}}
         - {name: atomic, in: query, description: "0: in pages, each of which is atomic; default 1, and 0 with all", schema: {$ref: "#/components/schemas/Switch"}}
         - {$ref: "#/components/parameters/previous"}
@@ -466,14 +468,21 @@ paths:
         failure (429, 5xx) as 200 with an error event, so that it reconnects.
       parameters:
         - {$ref: "#/components/parameters/key"}
-        - {$ref: "#/components/parameters/prefix"}
+        - {name: prefix, in: query, description: the keys with one of these prefixes, schema: {type: array, maxItems: 100, items: {type: string}}}
         - {$ref: "#/components/parameters/start"}
         - {$ref: "#/components/parameters/end"}
+        - {$ref: "#/components/parameters/patterns"}
+        - name: initial
+          in: query
+          description: |
+            Begins with a line reset, a put for each current key, and a line synced, unless the watch can resume.
+            They come again whenever changes were lost, instead of the error compacted and the line restored.
+          schema: {$ref: "#/components/schemas/Switch"}
         - {name: from, in: query, description: "the first revision wanted; default: the one after Sett-Revision", schema: {type: integer, format: int64, minimum: 1}}
         - {$ref: "#/components/parameters/previous"}
         - {$ref: "#/components/parameters/since-time"}
         - {name: attributed, in: query, description: adds the time and the author to each event, schema: {$ref: "#/components/schemas/Switch"}}
-        - {name: Last-Event-ID, in: header, description: "resumes after this revision; overrides from", schema: {type: string}}
+        - {name: Last-Event-ID, in: header, description: "resumes after this revision, or with initial after REVISION@CLUSTER; overrides from", schema: {type: string}}
         - {name: Accept, in: header, schema: {type: string}}
       responses:
         "200":
@@ -2501,6 +2510,7 @@ components:
         - {$ref: "#/components/schemas/Event"}
         - {type: object, required: [type, revision], additionalProperties: false, properties: {type: {const: progress}, revision: {$ref: "#/components/schemas/Revision"}}}
         - {type: object, required: [type, revision], additionalProperties: false, properties: {type: {const: restored}, revision: {$ref: "#/components/schemas/Revision"}}}
+        - {type: object, required: [type, revision], additionalProperties: false, properties: {type: {enum: [reset, loading, synced]}, revision: {$ref: "#/components/schemas/Revision"}}}
         - type: object
           required: [type, code]
           additionalProperties: false

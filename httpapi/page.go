@@ -19,6 +19,9 @@ const (
 	maxPageBytes = 8 << 20
 	// checkEvery is the number of results after which a long scan checks its context.
 	checkEvery = 512
+	// maxSkippedBytes ends a page that has passed so many keys that don't match. Each counts skipBytes and its length.
+	maxSkippedBytes = 4 << 20
+	skipBytes       = 64
 )
 
 // text is JSON that waits to be sent. It is kept in parts, each admitted before it is allocated, and is never copied to grow.
@@ -79,7 +82,7 @@ type draft struct {
 	body, prefixes, binary text
 	count                  int
 	items                  bool
-	// last is the last result, and next the one after the page, if there is one. Both have only their names.
+	// last is the last entry, and next the one after the page, if there is one. Both have only their names.
 	last kv.ScanEntry
 	next *kv.ScanEntry
 	// lone is the only item of a page if its JSON is bigger than a page. It is not in body.
@@ -137,19 +140,22 @@ func (x *exchange) sendPage(ctx context.Context, l *listing) error {
 // read adds the results of sc until the page is full.
 func (p *draft) read(ctx context.Context, sc kv.Scanner) error {
 	p.body.buf = append(strconv.AppendUint(append(p.body.buf, `{"revision":`...), uint64(p.rev), 10), `,"items":[`...)
-	for p.lone == nil && sc.Next() {
-		if p.count%checkEvery == 0 && ctx.Err() != nil {
+	for seen, skipped := 0, 0; p.lone == nil && sc.Next(); seen++ {
+		if seen%checkEvery == 0 && ctx.Err() != nil {
 			return ctx.Err()
-		}
-		if p.l.countOnly {
-			p.count++
-			continue
 		}
 		e := sc.Entry()
 		switch {
-		case p.count < p.l.limit && p.fits(e):
+		case e.Skipped && (p.l.countOnly || skipped < maxSkippedBytes):
+			skipped += skipBytes + len(e.Item.Key)
+			p.last = nameOf(e)
+			continue
+		case p.l.countOnly:
+			p.count++
+			continue
+		case !e.Skipped && p.count < p.l.limit && p.fits(e):
 			p.add(e)
-		case p.count > 0:
+		case e.Skipped || p.count > 0:
 			p.next = new(nameOf(e))
 			return nil
 		default:

@@ -15,7 +15,7 @@ import (
 )
 
 // params are the decoded query parameters of a request. They are sorted by name. Each occurs at most once, except the prefixes
-// and patterns that select changes.
+// and patterns that select keys.
 type params []param
 
 type param struct{ name, value string }
@@ -47,7 +47,7 @@ func parseParams(p params, raw string, allowed []string) (params, error) {
 		}
 		p = append(p, param{name, value})
 	}
-	slices.SortFunc(p, func(a, b param) int { return strings.Compare(a.name, b.name) })
+	slices.SortStableFunc(p, func(a, b param) int { return strings.Compare(a.name, b.name) })
 	return p, nil
 }
 
@@ -109,7 +109,7 @@ func (p params) flag(name string) bool {
 // flagParams are the boolean parameters of all routes.
 var flagParams = []string{
 	"timing", "redirect", "numbered", "previous", "reverse", "keys_only", "count_only", "all", "atomic",
-	"keys", "force", "health", "keep_revisions", "verbose", "raw", "attributed", "overwrite", "strict",
+	"keys", "force", "health", "keep_revisions", "verbose", "raw", "attributed", "overwrite", "strict", "initial",
 }
 
 // checkFlags verifies the values of the boolean parameters.

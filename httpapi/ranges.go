@@ -25,18 +25,42 @@ type listing struct {
 }
 
 // rangeParams returns more and the names of the parameters that rangeOf parses.
-func rangeParams(more ...string) []string { return append([]string{"prefix", "start", "end"}, more...) }
+func rangeParams(more ...string) []string {
+	return append([]string{"prefix", "start", "end", "match"}, more...)
+}
 
-// rangeOf parses the range that a request names. Without parameters it is all keys.
-func (p params) rangeOf() (kv.Range, error) {
+// rangeOf parses the range and the patterns that a request names. Without parameters it is all keys. The range is as
+// narrow as the patterns allow.
+func (p params) rangeOf() (kv.Range, *kv.Patterns, error) {
 	r := kv.Range{Start: p.get("start"), End: p.get("end")}
-	if p.has("prefix") {
-		if p.has("start") || p.has("end") {
-			return r, badParam("prefix", "it does not go with start and end; give one or the other")
-		}
-		r = kv.PrefixRange(p.get("prefix"))
+	switch prefixes := p.all("prefix"); {
+	case len(prefixes) == 0:
+	case len(prefixes) > 1:
+		return r, nil, badParam("prefix", "it is given twice; this request takes one")
+	case p.has("start") || p.has("end"):
+		return r, nil, badParam("prefix", "it does not go with start and end; give one or the other")
+	default:
+		r = kv.PrefixRange(prefixes[0])
 	}
-	return r, r.Check()
+	match, err := p.patterns()
+	if err := cmp.Or(r.Check(), err); err != nil {
+		return r, nil, err
+	}
+	r = match.Narrow(r)
+	if r.Empty() {
+		return r, nil, badParam("match", "no key of the range can match; a pattern describes the whole key, "+
+			"so begin it with the prefix")
+	}
+	return r, match, nil
+}
+
+// patterns parses the parameter match. It returns nil if there is none.
+func (p params) patterns() (*kv.Patterns, error) {
+	texts := p.all("match")
+	if err := kv.CheckPatterns(texts); err != nil {
+		return nil, badParam("match", "%s", kv.AsError(err).Msg)
+	}
+	return kv.Match(texts...), nil
 }
 
 // byKey combines two endpoints that share a path. Requests with the parameter key go to one, all others to many. Each
@@ -78,13 +102,13 @@ func (s *Server) getRange(ctx context.Context, x *exchange) error {
 // parseListing reads the query of a listing.
 func (x *exchange) parseListing(ctx context.Context, stream bool) (*listing, error) {
 	p := x.params
-	r, badRange := p.rangeOf()
+	r, match, badRange := p.rangeOf()
 	opts, badOptions := x.readOptions(ctx)
 	limit, badLimit := p.number("limit", 1, kv.MaxRangeLimit, wire.DefaultLimit)
 	if err := cmp.Or(badRange, badOptions, badLimit); err != nil {
 		return nil, err
 	}
-	l := &listing{scan: kv.Scan{Range: r}, opts: opts, limit: limit}
+	l := &listing{scan: kv.Scan{Range: r, Match: match}, opts: opts, limit: limit}
 	l.scan.Prefix, l.scan.Delimiter = p.get("prefix"), p.get("delimiter")
 	l.scan.Reverse, l.scan.KeysOnly = p.flag("reverse"), p.flag("keys_only")
 	l.countOnly = p.flag("count_only")
@@ -117,7 +141,7 @@ func (x *exchange) parseListing(ctx context.Context, stream bool) (*listing, err
 
 func (s *Server) deleteRange(ctx context.Context, x *exchange) error {
 	p := x.params
-	r, err := p.rangeOf()
+	r, match, err := p.rangeOf()
 	if err != nil {
 		return err
 	}
@@ -126,6 +150,8 @@ func (s *Server) deleteRange(ctx context.Context, x *exchange) error {
 	switch {
 	case all && named:
 		return badParam("all", "it does not go with prefix, start or end")
+	case !all && match != nil && r == (kv.Range{}):
+		return badParam("match", "it could match anywhere; give a prefix too, or all=true to search all keys")
 	case !all && r == (kv.Range{}):
 		// An empty prefix is more likely an unset variable than the wish to delete every key.
 		return kv.Errorf(kv.CodeInvalidArgument, "name what to delete: key=K, prefix=P, start=A and end=B, or all=true for every key there is")
@@ -136,15 +162,16 @@ func (s *Server) deleteRange(ctx context.Context, x *exchange) error {
 	if err := x.call.Grow(gate.RequestBytes + int64(len(r.Start)+len(r.End))); err != nil {
 		return err
 	}
-	if paged := all && !p.has("atomic") || p.has("atomic") && !p.flag("atomic"); paged {
-		n, pages, err := x.session.DeletePages(r, x.once(nil))
+	paged := all && !p.has("atomic") || p.has("atomic") && !p.flag("atomic")
+	x.deletesRange = !paged
+	if paged || match != nil {
+		n, pages, err := x.session.DeletePages(gate.Deletion{Range: r, Match: match, Single: !paged}, x.once(nil))
 		res := wire.Deleted{Deleted: n, Revision: x.call.Revision}
 		if len(pages) > 0 && pages[0] != res.Revision {
 			res.Pages = &pages
 		}
 		return x.writeResult(res, err)
 	}
-	x.deletesRange = true
 	result, err := x.session.Txn(ctx, kv.Txn{Then: []kv.Op{{Kind: kv.OpDeleteRange, Range: r}}, Once: x.once(nil)})
 	if errors.Is(err, kv.ErrTooLarge) {
 		return kv.Errorf(kv.CodeTooLarge, "the range has more keys, or keys with more bytes, than one transaction may change "+
@@ -202,6 +229,11 @@ func (p *pieces) lines(sc kv.Scanner, bare bool) (count uint64, err error) {
 	for sc.Next() {
 		e, before := sc.Entry(), len(p.buf)
 		switch {
+		case e.Skipped:
+			if err := cmp.Or(p.x.r.Context().Err(), p.x.s.gate.Stopping()); err != nil {
+				return count, err
+			}
+			continue
 		case e.CommonPrefix != "":
 			p.buf = wire.AppendCommonPrefix(p.buf, e.CommonPrefix)
 		case bare:

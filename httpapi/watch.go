@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -30,10 +31,13 @@ func (s *Server) getWatch(ctx context.Context, x *exchange) error {
 	defer w.Close()
 
 	f := newFeed(x, q.Previous)
+	if q.Initial {
+		f.idSuffix = "@" + s.clusterID()
+	}
 	if !f.begin() {
 		return nil
 	}
-	if f.sse && q.From == 0 {
+	if f.sse && q.From == 0 && !q.Initial {
 		// An EventSource can't read Sett-Revision. Without an id it would reconnect at a later revision, and miss changes.
 		f.mark("progress", w.Revision(), wire.AppendProgress)
 	}
@@ -46,13 +50,8 @@ func (s *Server) getWatch(ctx context.Context, x *exchange) error {
 func (x *exchange) parseWatch(ctx context.Context) (q kv.Watch, err error) {
 	p := x.params
 	q = kv.Watch{Previous: p.flag("previous"), Attributed: p.flag("attributed"), Progress: x.s.cfg.WatchProgress}
-	if p.has("key") {
-		key, badKey := x.key()
-		q.Range = kv.Range{Start: key, End: key + "\x00"}
-		err = cmp.Or(p.reject("it does not go with key; watch a key or a range", rangeParams()...), badKey)
-	} else {
-		q.Range, err = p.rangeOf()
-	}
+	q.Initial = p.flag("initial")
+	err = x.parseWatched(&q)
 	from, badFrom := p.revision("from", "revisions begin at 1; leave it out to watch from now on")
 	last, _, badLast := singleHeader(x.r.Header, "Last-Event-ID")
 	if err := cmp.Or(err, badFrom, badLast); err != nil {
@@ -62,12 +61,41 @@ func (x *exchange) parseWatch(ctx context.Context) (q kv.Watch, err error) {
 		q.From, err = x.revisionSince(ctx, from)
 		return q, err
 	}
-	n, err := input.Revision(last)
-	if err != nil || n == ^uint64(0) {
+	position, cluster, named := strings.Cut(last, "@")
+	n, err := input.Revision(position)
+	if err != nil || named && !q.Initial || n == ^uint64(0) {
 		return q, kv.Errorf(kv.CodeInvalidArgument, "Last-Event-ID %s is not a revision; send the id of the last event", quote(last))
 	}
-	q.From = kv.Revision(n) + 1
+	if !named || cluster == x.s.clusterID() { // the revisions of another cluster are unrelated
+		q.From = kv.Revision(n) + 1
+	}
 	return q, nil
+}
+
+// maxWatchPrefixes bounds the prefixes of one watch.
+const maxWatchPrefixes = 100
+
+// parseWatched sets the fields of q that select keys.
+func (x *exchange) parseWatched(q *kv.Watch) (err error) {
+	p := x.params
+	switch prefixes := p.all("prefix"); {
+	case p.has("key"):
+		key, badKey := x.key()
+		q.Range = kv.Range{Start: key, End: key + "\x00"}
+		return cmp.Or(p.reject("it does not go with key; watch a key or a range", rangeParams()...), badKey)
+	case len(prefixes) <= 1:
+		q.Range, q.Match, err = p.rangeOf()
+		return err
+	case len(prefixes) > maxWatchPrefixes || slices.Contains(prefixes, ""):
+		return badParam("prefix", "a watch takes up to %d prefixes, and none of several may be empty", maxWatchPrefixes)
+	default:
+		q.SetPrefixes(prefixes[0], prefixes[1:]...)
+		q.Match, err = p.patterns()
+		for _, r := range q.Ranges() {
+			err = cmp.Or(err, r.Check())
+		}
+		return cmp.Or(err, p.reject("it does not go with prefix; give one or the other", "start", "end"))
+	}
 }
 
 // feed sends the events of a watch to one client.
@@ -75,10 +103,12 @@ type feed struct {
 	pieces   // its buf is from the pool, while events are being sent
 	sse      bool
 	previous bool
+	idSuffix string    // follows the revision in the id of an event
+	marked   time.Time // of the last mark
 }
 
 func newFeed(x *exchange, previous bool) *feed {
-	return &feed{pieces{x: x, size: watchPieceBytes}, wantsEvents(x.r.Header), previous}
+	return &feed{pieces: pieces{x: x, size: watchPieceBytes}, sse: wantsEvents(x.r.Header), previous: previous}
 }
 
 // begin sends the headers, and reports whether the response has a body.
@@ -97,7 +127,7 @@ func (f *feed) begin() bool {
 // run sends the events of w until the watch, the client or the server ends it. from is the revision that the client
 // asked for, or 0 for the newest.
 func (f *feed) run(ctx context.Context, w kv.Watcher, from kv.Revision) {
-	marked := time.Now()
+	f.marked = time.Now()
 	for f.err == nil {
 		b, err := w.Next(ctx)
 		if err != nil {
@@ -108,17 +138,10 @@ func (f *feed) run(ctx context.Context, w kv.Watcher, from kv.Revision) {
 		}
 		pooled := f.x.s.eventBuffers.get()
 		f.buf = *pooled
-		for i, e := range b.Events {
-			last := i == len(b.Events)-1
-			f.event(e, last && !b.Partial || !last && b.Events[i+1].Revision != e.Revision)
-		}
-		switch now := time.Now(); {
-		case b.Restored:
-			f.mark("restored", b.Revision, wire.AppendRestored)
-		case !b.Partial && (len(b.Events) == 0 || now.Sub(marked) >= f.x.s.cfg.WatchProgress):
-			// A watch with events in every batch reports its progress too.
-			f.mark("progress", b.Revision, wire.AppendProgress)
-			marked = now
+		if b.Initial {
+			f.keys(b)
+		} else {
+			f.changes(b)
 		}
 		f.flush()
 		*pooled, f.buf = f.buf, nil
@@ -126,6 +149,40 @@ func (f *feed) run(ctx context.Context, w kv.Watcher, from kv.Revision) {
 		if b.Restored && b.Revision != from {
 			return // the client must read the data again
 		}
+	}
+}
+
+// changes sends a batch of changes.
+func (f *feed) changes(b kv.WatchBatch) {
+	for i, e := range b.Events {
+		last := i == len(b.Events)-1
+		f.event(e, last && !b.Partial || !last && b.Events[i+1].Revision != e.Revision)
+	}
+	switch {
+	case b.Restored:
+		f.mark("restored", b.Revision, wire.AppendRestored)
+	case !b.Partial && (len(b.Events) == 0 || time.Since(f.marked) >= f.x.s.cfg.WatchProgress):
+		// A watch with events in every batch reports its progress too.
+		f.mark("progress", b.Revision, wire.AppendProgress)
+	}
+}
+
+// keys sends a batch of current keys. The id is 0 until they are complete, so a client that loses the connection before
+// that gets all of them again.
+func (f *feed) keys(b kv.WatchBatch) {
+	for _, e := range b.Events {
+		f.event(e, false)
+	}
+	mark := func(kind string, id kv.Revision) {
+		f.mark(kind, id, func(buf []byte, _ kv.Revision) []byte { return wire.AppendMark(buf, kind, b.Revision) })
+	}
+	switch {
+	case b.Reset:
+		mark("reset", 0)
+	case b.Synced:
+		mark("synced", b.Revision)
+	case len(b.Events) == 0 && time.Since(f.marked) >= f.x.s.cfg.WatchProgress:
+		mark("loading", 0)
 	}
 }
 
@@ -155,6 +212,7 @@ func (f *feed) head(kind string, rev kv.Revision, withID bool) []byte {
 	buf := append(append(f.buf, "event: "...), kind...)
 	if withID {
 		buf = strconv.AppendUint(append(buf, "\nid: "...), uint64(rev), 10)
+		buf = append(buf, f.idSuffix...)
 	}
 	return append(buf, "\ndata: "...)
 }
@@ -169,6 +227,7 @@ func (f *feed) tail() string {
 // mark sends a line about revision rev that is no event of a key.
 func (f *feed) mark(kind string, rev kv.Revision, line func([]byte, kv.Revision) []byte) {
 	f.buf = append(line(f.head(kind, rev, true), rev), f.tail()...)
+	f.marked = time.Now()
 }
 
 // fail sends the error that ends the watch.

@@ -76,43 +76,11 @@ func (s *Selection) Check() error {
 
 // Matcher returns a function that reports whether a key meets the Prefixes and the Patterns.
 func (s *Selection) Matcher() func(key string) bool {
-	prefixes, patterns := s.Prefixes, make([]pattern, len(s.Patterns))
-	for i, text := range s.Patterns {
-		patterns[i] = parsePattern(text)
-	}
+	prefixes, patterns := s.Prefixes, Match(s.Patterns...)
 	return func(key string) bool {
 		return (len(prefixes) == 0 || slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(key, p) })) &&
-			(len(patterns) == 0 || slices.ContainsFunc(patterns, func(p pattern) bool { return p.matches(key) }))
+			patterns.Matches(key)
 	}
-}
-
-// pattern has the texts before, between and after the stars.
-type pattern []string
-
-func parsePattern(text string) (p pattern) {
-	var part []byte
-	for i := 0; i < len(text); i++ {
-		if text[i] == '*' {
-			p, part = append(p, string(part)), nil
-			continue
-		}
-		if text[i] == '\\' && i+1 < len(text) {
-			i++
-		}
-		part = append(part, text[i])
-	}
-	return append(p, string(part))
-}
-
-func (p pattern) matches(key string) bool {
-	if len(p) == 1 {
-		return key == p[0]
-	}
-	key, ok := strings.CutPrefix(key, p[0])
-	for i := 1; ok && i < len(p)-1; i++ {
-		_, key, ok = strings.Cut(key, p[i])
-	}
-	return ok && strings.HasSuffix(key, p[len(p)-1])
 }
 
 // ChangeKind says how a revision has changed a key.

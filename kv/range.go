@@ -43,6 +43,8 @@ type Scan struct {
 	Delimiter string
 	// Prefix is the prefix that all grouped keys share.
 	Prefix string
+	// Match makes the keys that it does not select come as Skipped entries. They form no common prefix.
+	Match *Patterns
 }
 
 // ScanEntry is one result of a scan: an item, or the common prefix of grouped keys.
@@ -50,6 +52,9 @@ type ScanEntry struct {
 	Item Item
 	// CommonPrefix is set for grouped keys. Item is then zero.
 	CommonPrefix string
+	// Skipped marks a key that Scan.Match does not select. It is no result, and Item has only its Key. Such entries let
+	// the caller bound its work, and continue with Scan.Rest.
+	Skipped bool
 }
 
 // Scanner iterates over the results of a scan. Only one goroutine may use it.

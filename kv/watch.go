@@ -2,6 +2,7 @@ package kv
 
 import (
 	"context"
+	"sort"
 	"sync/atomic"
 	"time"
 )
@@ -76,7 +77,44 @@ type Watch struct {
 	// Stream, if not 0, is the same for all watches that share one sender. That sender bounds their load, so each
 	// counts less for the node's limits.
 	Stream uint64
+	// Initial makes the watch begin with the current keys, unless it can continue at a From above 1. It returns the
+	// keys again whenever it has lost changes, so it never fails as compacted, and reports no restore.
+	Initial bool
+	// Match restricts the watch to the keys that it selects.
+	Match *Patterns
+
+	parts *[]Range // see SetPrefixes; a pointer keeps Watch comparable
 }
+
+// SetPrefixes restricts w to the keys that have one of the prefixes, and sets Range to one that covers them.
+func (w *Watch) SetPrefixes(first string, more ...string) {
+	shared, parts := first, []Range{PrefixRange(first)}
+	for _, prefix := range more {
+		shared, parts = commonPrefix(shared, prefix), append(parts, PrefixRange(prefix))
+	}
+	w.Range, w.parts = PrefixRange(shared), new(mergeRanges(parts))
+}
+
+// Ranges returns Range, or the ranges of SetPrefixes. They are sorted, don't overlap, and must not be modified.
+func (w *Watch) Ranges() []Range {
+	if w.parts == nil {
+		return []Range{w.Range}
+	}
+	return *w.parts
+}
+
+// Covers reports whether key lies in one of the Ranges.
+func (w *Watch) Covers(key string) bool {
+	if w.parts == nil {
+		return w.Range.Contains(key)
+	}
+	parts := *w.parts
+	after := sort.Search(len(parts), func(i int) bool { return parts[i].Start > key })
+	return after > 0 && parts[after-1].Contains(key)
+}
+
+// Selects reports whether the watch returns the changes of key.
+func (w *Watch) Selects(key string) bool { return w.Covers(key) && w.Match.Matches(key) }
 
 // WatchBatch holds events in revision order. The watch has returned all events up to Revision.
 // Events may be empty.
@@ -89,6 +127,10 @@ type WatchBatch struct {
 	// Restored reports that a restore replaced all data at Revision. The watch returns the changes after it, but those
 	// since the last batch are lost.
 	Restored bool
+	// Initial marks the batches whose Events are no changes, but a put for each key that exists at Revision. The first
+	// of them has Reset and no events: it makes all earlier batches obsolete. The last has Synced: the keys are
+	// complete with it, and the changes after Revision follow. A Reset may come at any time, also before Synced.
+	Initial, Reset, Synced bool
 }
 
 // Watcher is an open watch. Only one goroutine may use it.

@@ -66,3 +66,22 @@ func TestRejectionNamesTheRangeAsItWasAskedFor(t *testing.T) {
 		}
 	}
 }
+
+func TestWatchNeedsThePermissionsForEachPrefix(t *testing.T) {
+	t.Parallel()
+	both := []kv.Permission{kv.PermissionRead, kv.PermissionWatch}
+	s := &Session{name: "t", policy: kv.Policy{Name: "p", Rules: []kv.Rule{
+		{Prefix: "a/", Rights: both}, {Prefix: "z/", Rights: both},
+		{Prefix: "r/", Rights: both[:1]}, {Prefix: "w/", Rights: both[1:]},
+	}}}
+	for _, c := range []struct {
+		second        string
+		initial, want bool
+	}{{"z/", true, true}, {"w/", false, true}, {"w/", true, false}, {"r/", true, false}, {"m/", false, false}} {
+		w := kv.Watch{Initial: c.initial}
+		w.SetPrefixes("a/", c.second)
+		if err := s.watch(&w); (err == nil) != c.want {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}

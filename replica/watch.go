@@ -33,13 +33,7 @@ func (s *Session) Watch(ctx context.Context, w kv.Watch) (kv.Watcher, error) {
 // WatchDozing is Watch for the front ends of this module, which can wait without a goroutine.
 func (s *Session) WatchDozing(ctx context.Context, w kv.Watch) (backend.Dozer, error) {
 	r := s.r
-	allowed := func(s *Session) error {
-		err := s.in(kv.PermissionWatch, w.Range)
-		if err == nil && w.Previous {
-			err = s.in(kv.PermissionRead, w.Range)
-		}
-		return err
-	}
+	allowed := func(s *Session) error { return s.watch(&w) }
 	begin := r.catchUp
 	if w.MinRevision != 0 {
 		begin = func(ctx context.Context) error { return r.fsm.WaitRevision(ctx, w.MinRevision) }
@@ -67,6 +61,20 @@ func (s *Session) WatchDozing(ctx context.Context, w kv.Watch) (backend.Dozer, e
 	}
 	watcher.Admit(backend.CallOf(ctx).Hold)
 	return &guardedWatcher{Watcher: watcher, guard: guard{session: s, allowed: allowed}, cancel: func(error) {}, attributed: w.Attributed}, nil
+}
+
+// watch checks the permissions for w. Current and previous values need the permission to read.
+func (s *Session) watch(w *kv.Watch) error {
+	for _, r := range w.Ranges() {
+		err := s.in(kv.PermissionWatch, r)
+		if err == nil && (w.Previous || w.Initial) {
+			err = s.in(kv.PermissionRead, r)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // guardedWatcher ends a watch when this node may no longer receive changes. Otherwise the client would wait for
@@ -116,7 +124,7 @@ func (g *guardedWatcher) tokenLeft() time.Duration {
 func (g *guardedWatcher) Next(ctx context.Context) (kv.WatchBatch, error) {
 	batch, err := g.next(ctx)
 	g.session.r.skew().showEvents(batch.Events)
-	if err == nil && g.attributed && len(batch.Events) > 0 {
+	if err == nil && g.attributed && !batch.Initial && len(batch.Events) > 0 {
 		err = g.session.attribute(batch.Events)
 	}
 	return batch, err

@@ -33,14 +33,20 @@ func EventEnd(last bool) string {
 	return "}"
 }
 
+// AppendMark appends a line of a watch that has only a type and a revision. kind must need no escapes.
+func AppendMark(dst []byte, kind string, rev kv.Revision) []byte {
+	dst = append(append(dst, `{"type":"`...), kind...)
+	return append(appendUint(dst, `","revision":`, uint64(rev)), '}')
+}
+
 // AppendProgress appends the line of a watch that reports that all events up to rev were sent.
 func AppendProgress(dst []byte, rev kv.Revision) []byte {
-	return append(appendUint(dst, `{"type":"progress","revision":`, uint64(rev)), '}')
+	return AppendMark(dst, "progress", rev)
 }
 
 // AppendRestored appends the line of a watch that reports that a restore replaced all data at rev.
 func AppendRestored(dst []byte, rev kv.Revision) []byte {
-	return append(appendUint(dst, `{"type":"restored","revision":`, uint64(rev)), '}')
+	return AppendMark(dst, "restored", rev)
 }
 
 // AppendBatch appends the lines of a watch for b, whose events belong to one revision. previous is as in AppendEvent.
@@ -48,11 +54,16 @@ func AppendBatch(dst []byte, b kv.WatchBatch, previous bool) []byte {
 	switch {
 	case b.Restored:
 		return append(AppendRestored(dst, b.Revision), '\n')
-	case len(b.Events) == 0:
+	case b.Reset:
+		return append(AppendMark(dst, "reset", b.Revision), '\n')
+	case len(b.Events) == 0 && !b.Initial:
 		return append(AppendProgress(dst, b.Revision), '\n')
 	}
 	for i, e := range b.Events {
-		dst = append(append(AppendEvent(dst, e, previous, nil), EventEnd(i == len(b.Events)-1)...), '\n')
+		dst = append(append(AppendEvent(dst, e, previous, nil), EventEnd(i == len(b.Events)-1 && !b.Initial)...), '\n')
+	}
+	if b.Synced {
+		dst = append(AppendMark(dst, "synced", b.Revision), '\n')
 	}
 	return dst
 }
@@ -65,7 +76,7 @@ type WatchFailure struct {
 	OldestRevision *kv.Revision `json:"oldest_revision,omitzero"`
 }
 
-// WatchLine is a line of a watch. If Event and Err are nil and Restored is false, the line reports progress up
+// WatchLine is a line of a watch. If Event and Err are nil and no flag is set, the line reports progress up
 // to Revision.
 type WatchLine struct {
 	Revision kv.Revision
@@ -74,6 +85,8 @@ type WatchLine struct {
 	Last  bool
 	// Restored reports that a restore has replaced the data.
 	Restored bool
+	// Reset precedes the current keys, and Synced follows them. Loading is a sign of life between the two.
+	Reset, Loading, Synced bool
 	// Err is the error that ended the watch.
 	Err *kv.Error
 }
@@ -99,6 +112,11 @@ func ParseWatchLine(data []byte) (l WatchLine, err error) {
 	switch f.Type {
 	case "progress", "restored":
 		l.Restored = f.Type == "restored"
+		return l, nil
+	case "reset", "loading", "synced":
+		l.Reset = f.Type == "reset"
+		l.Loading = f.Type == "loading"
+		l.Synced = f.Type == "synced"
 		return l, nil
 	case "error":
 		l.Err = (&Problem{Code: f.Code, Detail: f.Detail, OldestRevision: f.OldestRevision}).Err()

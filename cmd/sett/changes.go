@@ -22,7 +22,7 @@ func (a *app) selectionFlags(cmd *cobra.Command, q *kv.Selection) {
 	fs := cmd.Flags()
 	a.spanFlags(cmd, q)
 	fs.StringArrayVar(&q.Prefixes, "prefix", nil, "only keys with this prefix; repeat it for several")
-	fs.StringArrayVar(&q.Patterns, "match", nil, "only keys that match this pattern, in which * is any text, slashes included; repeat it for several")
+	fs.StringArrayVar(&q.Patterns, "match", nil, matchUsage)
 	fs.Var((*nonEmpty)(&q.Author), "author", "only changes by this token, user or address")
 	prepare(cmd, func(args []string) error { return a.completeSelection(q, args) })
 }

@@ -86,6 +86,9 @@ func (f *ranges) serve(w http.ResponseWriter, r *http.Request) {
 		}
 		_, _ = io.WriteString(w, `{"succeeded":false,"revision":9,"results":[]}`+"\n")
 	case "GET /v1/watch":
+		if q.Has("initial") {
+			_, _ = io.WriteString(w, initialKeys)
+		}
 		_, _ = io.WriteString(w, `{"type":"put","revision":10,"key":"a","value":"one","create_revision":3,"mod_revision":10,"version":2}
 {"type":"delete","revision":10,"key_base64":"/w==","mod_revision":10,"last":true}
 {"type":"expire","revision":11,"key":"n\u0000l","mod_revision":11,"last":true}
@@ -153,6 +156,7 @@ func TestDataCommands(t *testing.T) {
 		{"ls --limit 1 --output table", "", 0, "KEY  REVISION  VERSION  SIZE\n\"a\"  3         1        1\n", "GET /v1/kv limit=1"},
 		{"ls --count", "", 0, "2\n", "GET /v1/kv count_only=1"},
 		{"ls a --count --output json", "", 0, `{"count":2,"revision":9}` + "\n", "GET /v1/kv count_only=1&prefix=a"},
+		{"ls --count --match b* --match a,*", "", 0, "2\n", "GET /v1/kv count_only=1&match=a%2C%2A&match=b%2A"},
 		{"ls old", "", 1, "gone", "-"},
 		{"ls --count --limit 2", "", 2, "--count counts all keys: leave out --limit and --delimiter", ""},
 		{"ls --consistency strong", "", 2, `bad value "strong" for --consistency: want linearizable, leader or stale`, ""},
@@ -161,6 +165,13 @@ func TestDataCommands(t *testing.T) {
 		{"del --prefix a", "", 0, "deleted 2 keys at revision 10\n", "DELETE /v1/kv prefix=a"},
 		{"del --prefix a --paged --output json", "", 0, `{"deleted":2,"revision":10}` + "\n", "DELETE /v1/kv atomic=0&prefix=a"},
 		{"del --prefix a --output raw", "", 0, "10\n", "-"},
+		{"del --prefix a --match ab", "", 0, "-", "DELETE /v1/kv match=ab&prefix=a"},
+		{
+			"del --prefix a --match ab --dry-run", "", 0, "-",
+			"GET /v1/kv keys_only=1&match=ab&prefix=a|GET /v1/kv after=C&keys_only=1&match=ab&prefix=a",
+		},
+		{"del --prefix a --match=", "", 2, "-", ""},
+		{"del k --match a", "", 2, "--match needs --prefix P, which bounds the keys that it can delete", ""},
 		{"del --prefix huge", "", 1, "too many; sett del --prefix with --paged deletes a range in pages", "-"},
 		{"del --prefix=", "", 2, `invalid argument "" for "--prefix" flag: it is empty; give it a value, or leave the flag out; see "sett del --help"`, ""},
 		{"del k --prefix a", "", 2, "--prefix can't be combined with a KEY or --if-match", ""},
@@ -191,6 +202,7 @@ func TestDataCommands(t *testing.T) {
 		{"watch", "", 1, "fell behind", "GET /v1/watch"},
 		{"watch k --from 10 --previous --output json", "", 1, "-", "GET /v1/watch from=10&key=k&previous=1"},
 		{"watch --prefix p", "", 1, "-", "GET /v1/watch prefix=p"},
+		{"watch --prefix p --prefix q --match px", "", 1, "-", "GET /v1/watch match=px&prefix=p&prefix=q"},
 		{"watch k --prefix p", "", 2, "watch takes a KEY or --prefix, not both", ""},
 		{"watch --from 0", "", 2, "bad value 0 for --from: revisions begin at 1; leave it out to watch from now on", ""},
 
@@ -243,6 +255,25 @@ func TestWatchOutput(t *testing.T) {
 	}
 	if got := shortened(bytes.Repeat([]byte("x"), 201)); !strings.HasSuffix(got, `x"… (201 bytes)`) {
 		t.Error(got)
+	}
+}
+
+const initialKeys = `{"type":"reset","revision":9}
+{"type":"put","revision":9,"key":"a","value":"1","create_revision":3,"mod_revision":3,"version":1}
+{"type":"synced","revision":9}
+`
+
+func TestWatchShowsTheCurrentKeys(t *testing.T) {
+	t.Parallel()
+	env := []string{"SETT_ENDPOINTS=" + newRanges(t).URL, "PATH=" + os.Getenv("PATH")}
+	for flag, want := range map[string]string{
+		"--output=json": initialKeys,
+		"--output=raw":  "9\treset\n9\tput\ta\n9\tsynced\n10\t",
+		"--exec=echo $SETT_EVENT_TYPE $SETT_EVENT_KEY": "reset\nput a\nsynced\nput a\n",
+	} {
+		if r := sett(t, "", env, "watch", "--initial", flag); !strings.HasPrefix(r.out, want) {
+			t.Errorf("%s: %+v, want %q first", flag, r, want)
+		}
 	}
 }
 

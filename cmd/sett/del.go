@@ -14,9 +14,10 @@ import (
 func (a *app) delCommand() *cobra.Command {
 	var prefix string
 	var paged, dryRun bool
+	var match *kv.Patterns
 	var o client.WriteOptions
 	cmd := &cobra.Command{
-		Use:     "del KEY | del --prefix P",
+		Use:     "del KEY | del --prefix P [--match PATTERN]",
 		Aliases: []string{"rm", "delete"},
 		Short:   "Delete a key (exit code 3 if it is absent), or all keys with a prefix",
 		Args:    cobra.MaximumNArgs(1),
@@ -24,15 +25,20 @@ func (a *app) delCommand() *cobra.Command {
 	cmd.Flags().Var((*nonEmpty)(&prefix), "prefix", "delete all keys with this prefix, in one transaction")
 	cmd.Flags().BoolVar(&paged, "paged", false, "with --prefix: delete in several transactions; needed for more keys than the cluster's max-revision-keys")
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "with --prefix: list the keys, and delete nothing")
+	matchFlag(cmd, &match)
 	conditionFlags(cmd, &o)
 	return a.streamCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
 		switch {
 		case prefix != "" && (len(args) > 0 || cmd.Flags().Changed("if-match")):
 			return usagef("--prefix can't be combined with a KEY or --if-match")
 		case prefix != "" && dryRun:
-			return conn.list(ctx, cl, prefix, client.ListOptions{KeysOnly: conn.output != outputJSON && conn.output != outputTable}, conn.printEntries)
+			keysOnly := conn.output != outputJSON && conn.output != outputTable
+			return conn.list(ctx, cl, prefix, client.ListOptions{KeysOnly: keysOnly, Match: match}, conn.printEntries)
 		case prefix != "":
-			return conn.deletePrefix(ctx, cl, prefix, client.DeleteRangeOptions{Paged: paged, IdempotencyKey: o.IdempotencyKey})
+			return conn.deletePrefix(ctx, cl, prefix,
+				client.DeleteRangeOptions{Paged: paged, IdempotencyKey: o.IdempotencyKey, Match: match})
+		case match != nil:
+			return usagef("--match needs --prefix P, which bounds the keys that it can delete")
 		case len(args) == 0 || paged || dryRun:
 			return usagef("del takes a KEY or --prefix P; --paged and --dry-run need --prefix")
 		}

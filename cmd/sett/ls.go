@@ -26,12 +26,14 @@ from one revision. --output json prints each key with its value as a line of JSO
 --output table shows revision, version and size.
 
   sett ls app/
-  sett ls --prefix app/ --delimiter /`,
+  sett ls --prefix app/ --delimiter /
+  sett ls --match 'app/*/host'`,
 		Args: cobra.MaximumNArgs(1),
 	}
 	a.readFlags(cmd, &o.ReadOptions)
 	limitFlag(cmd, &o.Limit, "list at most this many keys (default all)")
 	prefix := addPrefixFlag(cmd, "list the keys with this prefix; the same as the argument")
+	matchFlag(cmd, &o.Match)
 	cmd.Flags().BoolVar(&o.Reverse, "reverse", false, "from the last key to the first")
 	cmd.Flags().StringVar(&o.Delimiter, "delimiter", "", "group keys by this delimiter after PREFIX, such as /")
 	cmd.Flags().BoolVar(&count, "count", false, "print only how many keys there are")
@@ -40,15 +42,15 @@ from one revision. --output json prints each key with its value as a line of JSO
 			return usagef("--count counts all keys: leave out --limit and --delimiter")
 		}
 		if count {
-			return conn.printCount(ctx, cl, prefix.value, o.ReadOptions)
+			return conn.printCount(ctx, cl, prefix.value, o)
 		}
 		o.KeysOnly = conn.output != outputJSON && conn.output != outputTable
 		return conn.list(ctx, cl, prefix.value, o, conn.printEntries)
 	})
 }
 
-func (c *connection) printCount(ctx context.Context, cl *client.Client, prefix string, o kv.ReadOptions) error {
-	n, rev, err := cl.Count(ctx, kv.PrefixRange(prefix), o)
+func (c *connection) printCount(ctx context.Context, cl *client.Client, prefix string, o client.ListOptions) error {
+	n, rev, err := cl.CountMatching(ctx, kv.PrefixRange(prefix), o.Match, o.ReadOptions)
 	if err != nil {
 		return err
 	}
@@ -75,11 +77,13 @@ func (c *connection) list(
 			return err
 		}
 		entries := entriesOf(page, o.Reverse)
-		if len(entries) == 0 && o.After == "" {
+		if len(entries) == 0 && o.After == "" && !page.More {
 			c.app.warnPrefix(prefix)
 		}
-		if err := show(entries); err != nil {
-			return err
+		if len(entries) > 0 || !page.More {
+			if err := show(entries); err != nil {
+				return err
+			}
 		}
 		left -= min(left, len(entries))
 		if !page.More || bounded && left == 0 {

@@ -20,7 +20,8 @@ import (
 )
 
 func (a *app) watchCommand() *cobra.Command {
-	var prefix, command string
+	var prefixes []string
+	var command string
 	var since time.Time
 	var o client.WatchOptions
 	cmd := &cobra.Command{
@@ -30,10 +31,13 @@ func (a *app) watchCommand() *cobra.Command {
 the revision, the type (put, delete or expire), the key and the shortened value.
 --output json prints the lines of GET /v1/watch. --output raw prints revision, type and key.
 
+--initial begins with the current keys: a line "reset", a put for each key, and a line "synced".
+They come again if changes were lost, as after a restore. Forget all keys at each reset.
+
 --exec CMD runs CMD in a shell for each change instead, one at a time and in order,
 with the value on its standard input and these variables:
 
-  SETT_EVENT_TYPE       put, delete or expire
+  SETT_EVENT_TYPE       put, delete or expire; with --initial also reset or synced, without a key
   SETT_EVENT_KEY        the key; unset if it contains a NUL byte
   SETT_EVENT_KEY_BASE64 the key in base64
   SETT_EVENT_REVISION   the revision of the change
@@ -42,11 +46,13 @@ If CMD fails the watch ends, and prints the revision to resume from. sett serve 
 variables. The shell is /bin/sh, and on Windows cmd.exe. There, write !SETT_EVENT_KEY!,
 because %SETT_EVENT_KEY% would run the commands that a key contains.
 
-A signal ends the watch with exit code 0. The watch fails if the history that it needs
-has been compacted.`,
+A signal ends the watch with exit code 0. Without --initial, the watch fails if the history
+that it needs has been compacted.`,
 		Args: cobra.MaximumNArgs(1),
 	}
-	cmd.Flags().Var((*nonEmpty)(&prefix), "prefix", "watch the keys with this prefix")
+	cmd.Flags().StringArrayVar(&prefixes, "prefix", nil, "watch the keys with this prefix; repeat it for several")
+	matchFlag(cmd, &o.Match)
+	cmd.Flags().BoolVar(&o.Initial, "initial", false, "begin with the current keys, and repeat them if changes were lost")
 	cmd.Flags().Uint64Var((*uint64)(&o.From), "from", 0, "first revision to print (default the next)")
 	config.DeclareRevision(cmd.Flags(), "from")
 	config.DeclareDefault(cmd.Flags(), "from", "next")
@@ -55,7 +61,10 @@ has been compacted.`,
 	cmd.Flags().BoolVar(&o.Previous, "previous", false, "with --output json: include the previous value of each change")
 	cmd.Flags().Var((*nonEmpty)(&command), "exec", "run this shell command for each change")
 	return a.streamCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
-		r := kv.PrefixRange(prefix)
+		if slices.Contains(prefixes, "") {
+			return usagef(`bad value "" for --prefix: it is empty; give it a value, or leave the flag out`)
+		}
+		var r kv.Range
 		if len(args) > 0 {
 			if cmd.Flags().Changed("prefix") {
 				return usagef("watch takes a KEY or --prefix, not both")
@@ -78,16 +87,23 @@ has been compacted.`,
 			}
 			o.From = before + 1
 		}
-		return conn.watch(ctx, cl, r, o, command)
+		var watcher *client.Watcher
+		var err error
+		if len(prefixes) > 0 {
+			watcher, err = cl.WatchPrefixes(ctx, prefixes, o)
+		} else {
+			watcher, err = cl.Watch(ctx, r, o)
+		}
+		if err != nil {
+			return err
+		}
+		defer watcher.Close()
+		return conn.watch(ctx, watcher, o, command)
 	})
 }
 
-func (c *connection) watch(ctx context.Context, cl *client.Client, r kv.Range, o client.WatchOptions, command string) error {
-	watcher, err := cl.Watch(ctx, r, o)
-	if err != nil {
-		return err
-	}
-	defer watcher.Close()
+func (c *connection) watch(ctx context.Context, watcher *client.Watcher, o client.WatchOptions, command string) error {
+	var err error
 	for err == nil {
 		var batch kv.WatchBatch
 		batch, err = watcher.Next(ctx)
@@ -97,6 +113,8 @@ func (c *connection) watch(ctx context.Context, cl *client.Client, r kv.Range, o
 			err = c.printBatch(batch, o)
 		case batch.Restored:
 			err = fmt.Errorf("a restore replaced all data at revision %d: read it again, then continue with --from %d", batch.Revision, batch.Revision+1)
+		case batch.Initial:
+			err = c.app.execInitial(ctx, command, batch)
 		default:
 			err = c.app.execAll(ctx, command, batch.Events)
 		}
@@ -110,9 +128,6 @@ func (c *connection) watch(ctx context.Context, cl *client.Client, r kv.Range, o
 func (c *connection) printBatch(b kv.WatchBatch, o client.WatchOptions) error {
 	if c.output == outputJSON {
 		return c.app.write(wire.AppendBatch(nil, b, o.Previous))
-	}
-	if b.Restored {
-		return c.app.printf("%d\trestored\n", b.Revision)
 	}
 	var text []byte
 	for _, e := range b.Events {
@@ -128,7 +143,23 @@ func (c *connection) printBatch(b kv.WatchBatch, o client.WatchOptions) error {
 			text = fmt.Appendf(text, "%d\t%s\t%q\n", e.Revision, e.Type, e.Item.Key)
 		}
 	}
+	if mark := markOf(b); mark != "" {
+		text = fmt.Appendf(text, "%d\t%s\n", b.Revision, mark)
+	}
 	return c.app.write(text)
+}
+
+// markOf returns the type of the line that follows the events of b, or "".
+func markOf(b kv.WatchBatch) string {
+	switch {
+	case b.Restored:
+		return "restored"
+	case b.Reset:
+		return "reset"
+	case b.Synced:
+		return "synced"
+	}
+	return ""
 }
 
 // shortened returns a quoted value, truncated to fit on a line.
@@ -143,7 +174,7 @@ func shortened(value []byte) string {
 // execAll runs command for each event of a revision.
 func (a *app) execAll(ctx context.Context, command string, events []*kv.Event) error {
 	for _, e := range events {
-		err := a.execOne(ctx, command, e)
+		err := a.execOne(ctx, command, e.Type.String(), e)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -154,10 +185,24 @@ func (a *app) execAll(ctx context.Context, command string, events []*kv.Event) e
 	return nil
 }
 
+// execInitial runs command for each of the current keys in b, and for its mark.
+func (a *app) execInitial(ctx context.Context, command string, b kv.WatchBatch) (err error) {
+	for i := 0; i < len(b.Events) && err == nil; i++ {
+		err = a.execOne(ctx, command, kv.EventPut.String(), b.Events[i])
+	}
+	if mark := markOf(b); mark != "" && err == nil {
+		err = a.execOne(ctx, command, mark, &kv.Event{Revision: b.Revision})
+	}
+	if err == nil || ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return fmt.Errorf("the command failed on the current keys: %w; start again with --initial, and without --from", err)
+}
+
 // execStop is how long a command may run after its interrupt before it is killed.
 const execStop = 5 * time.Second
 
-func (a *app) execOne(ctx context.Context, command string, e *kv.Event) error {
+func (a *app) execOne(ctx context.Context, command, kind string, e *kv.Event) error {
 	cmd := shellCommand(ctx, command)
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = execStop
@@ -165,7 +210,7 @@ func (a *app) execOne(ctx context.Context, command string, e *kv.Event) error {
 	// Remove the variables of an outer `sett watch --exec`.
 	outer := func(v string) bool { return strings.HasPrefix(v, "SETT_EVENT_") }
 	cmd.Env = append(slices.DeleteFunc(slices.Clone(a.environ), outer),
-		"SETT_EVENT_TYPE="+e.Type.String(),
+		"SETT_EVENT_TYPE="+kind,
 		fmt.Sprintf("SETT_EVENT_REVISION=%d", e.Revision),
 		"SETT_EVENT_KEY_BASE64="+base64.StdEncoding.EncodeToString([]byte(e.Item.Key)),
 	)

@@ -49,7 +49,7 @@ func serveLine(ctx context.Context, g *gate.Gate, remote, token, line string) (r
 		}
 		return "", err
 	case "purge": // PREFIX IDEMPOTENCY_KEY
-		n, _, err := s.DeletePages(kv.PrefixRange(arg[1]), kv.Idempotency{Key: arg[2]})
+		n, _, err := s.DeletePages(gate.Deletion{Range: kv.PrefixRange(arg[1])}, kv.Idempotency{Key: arg[2]})
 		return strconv.FormatUint(n, 10), err
 	case "set": // max_key_bytes N
 		_, err = s.SetSettings(ctx, kv.SettingsChange{MaxKeyBytes: &number})

@@ -1,24 +1,18 @@
 package gate
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
-	"encoding/base64"
 	"encoding/binary"
 	"errors"
 	"log/slog"
-	"strconv"
 
 	"github.com/settkv/sett/kv"
 )
 
 // A bulk load, a paged delete and an undo can be too big for one transaction, so they are executed in parts. Each part has an idempotency
 // key, so that the backend can retry it if its response is lost.
-
-// deletePageKeys is the number of keys that one part of a paged delete deletes.
-const deletePageKeys = 10_000
 
 // Digest hashes fields together with their lengths, so that two different lists of fields have different hashes.
 func Digest(fields ...[]byte) [sha256.Size]byte {
@@ -55,6 +49,7 @@ func (s Session) part(ctx context.Context, ops []kv.Op, once kv.Idempotency) (re
 		c.record.parts++
 		c.record.status = c.Success
 		if c.g.cfg.Audit != nil {
+			c.ListOps(executed(&t, &res))
 			c.writeRecord("done", res.Revision, slog.Int("part", c.record.parts))
 		}
 		c.ListOps(kv.Txn{})
@@ -81,36 +76,4 @@ func (s Session) Load(read func(apply Apply) error) error {
 		}
 		return err
 	})
-}
-
-// DeletePages deletes a range in parts, and returns the number of keys. pages has the revisions that it has made.
-// Under an idempotency key, a retry continues where the last attempt ended.
-func (s Session) DeletePages(r kv.Range, once kv.Idempotency) (total uint64, pages []kv.Revision, err error) {
-	key, replayed := once.Key, true
-	err = s.write("", cmp.Or(r.Check(), CheckIdempotencyKey(key)), func() error {
-		for page := 1; ; page++ {
-			res, err := s.part(s.c.ctx, []kv.Op{{Kind: kv.OpDeleteRange, Range: r, Limit: deletePageKeys}}, once)
-			if err == nil {
-				total, replayed = total+res.Ops[0].Deleted, replayed && res.Replayed
-				if res.Ops[0].Deleted > 0 {
-					pages = append(pages, res.Revision)
-				}
-				if !res.Ops[0].More {
-					s.c.Revision, s.c.Replayed = res.Revision, replayed && key != ""
-					return nil
-				}
-				err = s.c.g.Stopping()
-			}
-			switch {
-			case err != nil && s.c.record.parts > 0:
-				return kv.Unknown(err, "%d keys were deleted, and then: %s; retry the request to delete the rest", total, kv.AsError(err).Msg)
-			case err != nil:
-				return err
-			case key != "": // all versions must derive the same keys
-				sum := Digest([]byte("page"), []byte(key))
-				once.Key = "\x00" + base64.RawURLEncoding.EncodeToString(sum[:]) + "." + strconv.Itoa(page)
-			}
-		}
-	})
-	return total, pages, err
 }

@@ -13,7 +13,11 @@ import (
 type History interface {
 	// Read offers r the changes of its range from revision from on, in order, until r is Done or the history ends. While the data is being
 	// replaced, it returns the result of r.Pause.
+	// If r has Keys, Read offers it those keys as they were at revision from instead.
 	Read(ctx context.Context, from kv.Revision, r *Reading) error
+	// Hold keeps the keys of rev readable despite compactions, until release is called or for a bounded time. release
+	// is nil if they are gone already. Neither function blocks.
+	Hold(rev kv.Revision) (release func())
 }
 
 // Reading collects one batch of events from a History.
@@ -27,6 +31,8 @@ type Reading struct {
 	seen      int
 	// need is the memory of the last event.
 	need [3]budget.Value
+	// keys is set if the batch has keys instead of changes. It begins at the key that was offered last.
+	keys *kv.Range
 }
 
 // Done reports whether the batch is complete.
@@ -51,14 +57,16 @@ func (r *Reading) Reach(rev kv.Revision) bool {
 		r.rev, r.seen = rev, 0
 		// If the batch began within a big revision, end it with that revision. A caller that joins the parts then gets
 		// exactly one revision.
-		r.done = len(r.events) >= batchEvents || r.bytes >= r.w.hub.batchBytes() || rev-r.from >= historyRevisions || r.w.within > 0
+		r.done = r.full() || rev-r.from >= historyRevisions || r.w.within > 0
 	}
 	return !r.done
 }
 
+func (r *Reading) full() bool { return len(r.events) >= batchEvents || r.bytes >= r.w.hub.batchBytes() }
+
 // Offer reports whether the watcher wants the next change. If so, the History calls Admit, and then Add.
 func (r *Reading) Offer(rev kv.Revision, key string) bool {
-	if !r.Reach(rev) || !r.Range().Contains(key) {
+	if !r.Reach(rev) || !r.w.watch.Selects(key) {
 		return false
 	}
 	wanted := rev > r.from || r.seen >= r.w.within
@@ -105,23 +113,32 @@ func (r *Reading) Pause(ctx context.Context, changed <-chan struct{}) error {
 	}
 }
 
-// fromHistory reads events from revision from on, without its first w.within changes. next is the first revision that it
-// has not read completely. If the first event is not admitted, it waits for memory outside of Read, which holds an old commit open.
+// fromHistory reads events from revision from on, without its first w.within changes. next is the first revision that
+// it has not read completely.
 func (w *Watcher) fromHistory(ctx context.Context, from kv.Revision) (batch []*kv.Event, next kv.Revision, err error) {
 	r := &Reading{w: w, from: from, rev: from}
-	err = w.hub.history.Read(ctx, from, r)
-	batch, w.prepaid = r.events, false
+	if err := w.read(ctx, r); err != nil {
+		return nil, 0, err
+	}
+	if !r.done {
+		r.rev, r.seen = r.rev+1, 0
+	}
+	w.within = r.seen
+	return r.events, r.rev, nil
+}
+
+// read fills r. If the first event is not admitted, it waits for memory and returns ErrAgain. It waits outside of
+// History.Read, which holds an old commit open.
+func (w *Watcher) read(ctx context.Context, r *Reading) error {
+	err := w.hub.history.Read(ctx, r.from, r)
+	w.prepaid = false
 	switch {
 	case err != nil:
 		w.hold.Drop()
-		return nil, 0, err
-	case !r.done:
-		r.rev, r.seen = r.rev+1, 0
-	case len(batch) == 0 && r.need[0].Bytes > 0:
+	case r.done && len(r.events) == 0 && r.need[0].Bytes > 0:
 		w.hold.Drop()
 		w.prepaid = true
-		return nil, 0, cmp.Or(w.hold.Await(ctx, r.need[:]...), ErrAgain)
+		return cmp.Or(w.hold.Await(ctx, r.need[:]...), ErrAgain)
 	}
-	w.within = r.seen
-	return batch, r.rev, nil
+	return err
 }

@@ -297,7 +297,7 @@ func (h *Hub) dispatch() (more bool) {
 func (h *Hub) matchLocked(key string, rev kv.Revision) (woken int) {
 	wake := func(g group) {
 		for w := range h.idle[g] {
-			if w.watch.Range.Contains(key) {
+			if w.watch.Covers(key) { // the watcher tries its patterns itself, because Apply needs this lock
 				woken += h.wakeLocked(w, rev)
 			}
 		}

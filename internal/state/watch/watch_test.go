@@ -33,6 +33,8 @@ func event(rev kv.Revision, key string) *kv.Event {
 	return &kv.Event{Type: kv.EventPut, Revision: rev, Item: kv.Item{Key: key}}
 }
 
+func (*store) Hold(kv.Revision) func() { return nil }
+
 func (s *store) Read(_ context.Context, from kv.Revision, r *Reading) error {
 	s.reads++
 	for rev := from; int(rev) < len(s.keys)+2 && !r.Done(); rev++ {
@@ -203,6 +205,8 @@ type bigRevision kv.Revision
 
 const bigChanges = 20
 
+func (bigRevision) Hold(kv.Revision) func() { return nil }
+
 func (b bigRevision) Read(_ context.Context, _ kv.Revision, r *Reading) error {
 	rev, key := kv.Revision(b), strings.Repeat("k", 1<<20)
 	for i := 0; i < bigChanges && !r.Done(); i++ {
@@ -215,6 +219,8 @@ func (b bigRevision) Read(_ context.Context, _ kv.Revision, r *Reading) error {
 
 // chainedRevisions is a history in which revisions 2 and 3 are too big for a batch. The last change of each is small.
 type chainedRevisions struct{}
+
+func (chainedRevisions) Hold(kv.Revision) func() { return nil }
 
 func (chainedRevisions) Read(_ context.Context, _ kv.Revision, r *Reading) error {
 	for rev := r.from; rev <= 3; rev++ {

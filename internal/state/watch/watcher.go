@@ -43,6 +43,9 @@ type Watcher struct {
 	prepaid bool // it has waited for the memory of its next event from the History
 	dozes   bool // its caller waits with DozeAtMost instead of Next
 	stored  bool // it reads revision watch.From from the History
+	// stale is set if the next batch is a reset. listing is the rest of the keys that follow a reset.
+	stale   bool
+	listing listing
 
 	// next is the first revision that the watcher has not received, as far as is known. idle reports that the hub knows
 	// of no event for the watcher. resume is set while the watcher dozes, and alarm rouses it. All are guarded by
@@ -52,6 +55,8 @@ type Watcher struct {
 	alarm  *time.Timer
 	idle   bool
 	closed bool
+	// release ends the hold on the revision of listing. It may be nil, and is guarded by hub.mu too.
+	release func()
 }
 
 // Watch starts to follow changes. It returns invalid-argument if watch.From is later than the revision after the newest
@@ -65,6 +70,8 @@ func (h *Hub) Watch(watch kv.Watch) (*Watcher, error) {
 	}
 	w.begun, w.base, w.next = h.newest, h.base, max(watch.From, h.base+1) // the first revision has no changes
 	switch {
+	case watch.Initial && (watch.From <= 1 || watch.From > h.newest+1):
+		w.Reset()
 	case watch.From == 0:
 		w.next = h.newest + 1
 	case watch.From > h.newest+1 && !watch.Future:
@@ -102,6 +109,7 @@ func (w *Watcher) Close() {
 		return
 	}
 	w.closed = true
+	w.releaseLocked()
 	h.leaveLocked(w)
 	signal(w.wake) // for a waiting Next
 	h.rouseLocked(w)
@@ -114,7 +122,14 @@ func (w *Watcher) Close() {
 // Next blocks until there are changes and returns their events in order, whole revisions at a time. A revision that is
 // too big for memory is returned in parts. If there are no events for Watch.Progress, Next returns the revision up to
 // which the watcher has received everything. It returns compacted if history was compacted before the watcher read it.
-func (w *Watcher) Next(ctx context.Context) (b kv.WatchBatch, err error) {
+func (w *Watcher) Next(ctx context.Context) (kv.WatchBatch, error) {
+	if w.watch.Initial {
+		return w.nextOfCopy(ctx)
+	}
+	return w.nextChanges(ctx)
+}
+
+func (w *Watcher) nextChanges(ctx context.Context) (b kv.WatchBatch, err error) {
 	w.hold.Drop()
 	if w.since.IsZero() {
 		w.since = time.Now()
@@ -194,6 +209,9 @@ func (w *Watcher) DozeWhile(resume func(), contexts ...context.Context) bool {
 // After the first call of DozeAtMost, Next returns the zero batch instead of waiting between two revisions.
 func (w *Watcher) DozeAtMost(resume func(), limit time.Duration, contexts ...context.Context) bool {
 	w.dozes = true
+	if w.stale || len(w.listing.rest) > 0 {
+		return false
+	}
 	if w.watch.Progress > 0 {
 		w.since = cmp.Or(w.since, time.Now())
 		left := w.watch.Progress - time.Since(w.since)
@@ -304,7 +322,7 @@ func eventMemory(bytes int) int64 { return int64(eventOverheadBytes + 2*bytes) }
 func (w *Watcher) pick(revs []*Revision, at kv.Revision, limit int) (batch []*kv.Event, next kv.Revision, ok bool) {
 	next = at
 	size := 0
-	concerns := func(e *kv.Event) bool { return w.watch.Range.Contains(e.Item.Key) }
+	concerns := func(e *kv.Event) bool { return w.watch.Selects(e.Item.Key) }
 	for _, re := range revs {
 		if first := slices.IndexFunc(re.Events, concerns); first >= 0 {
 			events := re.eventsFor(&w.watch)

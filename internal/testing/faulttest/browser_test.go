@@ -51,11 +51,11 @@ type browser struct {
 	reports chan string
 }
 
-func newBrowser(t *testing.T) *browser {
+func newBrowser(t *testing.T, page string) *browser {
 	b := &browser{t: t, reports: make(chan string)}
 	b.server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodPost {
-			_, _ = io.WriteString(w, browserPage) // without it, nothing is reported
+			_, _ = io.WriteString(w, page) // without it, nothing is reported
 			return
 		}
 		text, _ := io.ReadAll(r.Body) // a part of it is no expected report
@@ -98,7 +98,7 @@ func (b *browser) await(want ...string) {
 func TestBrowserMissesNoEvent(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	bin, b := program(t, "chromium", "chromium-browser"), newBrowser(t)
+	bin, b := program(t, "chromium", "chromium-browser"), newBrowser(t, browserPage)
 	c := newPlainCluster(t, "--cors-origins", b.server.URL, "--limit-watches", "1")
 	put := func(n *node, key string) {
 		t.Helper()

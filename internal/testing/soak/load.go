@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
 	"math/rand/v2"
 	"net/http"
 	"strconv"
@@ -31,6 +32,7 @@ type load struct {
 	watcher          watcher
 	increments       int
 	coordination     *coordination // nil with -keys-only
+	mirror           *mirror       // the same
 	// verdict ends the traffic of the checker, and waits for its verdict. It is nil for the mixed load.
 	verdict func() (verdict, error)
 	// stop ends the load and waits for its requests. It may be called again.
@@ -62,6 +64,8 @@ func (r *run) startLoad(ctx context.Context, prefix string) *load {
 	if r.keysOnly {
 		return l
 	}
+	l.mirror = &mirror{prefixes: []string{l.prefix, "still/0"}}
+	wg.Go(func() { l.mirror.follow(ctx, r.nodes, rand.New(rand.NewPCG(r.seed, uint64(r.round)))) })
 	l.coordination = &coordination{run: r, load: l, prefix: on.Prefix, counts: map[figure]int{}}
 	l.coordination.watcher.listing = listing{r.content.revision, map[string]blackbox.Seen{}}
 	if err := errors.Join(l.coordination.start(ctx, &wg), l.coordination.startCrowd(ctx, &wg, &clients)); err != nil {
@@ -151,21 +155,27 @@ func (w *watcher) follow(ctx context.Context, l *load, nodes []*node) {
 }
 
 func (w *watcher) followAt(ctx context.Context, l *load, n *node) {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	url := fmt.Sprintf("%s/v1/watch?prefix=%s&from=%d", n.URL, l.prefix, w.revision+1)
-	resp, err := blackbox.Request{Method: http.MethodGet}.Open(ctx, blackbox.Client(), url)
-	if err != nil {
-		return
+	for text := range n.watchLines(ctx, fmt.Sprintf("prefix=%s&from=%d", l.prefix, w.revision+1)) {
+		if complaint := w.apply(text); complaint != "" {
+			l.ledger.Violate("watch through %s: %s", n.ID, complaint)
+		}
 	}
-	defer resp.Body.Close()
-	for lines := bufio.NewReader(resp.Body); resp.StatusCode == http.StatusOK; {
-		text, err := lines.ReadBytes('\n')
+}
+
+// watchLines returns the lines that a watch at the node sends within a second.
+func (n *node) watchLines(ctx context.Context, query string) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		ctx, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		resp, err := blackbox.Request{Method: http.MethodGet}.Open(ctx, blackbox.Client(), n.URL+"/v1/watch?"+query)
 		if err != nil {
 			return
 		}
-		if complaint := w.apply(text); complaint != "" {
-			l.ledger.Violate("watch through %s: %s", n.ID, complaint)
+		defer resp.Body.Close()
+		for lines := bufio.NewReader(resp.Body); resp.StatusCode == http.StatusOK; {
+			if text, err := lines.ReadBytes('\n'); err != nil || !yield(text) {
+				return
+			}
 		}
 	}
 }

@@ -101,6 +101,9 @@ func (r *run) playRound(ctx context.Context) error {
 		err = r.checkLoad(ctx, r.load)
 	}
 	if err == nil {
+		err = r.checkMirror(ctx, r.load.mirror)
+	}
+	if err == nil {
 		err = r.checkTarget(ctx)
 	}
 	if err == nil {

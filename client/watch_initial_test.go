@@ -1,0 +1,95 @@
+package client_test
+
+import (
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/kv"
+)
+
+// keysAt returns the lines with which a watch sends the keys of a revision.
+func keysAt(rev string, keys ...string) string {
+	line := func(kind, rest string) string { return `{"type":"` + kind + `","revision":` + rev + rest + "}\n" }
+	text := line("reset", "")
+	for _, key := range keys {
+		text += line("put", `,"key":"`+key+`","value":""`) + line("loading", "")
+	}
+	return text + line("synced", "")
+}
+
+// copyAt returns the keys that w has sent since its last reset, once it is at revision end.
+func copyAt(t *testing.T, w *client.Watcher, end kv.Revision) (keys string) {
+	t.Helper()
+	for w.Revision() != end {
+		b, err := w.Next(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if b.Reset {
+			keys = ""
+		}
+		for _, e := range b.Events {
+			keys += e.Item.Key
+		}
+	}
+	return keys
+}
+
+func TestInitialWatchResumesAtEveryLine(t *testing.T) {
+	t.Parallel()
+	// A reset interrupts revision 3.
+	changes := history{5: {"e", "f"}}.lines(6)
+	current := keysAt("5", "c", "d") + changes
+	lines := strings.SplitAfter(keysAt("2", "a")+`{"type":"put","revision":3,"key":"b","value":""}`+"\n"+current, "\n")
+	for cut := range lines {
+		t.Run(strconv.Itoa(cut), func(t *testing.T) {
+			t.Parallel()
+			var broken atomic.Bool
+			n := newNode(t, func(w http.ResponseWriter, r *http.Request) {
+				text := current
+				if !broken.Swap(true) {
+					text = strings.Join(lines[:cut], "")
+				} else if r.URL.Query().Get("from") == "6" {
+					text = changes
+				}
+				_, _ = io.WriteString(w, text)
+			})
+			w, err := dial(t, patience, n.URL).Watch(t.Context(), kv.Range{}, client.WatchOptions{Initial: true})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer w.Close()
+			if got := copyAt(t, w, 6); got != "cdef" {
+				t.Errorf("the copy has %q", got)
+			}
+		})
+	}
+}
+
+func TestInitialWatchResetsAtAnotherCluster(t *testing.T) {
+	t.Parallel()
+	var replaced atomic.Bool
+	n := newNode(t, func(w http.ResponseWriter, r *http.Request) {
+		cluster, text := "new", keysAt("3", "b")
+		if !replaced.Swap(true) {
+			cluster, text = "old", keysAt("2", "a")
+		} else if r.URL.Query().Get("from") != "1" {
+			text = history{2: {"b"}}.lines(3)
+		}
+		w.Header().Set("Sett-Cluster", cluster)
+		_, _ = io.WriteString(w, text)
+	})
+	w, err := dial(t, patience, n.URL).WatchPrefixes(t.Context(), []string{"a", "b"}, client.WatchOptions{Initial: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer w.Close()
+	if got := copyAt(t, w, 3); got != "b" {
+		t.Errorf("the copy has %q", got)
+	}
+}

@@ -16,6 +16,7 @@ const (
 	viaJoin                         // an administrator adds a running node
 	viaRosterAdd                    // an administrator names a member before its node starts
 	viaRosterUpdate                 // an administrator gives a member other peer URLs
+	viaList                         // the list of a formation or of etcd gives a member its number, role and peer URLs
 
 	viaRoster = viaRosterAdd | viaRosterUpdate
 )
@@ -29,7 +30,7 @@ type applicant struct {
 	// namesake is the server id of an earlier applicant of the same name, with viaGossip.
 	namesake string
 	spec     kv.MemberSpec   // the request, with viaJoin
-	record   kv.MemberRecord // the record to store, with viaRoster
+	record   kv.MemberRecord // the record to store, with viaRoster and viaList
 }
 
 // refusal says why an applicant is not admitted.
@@ -62,12 +63,13 @@ func (w *world) admit(a applicant) ([]step, *refusal) {
 		{viaGossip, w.isMemberOfEtcd},
 		{viaGossip, w.isOnTheRoster},
 		{viaGossip, applicant.isFirstOfItsName},
-		{viaRosterAdd, w.isWithinTheLimit},
+		{viaRosterAdd | viaList, w.isWithinTheLimit},
+		{viaList, w.leavesAQuorum},
 		{viaRosterAdd, w.findsSteadyVoters},
 		{viaGossip | viaJoin | viaRoster, w.hasFreeAddress},
 		{viaGossip | viaJoin, w.hasFreeName},
 		{viaGossip, w.looksForThisCluster},
-		{viaRoster, w.fitsTheFeatureLevel},
+		{viaRoster | viaList, w.fitsTheFeatureLevel},
 	} {
 		if rule.ways&a.via == 0 {
 			continue
@@ -81,8 +83,12 @@ func (w *world) admit(a applicant) ([]step, *refusal) {
 
 // stepsFor returns the steps for an applicant that has passed all rules.
 func (w *world) stepsFor(a applicant) []step {
-	if a.via&viaRoster != 0 {
-		return []step{{kind: stepRecord, record: a.record}}
+	store := step{kind: stepRecord, record: a.record}
+	if s, demoted := w.demotedBy(a); demoted { // first, because a repetition skips a stored record
+		return []step{{kind: stepDemote, server: s}, store}
+	}
+	if a.via&(viaRoster|viaList) != 0 {
+		return []step{store}
 	}
 	if s, member := w.server(a.node.ServerID); member {
 		if s.Addr == a.node.RaftAddr {
@@ -98,6 +104,19 @@ func (w *world) stepsFor(a applicant) []step {
 		return []step{{kind: stepReplace, server: old, peer: a.node}, invite}
 	}
 	return []step{invite}
+}
+
+// demotedBy returns the voter that a list makes a nonvoter.
+func (w *world) demotedBy(a applicant) (kv.Server, bool) {
+	s, _ := w.server(a.record.ServerID)
+	return s, a.via == viaList && s.Voter && a.record.Nonvoter
+}
+
+func (w *world) leavesAQuorum(a applicant) *refusal {
+	if s, demoted := w.demotedBy(a); demoted {
+		return refusalOf(w.checkQuorumWithout(s.ID, false))
+	}
+	return nil
 }
 
 func (a applicant) isAsRequested() *refusal {
@@ -184,16 +203,34 @@ func (w *world) isOnTheRoster(a applicant) *refusal {
 	// A successor adopts the cluster before the lost server is removed, and is invited afterwards.
 	hasReplaced := p.ClusterID == w.clusterID && w.hasRecordOf(p.Name)
 	hasFiles := p.origin().member != 0 // isMemberOfEtcd has checked them
-	// A restored or recovered cluster begins with one member, whose own list names the others.
-	listed := tokenOf(w.clusterID) == "" && leadsTo(w.own.Join, p.RaftAddr) && !w.hasRecordOf(p.Name)
-	if awaited || replaces || hasReplaced || hasFiles || listed {
+	if awaited || replaces || hasReplaced || hasFiles || w.completesRestore(p) {
 		return nil
 	}
 	return refuse("this node %s", etcdadvice.NotAdded)
 }
 
-func (w *world) isWithinTheLimit(applicant) *refusal {
-	if len(w.members()) >= kv.MaxListedMembers {
+// completesRestore reports whether p takes a free place of a restored or recovered cluster. Such a cluster begins with
+// one member, whose own list names the others. Each place counts once, because the list stays after a removal.
+func (w *world) completesRestore(p sighting) bool {
+	for _, r := range w.records {
+		if r.ID == p.Name || sameAddr(r.GossipAddr, p.GossipAddr) {
+			return false
+		}
+	}
+	return !wasFormed(w.clusterID) && leadsTo(w.own.Join, p.RaftAddr)
+}
+
+// afterRemoval ends the advice to remove the server that is in a new node's way.
+func (w *world) afterRemoval() string {
+	if w.rosterOnly {
+		return "; " + etcdadvice.AddAfterRemoval
+	}
+	return ""
+}
+
+func (w *world) isWithinTheLimit(a applicant) *refusal {
+	isApplicant := func(r kv.MemberRecord) bool { return r.ServerID == a.record.ServerID }
+	if !slices.ContainsFunc(w.members(), isApplicant) && len(w.members()) >= kv.MaxListedMembers {
 		return refuse("the cluster has %d members, which is the limit: remove those that never started", kv.MaxListedMembers)
 	}
 	return nil
@@ -233,8 +270,8 @@ func (w *world) hasFreeAddress(a applicant) *refusal {
 	case replaces: // lost servers may have swapped addresses; the reconciler asks again after the replacement
 		return nil
 	}
-	no := refuse("server %s (%s) has the raft address %s: give this node another, or remove the other",
-		s.ID, w.name(s.ID), p.RaftAddr)
+	no := refuse("server %s (%s) has the raft address %s: give this node another, or remove the other%s",
+		s.ID, w.name(s.ID), p.RaftAddr, w.afterRemoval())
 	no.clash, no.queued = true, true
 	return no
 }

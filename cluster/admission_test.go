@@ -18,6 +18,9 @@ func TestEachWayInAsksTheSameRules(t *testing.T) {
 	named := func(via way, serverID, url string) applicant {
 		return applicant{via: via, record: kv.MemberRecord{ServerID: serverID, Number: 9, PeerURLs: url}}
 	}
+	learner := func(serverID string) applicant {
+		return applicant{via: viaList, record: kv.MemberRecord{ServerID: serverID, Number: 9, Nonvoter: true}}
+	}
 	build := func() *world {
 		w := testWorld("a", "b", "c")
 		w.lose("c", time.Hour)
@@ -44,6 +47,12 @@ func TestEachWayInAsksTheSameRules(t *testing.T) {
 		{node(viaJoin, "out", "out", "d:7000"), "invite out"},
 		{node(viaJoin, "b", "name-b", "d:7000"), "move b to d:7000"},
 		{node(viaJoin, "b", "name-b", "b:7000"), "nothing"},
+		{node(viaGossip, "d", "d", "B:7000"), "has the raft address"},
+		{node(viaJoin, "d", "d", "B:7000"), "has the raft address"},
+		{named(viaRosterAdd, "d", "http://B:7000"), "has a peer address"},
+		{learner("d"), "record d"},
+		{learner("c"), "demote c, record c"},
+		{learner("b"), "only 1 of 2 voters would be live"},
 	} {
 		w := build()
 		steps, no := w.admit(tt.a)
@@ -67,8 +76,8 @@ func TestEachWayInAsksTheSameRules(t *testing.T) {
 func TestRosterOnlyAdmitsNamedNodes(t *testing.T) {
 	w := testWorld("a", "b", "c")
 	w.lose("c", time.Hour)
-	w.rosterOnly, w.own.Join = true, []string{"flags:7000"}
-	w.records["out"] = kv.MemberRecord{ServerID: "out", ID: "gone", Removed: true}
+	w.rosterOnly, w.own.Join = true, []string{"flags:7000", "gone:7000"}
+	w.records["out"] = kv.MemberRecord{ServerID: "out", ID: "gone", GossipAddr: "gone:7000", Removed: true}
 	w.records["u"] = kv.MemberRecord{ServerID: "u", ID: "listed", Number: 9, PeerURLs: "http://added:7000"}
 	for _, tt := range []struct {
 		via                   way
@@ -84,14 +93,40 @@ func TestRosterOnlyAdmitsNamedNodes(t *testing.T) {
 		{viaGossip, "d", "added:7000", "", true},
 		{viaGossip, "d", "flags:7000", "", true}, // after a restore
 		{viaGossip, "gone", "flags:7000", "", false},
+		{viaGossip, "d", "gone:7000", "", false},
+		{viaGossip, "name-b", "d:7000", "", false}, // the advice to remove b is not enough
+		{viaGossip, "listed", "b:7000", "", false},
 		{viaJoin, "d", "d:7000", "", true},
 	} {
 		id := identity{ServerID: "d", ID: tt.name, RaftAddr: tt.addr}
 		a := applicant{via: tt.via, id: id, node: id.sighting(), spec: kv.MemberSpec{ID: tt.name, RaftAddr: tt.addr}}
-		a.node.ClusterID = tt.clusterID
+		a.node.ClusterID, a.node.GossipAddr = tt.clusterID, tt.addr
 		_, no := w.admit(a)
 		if tt.admitted != (no == nil) || no != nil && !strings.Contains(no.err.Msg, "etcdctl member add") {
 			t.Errorf("%+v: the refusal is %+v", tt, no)
+		}
+	}
+}
+
+// The flags of a cluster that has moved from etcd may list a member that etcd has removed long ago.
+func TestOldFlagsAdmitNobodyToAFormedCluster(t *testing.T) {
+	w := testWorld("a", "b")
+	w.clusterID = newClusterID("")
+	w.rosterOnly, w.own.Join = true, []string{"c:7000"}
+	id := identity{ServerID: "c", ID: "c", RaftAddr: "c:7000"}
+	if steps, no := w.admit(applicant{via: viaGossip, id: id, node: id.sighting()}); no == nil {
+		t.Errorf("the steps are %s", show(steps))
+	}
+}
+
+func TestAdviceToReplaceAtOnceNamesTheAddition(t *testing.T) {
+	w := testWorld("a", "b", "c")
+	w.lose("c", w.replaceAfter-time.Second)
+	lost, _ := w.server("c")
+	for _, w.rosterOnly = range []bool{false, true} {
+		why, _ := w.replaceable(lost)
+		if !strings.Contains(why, "remove it") || strings.Contains(why, "member add") != w.rosterOnly {
+			t.Errorf("with logins %t: %s", w.rosterOnly, why)
 		}
 	}
 }

@@ -47,7 +47,10 @@ func restoreOf(clusterID string) string {
 }
 
 // FormedWithUndo reports whether the cluster was formed by a version of Sett that has undo.
-func (c *Cluster) FormedWithUndo() bool {
-	id, err := uuid.Parse(c.ClusterID())
+func (c *Cluster) FormedWithUndo() bool { return wasFormed(c.ClusterID()) }
+
+// wasFormed reports whether a cluster id comes from a formation by version 0.1.0 or later.
+func wasFormed(clusterID string) bool {
+	id, err := uuid.Parse(clusterID)
 	return err == nil && (id.Version() == plainUUIDVersion || id.Version() == tokenUUIDVersion)
 }

@@ -23,11 +23,14 @@ var spelling = strings.NewReplacer("localhost:", "127.0.0.1:", "0.0.0.0:", "127.
 // addrOf returns the HOST:PORT of a peer URL. It returns an address unchanged.
 func addrOf(url string) string { return url[strings.LastIndexByte(url, '/')+1:] }
 
+// sameAddr reports whether two addresses are known, and equal except for their spelling.
+func sameAddr(a, b string) bool {
+	return a != "" && strings.EqualFold(spelling.Replace(a), spelling.Replace(b))
+}
+
 // leadsTo reports whether one of the peer URLs has the address addr.
 func leadsTo(urls []string, addr string) bool {
-	return slices.ContainsFunc(urls, func(url string) bool {
-		return strings.EqualFold(spelling.Replace(addrOf(url)), spelling.Replace(addr))
-	})
+	return slices.ContainsFunc(urls, func(url string) bool { return sameAddr(addrOf(url), addr) })
 }
 
 // indexInList returns the index of the entry of list that has the address of a node, or else its name.
@@ -137,17 +140,18 @@ func (w *world) enrolling() bool {
 // numbers show that the work is done.
 func (w *world) planListed() []step {
 	outdated := !slices.Equal(w.peers[w.self].origin().voters, w.newestFiles().voters)
-	if !w.numbers || !w.enrolling() || outdated {
+	if !w.enrolling() || outdated {
 		return nil
 	}
 	var others, founders []step
 	for i := range w.listed {
-		switch r, ok := w.enrolment(w.listed, i); {
-		case !ok:
+		r, ok := w.enrolment(w.listed, i)
+		switch steps, no := w.admit(applicant{via: viaList, record: r}); {
+		case !ok || no != nil:
 		case findFounder(w.founders, r.ServerID).Name != "":
-			founders = append(founders, step{kind: stepRecord, record: r})
+			founders = append(founders, steps...)
 		default:
-			others = append(others, step{kind: stepRecord, record: r})
+			others = append(others, steps...)
 		}
 	}
 	return append(others, founders...)
@@ -171,7 +175,7 @@ func (a Admin) Enroll(ctx context.Context, list []kv.ListedMember) error {
 		return err
 	}
 	defer c.unlockChange()
-	if err := w.checkNumbers(); err != nil {
+	if err := w.checkNumbers(); err != nil { // before any removal
 		return err
 	}
 	for _, r := range w.unlisted(list) {
@@ -186,7 +190,7 @@ func (a Admin) Enroll(ctx context.Context, list []kv.ListedMember) error {
 		if !ok {
 			continue
 		}
-		if err := c.enroll(ctx, w, r); err != nil {
+		if err := c.admitNow(ctx, w, applicant{via: viaList, record: r}); err != nil {
 			return err
 		}
 		w.records[r.ServerID], w.servers = r, c.cfg.Consensus.Configuration()
@@ -207,22 +211,6 @@ func (c *Cluster) removeUnlisted(ctx context.Context, w *world, r kv.MemberRecor
 		return leadershipMoved()
 	}
 	return c.removeServer(ctx, w, s, "etcd had removed it")
-}
-
-// enroll stores r. It first demotes a voter that r makes a nonvoter, because a repetition skips the stored record.
-func (c *Cluster) enroll(ctx context.Context, w *world, r kv.MemberRecord) error {
-	if s, _ := w.server(r.ServerID); s.Voter && r.Nonvoter {
-		if err := w.checkQuorumWithout(s.ID, false); err != nil {
-			return err
-		}
-		if moved := c.prepareRemoval(ctx, w, s, false); moved {
-			return leadershipMoved()
-		}
-		if err := c.logChange(memberDemoted, s, byAdmin, c.cfg.Consensus.Demote(ctx, s.ID)); err != nil {
-			return err
-		}
-	}
-	return c.putRecord(ctx, r)
 }
 
 // checkNumbers returns an error if the feature level does not allow numbers and URLs in records. The caller may retry.

@@ -147,10 +147,14 @@ func (w *world) replaceable(old kv.Server) (why string, clash bool) {
 	_, seen := w.peers[old.ID]
 	waits := silence < w.replaceAfter
 	if w.live(old.ID) || seen && !waits {
-		return fmt.Sprintf("a live server (%s, raft %s) is called %s: if that was this node before it lost its data, wait; else give this node another id, or stop or remove the other", old.ID, old.Addr, name), true
+		return fmt.Sprintf("a live server (%s, raft %s) is called %s: if that was this node before it lost its data, "+
+			"wait; else give this node another id, or stop or remove the other%s",
+			old.ID, old.Addr, name, w.afterRemoval()), true
 	}
 	if waits {
-		return fmt.Sprintf("server %s is also called %s and was last reached %s ago: it is replaced once it has had no contact for %s; to replace it now, remove it", old.ID, name, silence.Round(time.Second), w.replaceAfter), false
+		return fmt.Sprintf("server %s is also called %s and was last reached %s ago: it is replaced "+
+			"once it has had no contact for %s; to replace it now, remove it%s",
+			old.ID, name, silence.Round(time.Second), w.replaceAfter, w.afterRemoval()), false
 	}
 	total, live := w.voters("")
 	if live < quorum(total) {
@@ -173,6 +177,7 @@ const (
 	stepReplace                 // remove server, because peer replaces it under the same name
 	stepInvite                  // add peer as a nonvoter
 	stepRemove                  // remove server, because it is dead
+	stepDemote                  // make server a nonvoter
 )
 
 type step struct {
@@ -272,7 +277,7 @@ func (w *world) newcomers() (changes, notes []step) {
 
 // usesAddr finds the server with a Raft address, ignoring the server except.
 func (w *world) usesAddr(addr, except string) (kv.Server, bool) {
-	return find(w.servers, func(s kv.Server) bool { return s.Addr == addr && s.ID != except })
+	return find(w.servers, func(s kv.Server) bool { return sameAddr(s.Addr, addr) && s.ID != except })
 }
 
 // respell returns the same address with a zero before its port. Raft rejects two servers with the same address string.

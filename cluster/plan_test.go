@@ -65,6 +65,8 @@ func show(steps []step) string {
 			out = append(out, "move "+s.server.ID+" to "+s.server.Addr)
 		case stepPromote:
 			out = append(out, "promote "+s.server.ID)
+		case stepDemote:
+			out = append(out, "demote "+s.server.ID)
 		case stepReplace:
 			out = append(out, "replace "+s.server.ID+" by "+s.peer.ServerID)
 		case stepInvite:

@@ -204,6 +204,12 @@ func (c *Cluster) apply(ctx context.Context, w *world, s step) error {
 		return c.setAddress(ctx, s.server)
 	case stepPromote:
 		return c.makeVoter(ctx, s.server, "it has caught up", s.with...)
+	case stepDemote:
+		moved := c.prepareRemoval(ctx, w, s.server, false)
+		if moved {
+			return leadershipMoved()
+		}
+		return c.logChange(memberDemoted, s.server, byAdmin, c.cfg.Consensus.Demote(ctx, s.server.ID))
 	case stepReplace:
 		return c.replace(ctx, w, s.server, s.peer.target())
 	case stepRemove:
@@ -275,6 +281,8 @@ func (s step) String() string {
 		return "new address of " + s.peer.Name
 	case stepPromote:
 		return "promote " + s.server.ID
+	case stepDemote:
+		return "demote " + s.server.ID
 	case stepReplace:
 		return "replace " + s.server.ID + " by " + s.peer.ServerID + " (" + s.peer.Name + ")"
 	case stepRemove:

@@ -118,7 +118,7 @@ func (w *world) isListedBy(addr string, join []string) bool {
 	}
 	listed := 0
 	for _, s := range w.servers {
-		if slices.Contains(join, s.Addr) || slices.Contains(join, w.records[s.ID].GossipAddr) {
+		if leadsTo(join, s.Addr) || leadsTo(join, w.records[s.ID].GossipAddr) {
 			listed++
 		} else if s.Voter {
 			return false

@@ -18,6 +18,9 @@ const (
 	// NotAdded continues a sentence about a new node that the roster lacks.
 	NotAdded = "is no member of the cluster, which has logins on: add its peer URL with etcdctl member add"
 
+	// AddAfterRemoval follows the advice to remove a member in favour of a new node, which the roster then lacks.
+	AddAfterRemoval = "logins are on, so after a removal add this node's peer URL with etcdctl member add"
+
 	// OtherList continues a sentence about a founder whose list describes another cluster.
 	OtherList = "would form a new cluster, and its --initial-cluster does not list the cluster's members: " +
 		"correct the addresses in the list, or set --initial-cluster-state=existing to join"

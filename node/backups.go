@@ -87,7 +87,7 @@ func (n *Node) closeBackups() {
 	}
 }
 
-// backupStore implements schedule.Store, schedule.History and schedule.Keys.
+// backupStore implements schedule.Store, schedule.History, schedule.Describer and schedule.Keys.
 type backupStore struct {
 	n   *Node
 	own *backup.Secret // of backup-key-file, or nil
@@ -109,17 +109,10 @@ func (s backupStore) OnDuty(ctx context.Context, number uint64) bool {
 
 func (s backupStore) Backup(ctx context.Context) (kv.Backup, error) {
 	s.advanceClock(ctx)
-	b, err := s.n.replica.Load().Own().Backup(ctx, kv.BackupQuery{}, &kv.Trace{})
-	if err != nil {
-		return nil, err
-	}
-	m, err := s.n.fsm.Manifest(b)
-	if err != nil {
-		b.Close()
-		return nil, err
-	}
-	return manifest.Backup{Backup: b, Manifest: m}, nil
+	return s.n.replica.Load().Own().Backup(ctx, kv.BackupQuery{}, &kv.Trace{})
 }
+
+func (s backupStore) Manifest(b kv.Backup) (manifest.Manifest, error) { return s.n.fsm.Manifest(b) }
 
 func (s backupStore) Leads() (kv.Revision, bool) {
 	_, ready := s.n.consensus.Ready()

@@ -47,7 +47,8 @@ func (n *Node) openBackups(c schedule.Config) {
 	ctx, stop := context.WithCancel(context.Background())
 	m := &backupMonitor{n: n, store: backupStore{n, c.Secret}, target: c.Target, stop: stop}
 	if c.Target != nil {
-		c.Store, c.History, c.Keys = m.store, m.store, m.store
+		c.Store, c.Keys = m.store, m.store
+		c.History, c.Describer = m.store, m.store
 		n.backups = schedule.Open(c)
 		m.loops.Go(func() { m.watchShared(ctx) })
 	}

@@ -22,6 +22,12 @@ type History interface {
 	Journal(since kv.Revision) (b manifest.Backup, more bool, err error)
 }
 
+// Describer gives full backups their times, users and settings. Only this module can implement it.
+type Describer interface {
+	// Manifest returns the manifest of an open result of Store.Backup.
+	Manifest(b kv.Backup) (manifest.Manifest, error)
+}
+
 const (
 	// leadPoll is how soon a new leader takes over, and the shortest interval.
 	leadPoll = 250 * time.Millisecond
@@ -264,7 +270,7 @@ func (j *journalist) save(ctx context.Context, t *transfer, b manifest.Backup) e
 		b.Manifest.Setup = nil
 	}
 	f := archive.File{Time: b.Manifest.Time, Base: h.Base, Revision: h.Revision, Setup: b.Manifest.Setup != nil}
-	f, err := t.save(ctx, f, b)
+	f, err := t.save(ctx, f, content{b.Backup, &b.Manifest})
 	if err == nil {
 		_, err = j.verify(ctx, t, f)
 	}

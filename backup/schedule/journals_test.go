@@ -66,6 +66,7 @@ func inWorlds(t *testing.T, test func(*testing.T, *world)) {
 				w.leading[0].Store(true)
 				for i := range w.nodes {
 					cfg.Store, cfg.History = member{node{uint64(i)}, w}, member{node{uint64(i)}, w}
+					cfg.Describer = member{}
 					w.nodes[i] = Open(cfg)
 					defer w.nodes[i].Close()
 				}
@@ -141,6 +142,10 @@ func (m member) Backup(context.Context) (kv.Backup, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.backupOf(0, slices.SortedFunc(maps.Values(m.itemsAt(time.Now())), func(a, b kv.Item) int { return strings.Compare(a.Key, b.Key) }), nil), nil
+}
+
+func (member) Manifest(b kv.Backup) (manifest.Manifest, error) {
+	return b.(manifest.Backup).Manifest, nil
 }
 
 func (m member) Journal(since kv.Revision) (manifest.Backup, bool, error) {

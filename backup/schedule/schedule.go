@@ -44,6 +44,8 @@ type Config struct {
 	// ChangesInterval, if not 0, is how often the leader saves the changes in History.
 	ChangesInterval time.Duration
 	History         History
+	// Describer is required with History.
+	Describer Describer
 	// Keys, if not nil, takes the place of Secret.
 	Keys Keys
 	// Metered is set if the target charges for requests and downloads. Checks then read known files again more slowly.
@@ -216,7 +218,14 @@ func (s *Schedule) saveFull(ctx context.Context, t *transfer, fulls []archive.Fi
 		return archive.File{}, fmt.Errorf("read the data: %w", err)
 	}
 	defer b.Close()
-	return t.save(ctx, archive.File{Time: second}, b)
+	if s.cfg.History == nil {
+		return t.save(ctx, archive.File{Time: second}, content{Backup: b})
+	}
+	m, err := s.cfg.Describer.Manifest(b)
+	if err != nil {
+		return archive.File{}, fmt.Errorf("read the data: %w", err)
+	}
+	return t.save(ctx, archive.File{Time: second}, content{b, &m})
 }
 
 // verifyFull verifies a full backup, and lets run delete the files that it makes unnecessary.

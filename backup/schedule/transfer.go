@@ -53,11 +53,17 @@ func (s *Schedule) secret() *backup.Secret {
 	return s.cfg.Secret
 }
 
+// content is the content of a file.
+type content struct {
+	kv.Backup
+	manifest *manifest.Manifest // nil without Config.History
+}
+
 // save writes b as the file f, and returns f with its Cluster and Encrypted.
-func (t *transfer) save(ctx context.Context, f archive.File, b kv.Backup) (archive.File, error) {
+func (t *transfer) save(ctx context.Context, f archive.File, b content) (archive.File, error) {
 	f.Cluster, f.Encrypted = t.Cluster, t.secret != nil
-	if b, ok := b.(manifest.Backup); ok {
-		f.Skew = b.Manifest.Corrections.Skew()
+	if b.manifest != nil {
+		f.Skew = b.manifest.Corrections.Skew()
 	}
 	err := t.Target.Put(ctx, f.Name(), func(w io.Writer) error {
 		w = writer{w, t.Progress}
@@ -73,7 +79,7 @@ func (t *transfer) save(ctx context.Context, f archive.File, b kv.Backup) (archi
 }
 
 // encrypt writes the content of f to w, and stores its receipt.
-func (t *transfer) encrypt(ctx context.Context, w io.Writer, f archive.File, b kv.Backup) error {
+func (t *transfer) encrypt(ctx context.Context, w io.Writer, f archive.File, b content) error {
 	sum := sha256.New()
 	sealed, err := t.secret.Encrypt(io.MultiWriter(w, sum))
 	if err == nil {
@@ -87,19 +93,19 @@ func (t *transfer) encrypt(ctx context.Context, w io.Writer, f archive.File, b k
 	}
 	r := archive.Receipt{SHA256: sum.Sum(nil), Keys: t.Keys, Node: b.Header().Node, Revision: b.Header().Revision}
 	r.Manifest.Time = b.Header().CreatedAt
-	if b, ok := b.(manifest.Backup); ok {
-		r.Manifest = b.Manifest
+	if b.manifest != nil {
+		r.Manifest = *b.manifest
 	}
 	return t.PutReceipt(ctx, f, r)
 }
 
-func write(w io.Writer, b kv.Backup) error {
-	if b, ok := b.(manifest.Backup); ok {
-		if err := b.Manifest.Write(w); err != nil {
+func write(w io.Writer, b content) error {
+	if b.manifest != nil {
+		if err := b.manifest.Write(w); err != nil {
 			return err
 		}
 	}
-	_, err := backup.WriteCompressed(w, b)
+	_, err := backup.WriteCompressed(w, b.Backup)
 	return err
 }
 

@@ -287,6 +287,7 @@ func (n *Node) shutdown(ctx context.Context) error {
 	errs = append(errs, n.store.Close(), n.logs.Close())
 	err := errors.Join(errs...)
 	if err == nil && n.Err() == nil {
+		n.logErr("stamp the data directory", n.dir.stamp())
 		err = n.dir.unmarkRunning()
 		if n.cfg.Badger.MemoryMode {
 			n.leaveMemory()

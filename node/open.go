@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"fmt"
 
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/httpapi"
@@ -81,6 +82,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 func (n *Node) startLoops() {
 	var ctx context.Context
 	ctx, n.stopLoops = context.WithCancel(context.Background())
+	n.wg.Go(func() { n.watchStamps(ctx) })
 	if n.clientTLS != nil {
 		n.wg.Go(func() { n.clientTLS.follow(ctx) })
 	}
@@ -144,6 +146,9 @@ func (n *Node) listenAndOpenStores(ctx context.Context) (ports listeners, err er
 	}
 	if err != nil {
 		return ports, err
+	}
+	if err := n.dir.stamp(); err != nil {
+		return ports, fmt.Errorf("stamp the data directory: %w", err)
 	}
 	return ports, n.dir.markRunning()
 }

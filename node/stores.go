@@ -72,6 +72,9 @@ func (n *Node) openStores(ctx context.Context) (err error) {
 	if err := n.dir.diverged(); err != nil {
 		return err
 	}
+	if _, err := n.dir.checkStamps(); err != nil {
+		return err
+	}
 	if n.identity.Rejoin != "" && n.state.ClusterID() == "" {
 		if err := n.state.SetClusterID(n.identity.Rejoin); err != nil {
 			return err

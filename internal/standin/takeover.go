@@ -29,12 +29,8 @@ func serveInPlace(ctx context.Context, plan *etcdflags.Plan, loaded *config.Load
 		t.Advertise(peerURL(plan))
 		o.Takeover, o.ClusterToken, m.Listed, m.ForceNew = t.Options(), "", t.Members, false
 		useStoredMembers(c, t)
-	} else if err := takeover.CheckFounder(c.DataDir); err != nil && c.BootstrapExpect > 0 {
-		if len(c.Join) == 0 || m.ForceNew {
-			return err
-		}
-		o.Logger.Warn("this member founds no cluster, and waits to join one", "error", err)
-		c.BootstrapExpect, m.Listed = 0, nil
+	} else if err := takeover.CheckData(c.DataDir); err != nil {
+		return err
 	}
 	wasRemoved, err := serveMember(ctx, m, loaded, o, func(ctx context.Context, n *node.Node) {
 		var wg sync.WaitGroup
@@ -63,7 +59,7 @@ func serveInPlace(ctx context.Context, plan *etcdflags.Plan, loaded *config.Load
 	}
 	// An operator of etcd deletes only member/ before adding a removed member again.
 	o.Logger.Warn("member/ was deleted, so this node joins as a new member; its old data moves into a directory lost-TIME", "data_dir", c.DataDir)
-	if err := node.SetAside(c.DataDir, c.ID); err != nil {
+	if err := takeover.StartEmpty(c.DataDir, c.ID); err != nil {
 		return err
 	}
 	return serveInPlace(ctx, plan, loaded, o, opened)

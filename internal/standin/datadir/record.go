@@ -27,6 +27,9 @@ type Fingerprint struct {
 type Record struct {
 	// Files is zero if the member has never had files of etcd.
 	Files Fingerprint `json:"files"`
+	// Modified is the Unix time that etcd's database had at the last start of Sett 0.1.0, which gives this record's
+	// file the same time.
+	Modified int64 `json:"modified,omitempty"`
 	// Done is set before the node serves its first client.
 	Done bool `json:"done"`
 	// Fenced is set before etcd's files leave their place. Files that appear there afterwards are new.
@@ -77,6 +80,20 @@ func Open(root string) (*Dir, error) {
 			d.Path(RecordName), err)
 	}
 	return d, nil
+}
+
+// Rewritten reports whether both etcd's database and its log were written after the last start of Sett 0.1.0. A restore
+// does that, and no other tool of etcd. In a copy that has lost the times of all files, the result is false.
+func (d *Dir) Rewritten() bool {
+	modified := func(path string) int64 {
+		if info, err := os.Stat(path); err == nil {
+			return info.ModTime().Unix()
+		}
+		return 0
+	}
+	logs, _ := d.logs()
+	return len(logs) > 0 && modified(d.Path(RecordName)) == d.Modified &&
+		min(modified(Database(d.root)), modified(logs[0])) > d.Modified
 }
 
 // Save stores the record durably. It writes nothing if the record is unchanged, so a member starts on a full disk.

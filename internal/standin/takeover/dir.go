@@ -48,6 +48,10 @@ func (t *Takeover) judge(ctx context.Context) (verdict, error) {
 		return v, errors.Join(d.Block(), t.errConflict())
 	case v == keepSett && d.HandedBack():
 		t.cfg.Logger.Warn("etcd has had no leader here since sett handback, so Sett goes on with its own data")
+	case v == keepSett && t.restored && d.Rewritten(): // times are no proof, so the operator decides
+		return conflict, errors.Join(d.Block(), fmt.Errorf("the snapshot from which %s began seems to be restored "+
+			"again. To go back to it, delete %s there. To go on with Sett's newer data, move member/ away",
+			t.cfg.Dir, datadir.RecordName))
 	case v == keepSett && t.restored:
 		t.cfg.Logger.Warn("member/ has the snapshot from which this member began, so Sett goes on with its own data; " +
 			"to go back to that snapshot, stop all members, and restore it once more")

@@ -9,16 +9,29 @@ import (
 	"github.com/settkv/sett/node"
 )
 
-// CheckFounder returns an error if the data directory dir has lost Sett's data, so that its node would found an empty
-// cluster without users. Open must have returned no Takeover.
-func CheckFounder(dir string) error {
+// CheckData returns an error if the data directory dir has lost Sett's data. Its node would found an empty cluster
+// without users, or join one that other members have founded. Open must have returned no Takeover.
+func CheckData(dir string) error {
 	d, err := datadir.Open(dir)
 	if err != nil || d.New || node.HasCluster(dir) || node.Rejoins(dir) {
 		return err
 	}
 	return fmt.Errorf("%s was a data directory of Sett, but its data is gone; member/ holds none of it. Put the whole "+
-		"directory back, restore a snapshot, or join running members with --initial-cluster-state=existing. To found "+
-		"an empty cluster, empty the directory", dir)
+		"directory back, or restore a snapshot. To join members that still have the data, or to found an empty "+
+		"cluster, empty the directory", dir)
+}
+
+// StartEmpty moves the data of the stopped member name aside, and makes its data directory dir a new one.
+func StartEmpty(dir, name string) error {
+	d, err := datadir.Open(dir)
+	if err != nil {
+		return err
+	}
+	d.New = true // if a crash leaves the data in place, Open takes this back
+	if err := d.Save(); err != nil {
+		return err
+	}
+	return node.SetAside(dir, name)
 }
 
 // RecordFormation waits until n has a cluster or ctx ends. With a cluster, the data directory dir is no longer new.

@@ -49,25 +49,25 @@ func TestFenceWithoutDataFoundsNoCluster(t *testing.T) {
 	}
 }
 
-func TestFenceWithoutDataJoins(t *testing.T) {
+// All disks are lost, and one member gets a copy of member/ back.
+func TestFenceWithoutDataJoinsNoEmptyMajority(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	s := newStandIns(t, 3)
-	for i := range 3 {
-		s.write(i, member{applied: 10})
-	}
-	s.listAll("new")
-	s.start(0, 1, 2)
-	for i := range 3 {
-		s.expect(i, 10)
-	}
-	check.Must(t, s.running[2].Stop())
+	_, err := Open(t.Context(), Config{Dir: s.dirs[2]})
+	check.Must(t, err)
 	keepOnly(t, s.dirs[2], "member")
-	s.start(2)
-	s.expect(2, 10)
-	if out := s.running[2].Output(); !strings.Contains(out, "founds no cluster") {
-		t.Errorf("no warning in:\n%s", out)
+	s.listAll("new")
+	s.start(0, 1)
+	s.client(0, "")
+	for _, state := range []string{"new", "existing"} {
+		s.listAll(state)
+		s.start(2)
+		s.expectExit(s.running[2], "its data is gone")
 	}
+	keepOnly(t, s.dirs[2], "")
+	s.start(2)
+	s.client(2, "")
 }
 
 // The test is not parallel, because a process that another test starts shares the locks for a moment.

@@ -11,6 +11,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -61,6 +62,18 @@ func TestOpenFindsTheOwner(t *testing.T) {
 	remove := func(name string) func(*testing.T, string) {
 		return func(t *testing.T, dir string) { check.Must(t, os.RemoveAll(filepath.Join(dir, name))) }
 	}
+	// touch gives all files that match the patterns a time, which counts from the takeover by version 0.1.0.
+	touch := func(after time.Duration, patterns ...string) func(*testing.T, string) {
+		return func(t *testing.T, dir string) {
+			for _, pattern := range patterns {
+				paths, err := filepath.Glob(filepath.Join(dir, pattern))
+				check.Must(t, err)
+				for _, path := range paths {
+					check.Must(t, os.Chtimes(path, time.Time{}, time.Unix(1790000000, 0).Add(after)))
+				}
+			}
+		}
+	}
 	nothing := func(*testing.T, string) {}
 	etcdRuns := member{id: 1, applied: 7, members: files.members}.write
 	nested := func(t *testing.T, dir string) { files.write(t, filepath.Join(dir, "member")) }
@@ -92,7 +105,10 @@ func TestOpenFindsTheOwner(t *testing.T) {
 		{"pending without a database", pending, remove("member/snap"), "can't be used", ""},
 		{"pending without member", pending, remove("member"), "have left", ""},
 		{"0.1.0", byOldVersion, nothing, "serves", wholeFence},
-		{"0.1.0, defragmented", byOldVersion, files.write, "serves", wholeFence},
+		{"0.1.0, defragmented", byOldVersion, touch(time.Hour, "member/snap/db"), "serves", wholeFence},
+		{"0.1.0, copied", byOldVersion, touch(time.Hour, "*", "member/*/*"), "serves", wholeFence},
+		{"0.1.0, restored again", byOldVersion, touch(time.Hour, "member/*/*"), "restored again", "proxy"},
+		{"0.1.0, the restore is confirmed", byOldVersion, remove(datadir.RecordName), "takes over", ""},
 		{"0.1.0 without a log", byOldVersion, remove("member/wal"), "serves", wholeFence},
 		{"0.1.0 without a database", byOldVersion, remove("member/snap"), "serves", wholeFence},
 		{"0.1.0, etcd has run", byOldVersion, etcdRuns, "etcd has run in", "proxy"},
@@ -118,6 +134,7 @@ func TestOpenFindsTheOwner(t *testing.T) {
 				fingerprint, err := json.Marshal(first.files)
 				record := `{"files":` + string(fingerprint) + `,"modified":1790000000,"done":true}`
 				check.Must(t, err, os.WriteFile(filepath.Join(cfg.Dir, datadir.RecordName), []byte(record), 0o600))
+				touch(0, "*", "member/*/*")(t, cfg.Dir)
 			}
 			if c.state == fenced {
 				_, err := Open(t.Context(), cfg)

@@ -7,7 +7,7 @@ import (
 	"os"
 
 	"github.com/settkv/sett/cluster"
-	"github.com/settkv/sett/internal/cli/etcdimport"
+	"github.com/settkv/sett/internal/front/etcdimport"
 	"github.com/settkv/sett/internal/standin/datadir"
 	"github.com/settkv/sett/node"
 )

@@ -18,8 +18,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/settkv/sett/internal/cli/etcdimport"
 	"github.com/settkv/sett/internal/front/etcdfile"
+	"github.com/settkv/sett/internal/front/etcdimport"
 	"github.com/settkv/sett/internal/testing/check"
 )
 

@@ -6,7 +6,7 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/settkv/sett/internal/cli/etcdimport"
+	"github.com/settkv/sett/internal/front/etcdimport"
 	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/internal/testing/long"
 )

@@ -9,7 +9,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/settkv/sett/cluster"
-	"github.com/settkv/sett/internal/cli/etcdimport"
+	"github.com/settkv/sett/internal/front/etcdimport"
 	"github.com/settkv/sett/internal/standin/datadir"
 	"github.com/settkv/sett/internal/standin/etcdreplay"
 	"github.com/settkv/sett/kv"

@@ -19,7 +19,7 @@ var ours = map[string][]string{
 		"backup", "backup/diff", "backup/target", "client", "config", "internal/base/files",
 		"internal/base/sleep", "internal/cli/advice", "internal/cli/backups", "internal/cli/badgerimport",
 		"internal/cli/bench", "internal/cli/certs", "internal/cli/cmdline", "internal/cli/contexts",
-		"internal/cli/daemon", "internal/cli/devcluster", "internal/cli/etcdimport", "internal/cli/kubebench",
+		"internal/cli/daemon", "internal/cli/devcluster", "internal/front/etcdimport", "internal/cli/kubebench",
 		"internal/cli/manpage", "internal/cli/rolling", "internal/cli/supervise", "internal/cli/survey",
 		"internal/front/dump", "internal/front/etcdauth", "internal/standin", "internal/standin/etcdflags",
 		"internal/state/accessedit", "internal/state/setup", "internal/storage/archive",
@@ -62,7 +62,7 @@ var ours = map[string][]string{
 	},
 	// Continues a cluster of etcd from its data directories.
 	"internal/standin/takeover": {
-		"cluster", "fsm", "internal/base/sleep", "internal/cli/etcdimport",
+		"cluster", "fsm", "internal/base/sleep", "internal/front/etcdimport",
 		"internal/front/etcdauth", "internal/standin/datadir", "internal/state/setup", "kv", "node", "replica",
 		"internal/standin/etcdreplay", "internal/state/command", "internal/state/mvcc",
 	},
@@ -73,7 +73,7 @@ var ours = map[string][]string{
 		"config", "fsm", "internal/front/etcdauth", "internal/front/etcdfile", "internal/standin/datadir", "kv", "node",
 	},
 	// Applies the end of etcd's log in memory.
-	"internal/standin/etcdreplay": {"internal/base/login", "internal/cli/etcdimport", "kv"},
+	"internal/standin/etcdreplay": {"internal/base/login", "internal/front/etcdimport", "kv"},
 	// Explains mistyped commands and flags.
 	"internal/cli/cmdline": {"config", "internal/cli/advice"},
 	// Writes the pages of sett man.
@@ -81,7 +81,7 @@ var ours = map[string][]string{
 	// Creates the certificates of sett cert.
 	"internal/cli/certs": {"internal/base/files"},
 	// Sorts keys in a temporary database.
-	"internal/cli/tempindex": {"engine"},
+	"internal/storage/tempindex": {"engine"},
 	// Assembles a node from all other packages.
 	"node": {
 		"backup", "backup/schedule", "backup/target", "cluster", "config", "consensus", "engine", "fsm",
@@ -140,8 +140,8 @@ var ours = map[string][]string{
 	// Converts between etcd's users and roles, and tokens and policies.
 	"internal/front/etcdauth": {"kv"},
 	// Reads the data of etcd as a backup.
-	"internal/cli/etcdimport": {
-		"engine", "internal/base/files", "internal/cli/tempindex", "internal/front/etcdauth",
+	"internal/front/etcdimport": {
+		"engine", "internal/base/files", "internal/storage/tempindex", "internal/front/etcdauth",
 		"internal/front/etcdfile", "kv",
 	},
 	// Reads the backups and the databases of programs that embed Badger.
@@ -230,7 +230,7 @@ var ours = map[string][]string{
 	"internal/storage/archive": {
 		"backup", "backup/target", "internal/storage/framing", "internal/storage/manifest", "kv",
 	},
-	"backup/diff":   {"kv", "engine", "internal/cli/tempindex"},
+	"backup/diff":   {"kv", "engine", "internal/storage/tempindex"},
 	"backup/target": {"internal/base/files"},
 	"backup/schedule": {
 		"backup", "backup/target", "internal/base/sleep", "internal/storage/archive", "internal/storage/manifest",
@@ -314,7 +314,7 @@ var ours = map[string][]string{
 	},
 	"internal/testing/faultdisk": {"internal/base/sleep"},
 	"internal/testing/soak": {
-		"backup", "client", "internal/base/sleep", "internal/cli/backups", "internal/cli/etcdimport",
+		"backup", "client", "internal/base/sleep", "internal/cli/backups", "internal/front/etcdimport",
 		"internal/testing/blackbox", "internal/testing/faultdisk", "internal/testing/histories",
 		"internal/testing/procs", "kv", "wire",
 	},
@@ -350,7 +350,7 @@ var oursInTests = map[string][]string{
 		"node", "replica",
 	},
 	"internal/front/etcdapi": {
-		"client", "config", "internal/cli/etcdimport", "internal/testing/blackbox", "internal/testing/testnode",
+		"client", "config", "internal/front/etcdimport", "internal/testing/blackbox", "internal/testing/testnode",
 		"node", "internal/base/login",
 	},
 	"peer": {"internal/testing/faultnet"},
@@ -490,24 +490,24 @@ var doors = map[string]map[string]reach{
 
 	// etcd's protocol and files. No package imports etcd's server.
 	"go.etcd.io/etcd/api/v3": {
-		"cmd/sett": inTests, "internal/cli/etcdimport": anywhere, "internal/cli/kubebench": anywhere,
+		"cmd/sett": inTests, "internal/front/etcdimport": anywhere, "internal/cli/kubebench": anywhere,
 		"internal/front/etcdapi": anywhere, "internal/front/etcdauth": anywhere,
 		"internal/front/etcdfile": anywhere, "internal/front/tracing": inTests,
 		"internal/standin/takeover": anywhere, "internal/testing/soak": anywhere,
 		"internal/standin/etcdreplay": anywhere,
 	},
 	"google.golang.org/grpc": {
-		"internal/cli/etcdimport": anywhere, "internal/cli/kubebench": inTests,
+		"internal/front/etcdimport": anywhere, "internal/cli/kubebench": inTests,
 		"internal/front/etcdapi": anywhere, "internal/front/tracing": inTests, "internal/testing/soak": anywhere,
 	},
 	"google.golang.org/protobuf": {
-		"cmd/sett": inTests, "internal/cli/etcdimport": anywhere, "internal/front/etcdapi": anywhere,
+		"cmd/sett": inTests, "internal/front/etcdimport": anywhere, "internal/front/etcdapi": anywhere,
 		"internal/front/etcdfile": anywhere, "internal/front/tracing": inTests,
 		"internal/standin/takeover": anywhere, "internal/storage/badgerfile": oneFile,
 		"internal/standin/etcdreplay": inTests,
 	},
 	"go.etcd.io/bbolt": {
-		"cmd/sett": inTests, "internal/cli/etcdimport": oneFile, "internal/front/etcdfile": inTests,
+		"cmd/sett": inTests, "internal/front/etcdimport": oneFile, "internal/front/etcdfile": inTests,
 		"internal/standin/takeover": inTests,
 	},
 	"go.etcd.io/etcd/client/v3": {

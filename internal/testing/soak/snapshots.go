@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/settkv/sett/internal/cli/etcdimport"
+	"github.com/settkv/sett/internal/front/etcdimport"
 	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/kv"
 )

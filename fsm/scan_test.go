@@ -160,7 +160,7 @@ func FuzzScan(f *testing.F) {
 			q.Prefix, q.Range = prefix, kv.PrefixRange(prefix)
 		}
 		if len(keys) == 0 || q.Range.Empty() || max(len(prefix), len(start), len(end)) > 1000 {
-			t.Skip("nothing to scan")
+			return // nothing to scan
 		}
 		m.t = t // one machine for all inputs, because creating one takes longer than thousands of scans
 		m.mustTxn(kv.Op{Kind: kv.OpDeleteRange})

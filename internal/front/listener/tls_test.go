@@ -47,8 +47,10 @@ func lateHandshakes(t *testing.T, raw net.Conn, client *tls.Config) func(p []byt
 	if err := c.Handshake(); err != nil {
 		t.Fatal(err)
 	}
-	if c.ConnectionState().CipherSuite != tls.TLS_AES_128_GCM_SHA256 {
-		t.Skip("SKIPPED: this test can encrypt only with AES")
+	if suite := c.ConnectionState().CipherSuite; suite == tls.TLS_CHACHA20_POLY1305_SHA256 {
+		t.Skip("SKIPPED: the test needs a CPU with AES")
+	} else if suite != tls.TLS_AES_128_GCM_SHA256 {
+		t.Fatalf("the test can't encrypt with %s", tls.CipherSuiteName(suite))
 	}
 	// crypto/tls sends no such message, so the test encrypts the records itself (RFC 8446, 5.2 and 7.3).
 	_, line, _ := strings.Cut(keys.String(), "CLIENT_TRAFFIC_SECRET_0 ")

@@ -14,7 +14,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -185,8 +184,7 @@ func TestCrashAtEachStepLeavesOneOwner(t *testing.T) {
 func TestPowerCutAtEachStepLeavesOneOwner(t *testing.T) {
 	long.Test(t)
 	if os.Getenv(roleVariable) == "" {
-		probe := exec.Command("unshare", strings.Fields("--mount test -w /dev/fuse -a -w /dev/loop-control")...)
-		long.Need(t, "a mount namespace", probe.Run())
+		long.Need(t, "a mount namespace, FUSE and loop devices", faultdisk.Probe(), errors.ErrUnsupported)
 		cmd := exec.Command("unshare", "--mount", os.Args[0], "-test.v", "-test.run", "^"+t.Name()+"$")
 		cmd.Env = append(os.Environ(), roleVariable+"=isolated")
 		out, err := cmd.CombinedOutput()
@@ -230,7 +228,7 @@ func TestFilesBelongToTheOwnerOfTheDirectory(t *testing.T) {
 	long.Test(t)
 	const user = 4711
 	s := site{t, t.TempDir(), ""}
-	long.Need(t, "root", os.Chown(s.root, user, user))
+	long.Need(t, "root", os.Chown(s.root, user, user), os.ErrPermission, syscall.EINVAL)
 	check.Must(t, s.open().Fence(), handBack(s.open()))
 	for name := range check.Files(t, s.root) {
 		var stat syscall.Stat_t

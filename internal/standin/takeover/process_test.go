@@ -313,7 +313,7 @@ func TestNoticesLaterChangesOfEtcdFiles(t *testing.T) {
 func TestPowerCutsLoseNothing(t *testing.T) {
 	long.Test(t)
 	if os.Getenv(roleVariable) == "" {
-		long.Need(t, "a mount namespace", exec.Command("unshare", "--mount", "test", "-w", "/dev/fuse", "-a", "-w", "/dev/loop-control").Run())
+		long.Need(t, "a mount namespace, FUSE and loop devices", faultdisk.Probe(), errors.ErrUnsupported)
 		cmd := exec.Command("unshare", "--mount", os.Args[0], "-test.v", "-test.run", "^"+t.Name()+"$")
 		cmd.Env = append(os.Environ(), roleVariable+"=isolated")
 		out, err := cmd.CombinedOutput()

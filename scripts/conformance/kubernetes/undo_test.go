@@ -128,8 +128,9 @@ func startInformer(t *testing.T, api *kubernetes.Clientset) func(want map[types.
 // TestUndoOfANamespace follows docs/use/undo.md after Kubernetes has deleted a namespace and compacted the history.
 func TestUndoOfANamespace(t *testing.T) {
 	program, err := filepath.EvalSymlinks(rig.Program(t))
-	if rig.Must(t, err); filepath.Base(program) != "sett" {
-		t.Skip("only Sett has undo")
+	rig.Must(t, err)
+	if strings.HasPrefix(filepath.Base(program), "etcd") {
+		t.Skip("SKIPPED: CONFORMANCE_SERVER is etcd, which has no undo")
 	}
 	server := rig.Tool(t, "kube-apiserver")
 	c := rig.Start(t, 3)

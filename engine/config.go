@@ -57,6 +57,9 @@ type Config struct {
 	// SyncWrites makes each commit durable before it returns. It is off by default, because the Raft log is durable
 	// and Sync is called before that log is truncated.
 	SyncWrites bool
+	// ReadOnly opens an existing database and changes nothing in Dir. Commits stay in memory, and Sync fails. After a
+	// crash, Open needs temporary space for a copy of the write-ahead log.
+	ReadOnly bool
 	// Compression is "auto" (default), "none", "snappy" or "zstd". "auto" is snappy for all but the newest tables.
 	Compression string
 	// BlockCacheBytes is the size of the cache of blocks that are read often, 16 MiB by

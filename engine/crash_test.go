@@ -87,7 +87,7 @@ func playChild(role, dir string) error {
 		cfg.tune = func(o badger.Options) badger.Options {
 			return smallTables(o).WithNumCompactors(0).WithNumLevelZeroTables(1).WithNumLevelZeroTablesStall(2)
 		}
-	case "open", "parts":
+	case "open", "parts", "replayable":
 		cfg.tune = smallTables
 	case "full":
 		cfg.OnFatal = func(error) { fmt.Println(fatalReported) }
@@ -104,6 +104,8 @@ func playChild(role, dir string) error {
 		return commitForEver(e, crashEntries)
 	case "parts":
 		return commitForEver(e, bigEntries)
+	case "replayable":
+		return commitReplayablyForEver(e)
 	case "full":
 		return writeUntilFull(e)
 	}

@@ -8,7 +8,7 @@
 // transaction into one table, together with the commit's state, and writes the tables in the order of commits. The
 // sequence number of a commit is its Badger timestamp and never leaves the node. A commit that is too big for one
 // Badger transaction is written in parts and synced; Open rolls back an incomplete one. See
-// docs/adr/0017-engine-commits.md.
+// docs/adr/0017-engine-commits.md. A caller with a log of its own turns the write-ahead log off with Writer.Replayable.
 //
 // Readers: Engine.Read opens a reader of the newest commit and never waits for a writer. An open reader keeps
 // replaced values on disk, so its lifetime is bounded. Every stored value has a checksum over its key and value, and

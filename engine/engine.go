@@ -9,11 +9,12 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	badger "github.com/dgraph-io/badger/v2"
 
+	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/storage/dbdir"
-	"github.com/settkv/sett/internal/storage/recovery"
 	"github.com/settkv/sett/internal/storage/supervisor"
 	"github.com/settkv/sett/internal/storage/table"
 	"github.com/settkv/sett/internal/storage/tree"
@@ -49,6 +50,15 @@ type Engine struct {
 	// writing is held from Begin until the writer has ended. It guards spare.
 	writing sync.Mutex
 	spare   buffers
+
+	// inserting is held while the memtable is written or replaced. It guards the next three fields.
+	inserting   sync.Mutex
+	reached     LogEntry
+	reachedFile *os.File // nil before the first replayable commit
+	work        replayWork
+
+	unlogged  atomic.Bool // commits bypass the write-ahead log
+	rollbacks rollbackPoints
 
 	newest     atomic.Pointer[commit]
 	readers    readers
@@ -92,7 +102,11 @@ func Open(cfg Config) (*Engine, error) {
 		// Badger allows 15 % of a table. The difference is left for the entries that the engine adds.
 		batchBytes: int(cfg.options().MaxTableSize * 12 / 100),
 	}
-	if err := e.open(); err != nil {
+	open := e.open
+	if cfg.ReadOnly {
+		open = e.openReadOnly
+	}
+	if err := open(); err != nil {
 		return nil, fmt.Errorf("open data store: %w", err)
 	}
 	return e, nil
@@ -129,6 +143,9 @@ func (e *Engine) open() (err error) {
 
 // recover finds the newest complete commit and rolls back an incomplete one after it.
 func (e *Engine) recover() error {
+	if err := e.readReached(); err != nil {
+		return err
+	}
 	if err := e.findNewest(); err != nil {
 		return err
 	}
@@ -162,6 +179,9 @@ func (e *Engine) State() []byte { return e.newest.Load().state }
 
 // Sync makes all completed commits durable, also against a power cut. An error is fatal.
 func (e *Engine) Sync() error {
+	if e.cfg.ReadOnly {
+		return errReadOnly
+	}
 	if err := e.data.Enter(); err != nil {
 		return err
 	}
@@ -171,12 +191,40 @@ func (e *Engine) Sync() error {
 
 func (e *Engine) sync() error {
 	return e.data.Write("sync", func() error {
+		if e.unlogged.Load() {
+			return e.flush(context.Background())
+		}
 		err := e.db.Sync()
 		if err == nil && e.cfg.synced != nil {
 			e.cfg.synced()
 		}
 		return err
 	})
+}
+
+// flush blocks until all completed commits are in tables. Commits continue meanwhile.
+func (e *Engine) flush(ctx context.Context) error {
+	e.inserting.Lock()
+	err := e.poll(ctx, e.tree.Flush)
+	due, _ := e.tree.Flushes()
+	e.inserting.Unlock()
+	if err != nil {
+		return err
+	}
+	return e.poll(ctx, func() bool {
+		_, done := e.tree.Flushes()
+		return done >= due
+	})
+}
+
+// poll blocks until ok returns true, the engine has failed, or ctx ends.
+func (e *Engine) poll(ctx context.Context, ok func() bool) error {
+	for e.Err() == nil && !ok() {
+		if !sleep.For(ctx, time.Millisecond) {
+			return ctx.Err()
+		}
+	}
+	return e.Err()
 }
 
 // ScrubTables starts a pass that compares all tables with their checksums. Each call of next verifies about size
@@ -205,7 +253,11 @@ func (e *Engine) Close() error {
 func (e *Engine) closeDB() error {
 	// Invariant (orderly close): Badger panics if a reader is still open when it closes.
 	e.evictReaders()
-	if err := e.db.Sync(); err != nil {
+	err := e.db.Sync()
+	if e.reachedFile != nil {
+		err = errors.Join(err, e.reachedFile.Sync(), e.reachedFile.Close())
+	}
+	if err != nil {
 		return e.supervisor.Fail(fmt.Errorf("sync: %w", err))
 	}
 	free, err := e.cfg.freeBytes(e.cfg.Dir)
@@ -225,40 +277,3 @@ func DropCached(dir string) { dbdir.DropCached(dir) }
 
 // FreeBytes returns how many bytes can still be written to the file system of dir.
 func FreeBytes(dir string) (uint64, error) { return dbdir.FreeBytes(dir) }
-
-// Inspect opens a database read-only and calls fn with a reader of the newest complete commit. Inspect changes nothing in the
-// directory. After a crash it needs temporary space for a copy of the write-ahead log.
-func Inspect(cfg Config, fn func(*Reader) error) (err error) {
-	cfg = cfg.withDefaults()
-	e := &Engine{cfg: cfg, tree: new(tree.Tree)}
-	supervision := e.supervision()
-	supervision.StopBytes, supervision.ReserveBytes = 0, nil // nothing is written
-	if e.supervisor, err = supervisor.New(supervision); err != nil {
-		return fmt.Errorf("inspect data store: %w", err)
-	}
-	if err := recovery.OpenReadOnly(cfg.options(), cfg.EncryptionKeys, func(o badger.Options) (err error) {
-		e.db, err = recovery.OpenManaged(o)
-		return err
-	}); err != nil {
-		return fmt.Errorf("inspect data store: %w", err)
-	}
-	e.tree.Attach(e.db)
-	e.data = e.supervisor.Add(supervisor.DatabaseConfig{Name: "data", Dir: cfg.Dir, Close: func() error {
-		_ = e.db.Close() // see OpenReadOnly
-		return nil
-	}})
-	e.readers.init()
-	return errors.Join(e.inspect(fn), e.supervisor.Close())
-}
-
-func (e *Engine) inspect(fn func(*Reader) error) error {
-	if err := e.findNewest(); err != nil {
-		return err
-	}
-	r, err := e.Read()
-	if err != nil {
-		return err
-	}
-	defer r.Close()
-	return fn(r)
-}

@@ -4,13 +4,9 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	badger "github.com/dgraph-io/badger/v2"
-	"github.com/dgraph-io/badger/v2/y"
 
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/storage/framing"
@@ -34,8 +30,6 @@ const (
 	// mergeBelowBytes is the value of Room below which levels 0 and 1 are merged to gain space. It is above zero because a
 	// delete already has to wait when Room is less than the delete needs.
 	mergeBelowBytes = 4 << 20
-	// flushPoll is the interval at which flushMemtable checks whether the memtable is on disk.
-	flushPoll = 5 * time.Millisecond
 	// allLevels is greater than the number of Badger's levels.
 	allLevels = 100
 )
@@ -162,6 +156,9 @@ func (e *Engine) hasSpace(s tree.MergeStep, flush uint64) bool {
 // Compact frees all disk space that can be freed. With much data this takes minutes. ctx can stop it between two
 // steps. Reads and commits continue meanwhile.
 func (e *Engine) Compact(ctx context.Context) error {
+	if e.cfg.ReadOnly {
+		return errReadOnly
+	}
 	return e.data.Collect(ctx, func() error {
 		_, err := e.merge(ctx, e.hasSpace)
 		return err
@@ -203,34 +200,13 @@ func (e *Engine) merge(ctx context.Context, may func(s tree.MergeStep, flush uin
 // on an idle store they would stay there forever. Besides the table, flushMemtable writes only a few bytes, so merges that
 // stop for lack of disk space can be retried any number of times.
 func (e *Engine) flushMemtable(ctx context.Context) error {
-	before := e.newest.Load().seq
-	// nearKey is the first key of its table, so the table's lowest key shows its version. Badger writes memtables
-	// to disk in their order.
-	flushed := func() bool {
-		return slices.ContainsFunc(e.db.Tables(false), func(t badger.TableInfo) bool {
-			return bytes.Equal(y.ParseKey(t.Left), nearKey) && y.ParseTs(t.Left) > before
-		})
-	}
 	if err := e.commitMarkers(); err != nil {
 		return err
 	}
-	e.tree.FlushAtNextWrite()
-	if err := e.commitMarkers(); err != nil {
-		return err
-	}
-	for !flushed() {
-		if !sleep.For(ctx, flushPoll) {
-			return ctx.Err()
-		}
-		if err := e.data.Usable(); err != nil {
-			return err
-		}
-	}
-	return nil
+	return e.flush(ctx)
 }
 
-// commitMarkers commits the changes of nearKey and farKey. The commit keeps the state. nearKey has a value, because a
-// compaction could drop a deletion before flushMemtable has seen it.
+// commitMarkers commits the changes of nearKey and farKey. The commit keeps the state.
 func (e *Engine) commitMarkers() error {
 	e.writing.Lock()
 	defer e.writing.Unlock()

@@ -100,6 +100,9 @@ func (m *machine) write() *Writer {
 	}
 	w, err := m.e.Begin()
 	m.must(err)
+	if rapid.Bool().Draw(m.t, "replayable") {
+		w.Replayable(LogEntry{Index: 1})
+	}
 	used := make(map[string]bool)
 	for range rapid.IntRange(0, 6).Draw(m.t, "entries") {
 		en := entry{key: rapid.StringMatching(`[ab]{1,4}`).Draw(m.t, "key")}

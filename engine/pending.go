@@ -53,7 +53,7 @@ func (w *Writer) Continue(state []byte) (*Reader, error) {
 		return nil, w.err
 	}
 	whole, p := *w, &pendingCommit{keys: w.buf.keys, done: make(chan struct{})}
-	*w = Writer{e: w.e, seq: w.seq + 2, burst: w.burst, buf: whole.buf.alike()}
+	*w = Writer{e: w.e, seq: w.seq + 2, burst: w.burst, buf: whole.buf.alike(), began: w.began}
 	if whole.lists > 0 || !whole.fits(state) { // the keys of its parts are not in memory
 		w.err = whole.complete(state)
 		if w.burst = whole.burst; w.err != nil {

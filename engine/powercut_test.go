@@ -31,11 +31,13 @@ func newestLog(t testing.TB, dir string) (path string, size int64) {
 // the values that the parts replaced. Then a power cut removes everything that was not synced.
 func TestPowerCutAfterPartsKeepsOldValues(t *testing.T) {
 	long.Test(t)
-	t.Run("commit", func(t *testing.T) { powerCutAfterParts(t, true) })
-	t.Run("rollback", func(t *testing.T) { powerCutAfterParts(t, false) })
+	t.Run("commit", func(t *testing.T) { powerCutAfterParts(t, true, LogEntry{}) })
+	t.Run("rollback", func(t *testing.T) { powerCutAfterParts(t, false, LogEntry{}) })
+	t.Run("replayable commit", func(t *testing.T) { powerCutAfterParts(t, true, LogEntry{Index: 1}) })
+	t.Run("replayable rollback", func(t *testing.T) { powerCutAfterParts(t, false, LogEntry{Index: 1}) })
 }
 
-func powerCutAfterParts(t *testing.T, commit bool) {
+func powerCutAfterParts(t *testing.T, commit bool, entry LogEntry) {
 	dir := freshDir(t)
 	var synced atomic.Int64 // size of the log
 	noteSync := func() {
@@ -65,6 +67,7 @@ func powerCutAfterParts(t *testing.T, commit bool) {
 		}
 	}
 	w := begin(t, e)
+	w.Replayable(entry)
 	for key, value := range states["old"] {
 		write(w, put(key, value))
 	}
@@ -75,12 +78,14 @@ func powerCutAfterParts(t *testing.T, commit bool) {
 	for key, value := range states["new"] {
 		write(w, put(key, value))
 	}
+	w.began = time.Now().Add(time.Hour) // a slow machine must not cause a flush
 	if commit {
 		must(t, w.Commit([]byte("new")))
 	} else {
 		w.Discard()
 	}
-	eventually(t, "the old values can go", func() bool { s := e.Stats(); return s.Purged == s.Sequence })
+	eventually(t, "the flushes", func() bool { begun, done := e.tree.Flushes(); return begun == done })
+	e.purge()
 	close(release)
 	eventually(t, "a compaction", func() bool { return e.data.LevelZero() == 0 })
 	cut := copyDir(t, dir)
@@ -92,6 +97,8 @@ func powerCutAfterParts(t *testing.T, commit bool) {
 	if !slices.Equal(got, want) {
 		t.Errorf("%d of %d keys are there at state %q", len(got), len(want), again.State())
 	}
+	must(t, e.Sync())
+	eventually(t, "the old values can go", func() bool { s := e.Stats(); return s.Purged == s.Sequence })
 }
 
 // TestPowerCutLeavesWholeCommits: Badger writes a memtable to disk while it syncs the log. After a power cut, a table

@@ -52,7 +52,7 @@ func (e *Engine) purge() (seq uint64) {
 	rs := &e.readers
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
-	if seq := e.floorLocked(); seq > rs.purged {
+	if seq := e.rollbacks.limit(e.tree, e.floorLocked()); seq > rs.purged {
 		rs.purged = seq
 		e.db.SetDiscardTs(seq)
 	}

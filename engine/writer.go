@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/internal/storage/framing"
@@ -92,6 +93,8 @@ type Writer struct {
 	err         error  // the first error of Set or Delete
 	ended       bool
 	pending     *pendingCommit // of the last Continue, until Wait
+	entry       LogEntry       // see Replayable
+	began       time.Time
 }
 
 // buffers are reused by the next writer.
@@ -128,7 +131,7 @@ func (e *Engine) Begin() (*Writer, error) {
 }
 
 func (e *Engine) writer() *Writer {
-	w := &Writer{e: e, seq: e.newest.Load().seq + 2, buf: e.spare}
+	w := &Writer{e: e, seq: e.newest.Load().seq + 2, buf: e.spare, began: time.Now()}
 	e.spare = buffers{}
 	return w
 }
@@ -258,8 +261,8 @@ func (w *Writer) listKeys() {
 
 // Commit completes the commit and stores state with it; Engine.State then returns that state. All changes become
 // visible at once, whatever their size. If the process is killed during Commit, all of them are kept or none. After
-// Commit has returned nil, only a power cut can lose them, until the next Sync. An error that matches ErrInvalid
-// means that the commit was discarded. Any other error means that the engine has failed or is closed.
+// Commit has returned nil, only a power cut can lose them, until the next Sync (but see Replayable). An error that
+// matches ErrInvalid means that the commit was discarded. Any other means that the engine has failed or is closed.
 func (w *Writer) Commit(state []byte) error {
 	if w.ended {
 		return fmt.Errorf("commit: %w", ErrClosed)
@@ -298,10 +301,11 @@ func (w *Writer) complete(state []byte) error {
 		return err
 	}
 	if w.lists > 0 {
-		// Once the commit is published, a compaction may drop the values that its parts replaced. A power cut that
-		// lost only this transaction would then leave parts that cannot be rolled back. Each flush syncs
-		// the log, so little is left to sync: a commit of 100 000 deletions takes a few per cent longer.
-		if err := w.e.sync(); err != nil {
+		// Once the commit is published, a compaction may drop the values that its parts replaced. A crash that lost
+		// only this transaction would then leave parts that cannot be rolled back.
+		if w.e.unlogged.Load() {
+			w.e.rollbacks.add(w.e.tree, w.seq-2)
+		} else if err := w.e.sync(); err != nil {
 			return err
 		}
 	}
@@ -336,6 +340,7 @@ func (w *Writer) end() {
 		w.e.spare = w.buf
 	}
 	w.buf = buffers{}
+	w.e.boundReplay(time.Since(w.began))
 	w.e.data.Leave()
 	w.e.writing.Unlock()
 }
@@ -354,8 +359,7 @@ func (w *Writer) write(seq uint64) error {
 		return err
 	}
 	return e.data.Write("commit", func() error {
-		txn := w.buf.txn
-		err := e.supervisor.Await(func() error { return e.tree.Write(txn, seq) })
+		err := e.store(w.buf.txn, seq, w.entry)
 		if err == nil && e.cfg.commitFault != nil {
 			err = e.cfg.commitFault(seq)
 		}

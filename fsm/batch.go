@@ -296,6 +296,7 @@ func (b *batch) writeRecords(slots []*slot, milestone kv.Revision) {
 // collect adds the changes to the engine's transaction.
 func (b *batch) collect() error {
 	f, w := b.f, b.w
+	f.markReplayable(w)
 	b.view.slots, b.view.sorted = nil, nil // they would keep the keys that writeRecords frees
 	leased, err := b.view.leases.Write(w)
 	if err != nil {

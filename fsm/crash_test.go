@@ -16,9 +16,29 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// crash continues with a copy of the directory, made while the machine runs. The copy is in the state that a killed
-// process leaves.
+// crash kills the machine and starts it. It must have its revision again before Raft delivers anything.
 func (m *machine) crash() {
+	m.t.Helper()
+	before := m.Info().Revision
+	m.kill()
+	m.openWith(m.stored(m.log))
+	if after := m.Info().Revision; after < before {
+		m.t.Fatalf("a crash took revision %d back to %d", before, after)
+	}
+	m.redeliver()
+}
+
+func (m *machine) stored(entries []Log) storedLog {
+	m.t.Helper()
+	log, err := storeLog(entries)
+	if err != nil {
+		m.t.Fatal(err)
+	}
+	return log
+}
+
+// kill closes the machine, and gives it a copy of its directory in the state that a killed process leaves.
+func (m *machine) kill() {
 	m.t.Helper()
 	dir := filepath.Join(m.t.TempDir(), "state")
 	if err := crash.Copy(m.dir, dir); err != nil {
@@ -28,8 +48,6 @@ func (m *machine) crash() {
 		m.t.Fatal(err)
 	}
 	m.dir = dir
-	m.open()
-	m.redeliver()
 }
 
 // A node that crashed between two commands of an entry must equal the others after it has received the log again.
@@ -39,6 +57,10 @@ func TestCrashAtAnyCommand(t *testing.T) {
 	for seed := first; seed < first+long.Size[uint64](3, 30); seed++ {
 		rng := rand.New(rand.NewPCG(seed, 77))
 		a, b := newMachine(t), newMachine(t)
+		if seed%2 == 0 { // without a write-ahead log
+			a.apply(EncodeLevel(Level))
+			b.apply(EncodeLevel(Level))
+		}
 		clock := uint64(1000)
 		var logs []Log
 		for len(logs) < 40 {

@@ -30,6 +30,9 @@ type Config struct {
 	// Log is Raft's log on this server; nil if there is none. Without the method Logs of raftstore.Store, a server that
 	// has started can send no snapshot until the next commit.
 	Log RaftLog
+	// OnlyLog makes Log the only write-ahead log, from feature level 4 on. Log must then be an EntryLog that has each
+	// entry on stable storage before it is delivered, and every later Open must get it.
+	OnlyLog bool
 	// ServerID is written into labels.
 	ServerID string
 	// Origin is a random number that names this process in the entries that it proposes. Only the results of those
@@ -134,8 +137,8 @@ type published struct {
 // Close ends all watches. It does not close the store, which the caller owns.
 func (f *FSM) Close() { f.hub.Close() }
 
-// Open reads the state from the store. Its cost does not grow with the data. If it returns ErrLostData, the store must
-// not be used under this identity.
+// Open reads the state from the store, and applies the entries again whose commits a crash has lost. Its cost does not
+// grow with the data. If it returns ErrLostData, the store must not be used under this identity.
 func Open(cfg Config) (*FSM, error) {
 	if cfg.Phase == nil {
 		cfg.Phase = func(string, bool) {}
@@ -151,6 +154,9 @@ func Open(cfg Config) (*FSM, error) {
 	if err := f.load(); err != nil {
 		return nil, fmt.Errorf("open state machine: %w", err)
 	}
+	if err := f.redo(); err != nil {
+		return nil, fmt.Errorf("open state machine: replay the log: %w", err)
+	}
 	cfg.Store.SetSource(f)
 	return f, nil
 }
@@ -162,7 +168,8 @@ func (f *FSM) load() error {
 		return err
 	}
 	defer im.Close()
-	f.state, f.results, f.scrub, f.staging = im.State, results.NewTable(&f.state), nil, &command.Staging{}
+	f.state = im.State
+	f.results, f.scrub = results.NewTable(&f.state), nil
 	f.passed, f.directories = nil, mvcc.Directories{Set: f.state.Set}
 	if err := CheckLevel(f.state.Level); err != nil {
 		return err
@@ -172,6 +179,20 @@ func (f *FSM) load() error {
 		return err
 	}
 	f.metadata = small
+	if err := f.rewind(); err != nil {
+		return err
+	}
+	f.digest, f.covered = &cp.Digest, cp.Rev
+	if f.uncovered, err = cp.Advance(im); err != nil {
+		return err
+	}
+	f.publish()
+	return nil
+}
+
+// rewind prepares for the delivery of all entries after the newest label.
+func (f *FSM) rewind() error {
+	f.staging = &command.Staging{}
 	f.delivered, f.deliveredTerm, f.configuration, f.configurationIndex = 0, 0, nil, 0
 	if l, ok := f.store.Label(); ok {
 		// Invariant (data before log): the data was synced before this snapshot was published, so an older state means
@@ -193,11 +214,6 @@ func (f *FSM) load() error {
 			f.state.Position = codec.Position{Index: l.Index, Term: l.Term}
 		}
 	}
-	f.digest, f.covered = &cp.Digest, cp.Rev
-	if f.uncovered, err = cp.Advance(im); err != nil {
-		return err
-	}
-	f.publish()
 	return nil
 }
 

@@ -62,7 +62,10 @@ func newMachineOf(t testing.TB, origin uint64) *machine {
 	return m
 }
 
-func (m *machine) open() {
+func (m *machine) open() { m.openWith(nil) }
+
+// openWith lets Open read log.
+func (m *machine) openWith(log RaftLog) {
 	m.t.Helper()
 	rots := new(atomic.Bool)
 	m.rots = rots
@@ -78,10 +81,14 @@ func (m *machine) open() {
 	if err != nil {
 		m.t.Fatal(err)
 	}
-	m.FSM, err = Open(Config{Store: m.store, Origin: m.origin, Logger: slog.New(slog.DiscardHandler), OnFatal: func(err error) { panic(fmt.Sprintf("fatal: %v", err)) }})
+	m.FSM, err = Open(Config{
+		Store: m.store, Log: log, OnlyLog: true, Origin: m.origin, Logger: slog.New(slog.DiscardHandler),
+		OnFatal: func(err error) { panic(fmt.Sprintf("fatal: %v", err)) },
+	})
 	if err != nil {
 		m.t.Fatal(err)
 	}
+	m.cfg.Log = nil
 	m.resize()
 }
 

@@ -61,7 +61,13 @@ type storedLog struct {
 
 func (l storedLog) Logs() raft.LogStore { return l.store }
 
-// storeLog returns a log of term 1 with the entries. An index without an entry gets one that Raft does not deliver.
+func (l storedLog) Term(index uint64) (uint64, error) {
+	var e raft.Log
+	err := l.store.GetLog(index, &e)
+	return e.Term, err
+}
+
+// storeLog returns a log with the entries. An index without an entry gets one that Raft does not deliver.
 func storeLog(entries []Log) (storedLog, error) {
 	last := entries[len(entries)-1].Index
 	logs := make([]*raft.Log, last)
@@ -70,7 +76,9 @@ func storeLog(entries []Log) (storedLog, error) {
 	}
 	for _, e := range entries {
 		l := logs[e.Index-1]
-		if l.Type, l.Data = raft.LogCommand, e.Data; e.Configuration {
+		l.Type = raft.LogCommand
+		l.Term, l.Data = e.Term, e.Data
+		if e.Configuration {
 			l.Type = raft.LogConfiguration
 		}
 	}

@@ -26,17 +26,7 @@ func (f *FSM) labelLocked() (snapshot.Label, error) {
 	if f.delivered < f.state.Index {
 		return snapshot.Label{}, errCatchingUp
 	}
-	b, err := f.newBatch()
-	if err != nil {
-		return snapshot.Label{}, err
-	}
-	defer b.close()
-	b.changed = true
-	if f.covered != f.state.Rev {
-		f.checkpoint(b.w) // a snapshot is verified against the stored digest
-	}
-	if err := b.flush(); err != nil {
-		f.fatal(err)
+	if err := f.commitState(); err != nil {
 		return snapshot.Label{}, err
 	}
 	return snapshot.Label{
@@ -45,6 +35,24 @@ func (f *FSM) labelLocked() (snapshot.Label, error) {
 		Applied: f.state.Index, Revision: uint64(f.state.Rev), State: f.staging.Encode(),
 		ClusterID: f.metadata.clusterID, ServerID: f.labelServer(), Time: time.Now().UTC(),
 	}, nil
+}
+
+// commitState commits all state that is only in memory.
+func (f *FSM) commitState() error {
+	b, err := f.newBatch()
+	if err != nil {
+		return err
+	}
+	defer b.close()
+	b.changed = true
+	if f.covered != f.state.Rev {
+		f.checkpoint(b.w) // a snapshot is verified against the stored digest
+	}
+	err = b.flush()
+	if err != nil {
+		f.fatal(err)
+	}
+	return err
 }
 
 // labelServer returns the server id for a new label. If nothing was delivered after the newest snapshot, it keeps that

@@ -65,6 +65,9 @@ func (n *Node) checkNewLog(mismatch error) error {
 	own, _ := n.fsm.Record(n.identity.ServerID)
 	store := resolved(n.dir.path(stateName))
 	_, inside := files.Within(resolved(n.dir.root), store)
+	from, to, missing := n.fsm.Missing()
+	first, _ := n.logs.Bounds()
+	label, _ := n.store.Label()
 	switch {
 	case !errors.Is(mismatch, errLost), n.fsm.Info().ClusterID == "": // an empty store verifies too
 		return mismatch
@@ -73,6 +76,10 @@ func (n *Node) checkNewLog(mismatch error) error {
 	case !inside:
 		return fmt.Errorf("the Raft log does not fit the data in %s, which may belong to the original of this "+
 			"directory: copy the directory with cp -RL, and recover the copy", store)
+	case missing && (first == 0 || first > label.Index+1): // these writes may be older than the copy
+		return fmt.Errorf("the data lacks the acknowledged entries %d to %d, and the Raft log was truncated before it "+
+			"was copied: use a copy that took %s before %s; to give up these writes, delete the file %s",
+			from, to, raftName, stateName, n.dir.path(stateName, "gen-*", "db", "REACHED"))
 	}
 	return nil
 }

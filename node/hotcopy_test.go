@@ -1,10 +1,18 @@
 package node
 
 import (
+	"errors"
+	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+
+	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/testing/crash"
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 func TestRecoverCopyWhoseLogIsOlderThanItsData(t *testing.T) {
@@ -28,5 +36,78 @@ func TestRecoverCopyWhoseLogIsOlderThanItsData(t *testing.T) {
 	defer stopNode(t, n)
 	if got := request(t, n, http.MethodGet, ""); got != "200 new" || n.fsm.Info().ClusterID == lost {
 		t.Errorf("%s in cluster %s; the lost one is %s", got, n.fsm.Info().ClusterID, lost)
+	}
+}
+
+// copyInTwoSteps copies the directory of a running node. It takes the part early when k is "old", and the rest after
+// k has become "new" and meanwhile has returned.
+func copyInTwoSteps(t *testing.T, early string, meanwhile func(*Node)) config.Config {
+	t.Helper()
+	cfg := aloneConfig(t)
+	freeAddrs(&cfg)
+	cfg.TrailingLogs = 1
+	n := openAlone(t, cfg)
+	defer stopNode(t, n)
+	request(t, n, http.MethodPut, "first")
+	_, err := n.consensus.Snapshot(t.Context())
+	failOn(t, err)
+	request(t, n, http.MethodPut, "old")
+	part := filepath.Join(t.TempDir(), early)
+	failOn(t, crash.Copy(n.dir.path(early), part))
+	request(t, n, http.MethodPut, "new")
+	meanwhile(n)
+	cfg.DataDir = filepath.Join(t.TempDir(), "copy")
+	failOn(t, crash.Copy(n.dir.root, cfg.DataDir))
+	failOn(t, os.RemoveAll(filepath.Join(cfg.DataDir, early)))
+	failOn(t, os.Rename(part, filepath.Join(cfg.DataDir, early)))
+	return cfg
+}
+
+func TestLogThatLacksAppliedEntriesNeedsARecovery(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	cfg := copyInTwoSteps(t, raftName, func(n *Node) {
+		for range 5 { // more entries than a recovery appends
+			request(t, n, http.MethodPut, "new")
+		}
+	})
+	if err := Inspect(io.Discard, cfg.DataDir, Inspection{}); !errors.Is(err, errLost) {
+		t.Errorf("inspect: %v", err)
+	}
+	check := func() error {
+		n, err := openSurvivor(t.Context(), cfg.DataDir, nil)
+		failOn(t, err)
+		return errors.Join(n.reconcileLog(), n.closeSurvivor())
+	}
+	if err := check(); !errors.Is(err, errLost) {
+		t.Errorf("the check of a start: %v", err)
+	}
+	failOn(t, Recover(t.Context(), cfg.DataDir, nil))
+	failOn(t, check())
+	n := openAlone(t, cfg)
+	defer stopNode(t, n)
+	if got := request(t, n, http.MethodGet, ""); got != "200 old" {
+		t.Error(got)
+	}
+}
+
+func TestRecoverRefusesACopyThatLacksEarlierWrites(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	cfg := copyInTwoSteps(t, stateName, func(n *Node) {
+		_, err := n.consensus.Snapshot(t.Context())
+		failOn(t, err)
+	})
+	err := Recover(t.Context(), cfg.DataDir, nil)
+	_, pattern, advised := strings.Cut(fmt.Sprint(err), "delete the file ")
+	if !advised {
+		t.Fatalf("the recovery: %v", err)
+	}
+	paths, err := filepath.Glob(pattern)
+	failOn(t, errors.Join(err, os.Remove(paths[0]), Recover(t.Context(), cfg.DataDir, nil)))
+	n := openAlone(t, cfg)
+	defer stopNode(t, n)
+	if got := request(t, n, http.MethodGet, ""); got != "200 first" {
+		t.Error(got)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"time"
 
@@ -68,10 +69,25 @@ func (f *dataDir) recover(keys [][]byte) error {
 	if err != nil {
 		return err
 	}
-	if err := store.Close(); err != nil {
+	if err := errors.Join(f.redo(store, keys), store.Close()); err != nil {
 		return err
 	}
 	return f.unmarkRunning()
+}
+
+// redo applies the entries to store whose commits a crash has lost.
+func (f *dataDir) redo(store *snapshot.Store, keys [][]byte) error {
+	if lacks, err := fsm.LacksCommits(store.Engine()); err != nil || !lacks {
+		return err
+	}
+	return raftstore.PeekLog(f.path(raftName), keys, func(log raftstore.PeekedLog) error {
+		machine, err := fsm.Open(fsm.Config{Store: store, Log: fsm.EntryLog(log), Logger: slog.New(slog.DiscardHandler)})
+		if err != nil {
+			return err
+		}
+		defer machine.Close()
+		return checkReplayed(machine)
+	})
 }
 
 func (f *dataDir) recoverLog(keys [][]byte) error {
@@ -106,11 +122,17 @@ func (f *dataDir) print(w io.Writer, what Inspection) error {
 	if err := raftstore.Inspect(w, f.path(raftName), what.EncryptionKeys, describe); err != nil {
 		return err
 	}
-	return snapshot.Peek(f.path(stateName), what.EncryptionKeys, func(generation string, l snapshot.Label, r *engine.Reader) error {
+	store, err := snapshot.OpenReadOnly(f.path(stateName), what.EncryptionKeys)
+	if err != nil {
+		return err
+	}
+	redone := f.redo(store, what.EncryptionKeys) // after an error, the older data is still worth printing
+	err = store.Peek(func(generation string, l snapshot.Label, r *engine.Reader) error {
 		fmt.Fprintf(w, "snapshot in %s: %v\n", generation, l)
 		if err := fsm.PrintState(w, l, r); err != nil || !what.Keys {
 			return err
 		}
 		return fsm.PrintKeys(w, r)
 	})
+	return errors.Join(redone, err, store.Close())
 }

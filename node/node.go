@@ -104,6 +104,7 @@ type Node struct {
 	opts Options
 	log  *slog.Logger
 
+	serves   bool // false in an offline command
 	dir      *dataDir
 	identity identity
 	trust    *tls.Config         // between nodes; nil without a cluster secret

@@ -15,6 +15,7 @@ import (
 
 // open starts the parts of the node, each after those that it needs.
 func (n *Node) open(ctx context.Context) (err error) {
+	n.serves = true
 	if err := n.awaitListenNames(ctx, address{"probe-addr", n.cfg.ProbeAddr}); err != nil {
 		return err
 	}

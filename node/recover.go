@@ -127,6 +127,7 @@ func (n *Node) recoverySteps() ([]func() error, error) {
 			_, err := n.dir.writeIdentity(n.identity)
 			return err
 		},
+		n.store.Engine().ForgetReached, // the log of a copy may end before that entry
 		leadAlone,
 		n.dir.releaseLostWrites,
 	}, nil

@@ -87,9 +87,12 @@ func (r *Replay) begin() (err error) {
 		return err
 	}
 	s := r.n.survivor()
-	r.Index, r.Term = r.n.fsm.Applied() // fsm.Open has completed that entry
-	if s.Index > r.Index {
-		r.Index, r.Term = s.Index, s.Term
+	// The entries that the data has bring back the staged chunks, and the last one may be applied only in part.
+	r.Index, r.Term = s.Index, s.Term
+	for applied, _ := r.n.fsm.Applied(); r.Index < applied; {
+		if _, err := r.Next(); err != nil {
+			return err
+		}
 	}
 	_, r.Last, err = s.Last()
 	return err

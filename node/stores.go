@@ -96,7 +96,7 @@ func (n *Node) openStores(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	// Both stores open at the same time, because after a crash each replays its write-ahead log.
+	// Both stores open at the same time, because after a crash each must be recovered.
 	var logs sync.WaitGroup
 	var logsErr error
 	logs.Go(func() {
@@ -121,16 +121,17 @@ func (n *Node) openStores(ctx context.Context) (err error) {
 	if err := cmp.Or(logsErr, err); err != nil {
 		return err
 	}
+	if err := n.claimLog(); err != nil {
+		return err
+	}
 	n.fsm, err = fsm.Open(fsm.Config{
-		Log:   fsm.EntryLog(n.logs), // a plain RaftLog would not be replayed
-		Store: n.store, ServerID: n.identity.ServerID, Origin: rand.Uint64(),
+		Log:     fsm.EntryLog(n.logs), // a plain RaftLog would not be replayed
+		OnlyLog: n.serves,             // offline commands apply entries that are not committed, or not in the log
+		Store:   n.store, ServerID: n.identity.ServerID, Origin: rand.Uint64(),
 		Logger:  n.log.With("component", "fsm"),
 		OnFatal: n.fatal, OnLevel: n.state.RaiseFeatureLevel, Phase: n.phase,
 	})
 	if err != nil {
-		return err
-	}
-	if err := n.claimLog(); err != nil {
 		return err
 	}
 	if err := n.reconcileLog(); errors.Is(err, errLost) {
@@ -174,9 +175,17 @@ func (n *Node) verify(ctx context.Context) error {
 //
 // Invariant (one identity, one log): if the log lost entries or votes that this server acknowledged, the error is corruption,
 // and the server never votes again under its id.
-func (n *Node) reconcileLog() error { return n.reconcileLogAt(0) }
+func (n *Node) reconcileLog() error { return cmp.Or(n.reconcileLogAt(0), checkReplayed(n.fsm)) }
 
-// reconcileLogAt is reconcileLog for a server whose stored term will be raised to minTerm.
+// checkReplayed returns an error if the data lacks entries that it had before a crash.
+func checkReplayed(f *fsm.FSM) error {
+	if first, last, ok := f.Missing(); ok {
+		return lost("the entries %d to %d were applied, but the log can't bring them back", first, last)
+	}
+	return nil
+}
+
+// reconcileLogAt checks that the log continues the data, for a server whose stored term will be raised to minTerm.
 func (n *Node) reconcileLogAt(minTerm uint64) error {
 	label, labelled := n.store.Label()
 	first, last := n.logs.Bounds()

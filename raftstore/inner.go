@@ -13,11 +13,7 @@ import (
 
 // inner has the methods of raftbadger.BadgerStore that this layer uses. Tests wrap it to inject faults.
 type inner interface {
-	FirstIndex() (uint64, error)
-	LastIndex() (uint64, error)
-	GetLog(index uint64, log *raft.Log) error
-	StoreLogs(logs []*raft.Log) error
-	DeleteRange(lo, hi uint64) error
+	raft.LogStore
 	Set(key, val []byte) error
 	Get(key []byte) ([]byte, error)
 	Close() error

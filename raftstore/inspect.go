@@ -64,6 +64,40 @@ func Inspect(w io.Writer, dir string, keys [][]byte, describe func(data []byte) 
 	})
 }
 
+// PeekedLog is the log of a store that is not open. It can't be written.
+type PeekedLog struct {
+	logs        raft.LogStore
+	first, last uint64
+}
+
+// PeekLog calls fn with the log in dir, as Inspect reads it.
+func PeekLog(dir string, keys [][]byte, fn func(PeekedLog) error) error {
+	cfg, err := Config{Dir: dir, EncryptionKeys: keys, OnFatal: func(error) {}}.withDefaults()
+	if err != nil {
+		return err
+	}
+	return inspect(cfg.logOptions(), keys, func(in inner, db *badger.DB) error {
+		s, err := scanLog(db)
+		if err != nil {
+			return err
+		}
+		return fn(PeekedLog{in, s.first, s.last})
+	})
+}
+
+// Logs returns the entries.
+func (p PeekedLog) Logs() raft.LogStore { return p.logs }
+
+// Bounds returns the first and the last index, 0 if the log is empty.
+func (p PeekedLog) Bounds() (first, last uint64) { return p.first, p.last }
+
+// Term returns the term of an entry.
+func (p PeekedLog) Term(index uint64) (uint64, error) {
+	var l raft.Log
+	err := p.logs.GetLog(index, &l)
+	return l.Term, err
+}
+
 func inspect(opt badger.Options, keys [][]byte, fn func(inner, *badger.DB) error) error {
 	var in inner
 	var db *badger.DB

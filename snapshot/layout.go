@@ -153,19 +153,44 @@ func PeekLabel(dir string) (l Label, found bool, err error) {
 // none. The store must have been closed cleanly. Peek changes nothing in the directory. keys are the encryption keys of
 // engine.Config.
 func Peek(dir string, keys [][]byte, fn func(generation string, l Label, r *engine.Reader) error) error {
-	name, found, err := readCurrent(dir)
-	if err != nil || !found {
-		return cmp.Or(err, fmt.Errorf("there is no %s in %s", currentName, dir))
-	}
-	l, _, err := ReadLabel(filepath.Join(dir, name))
+	s, err := OpenReadOnly(dir, keys)
 	if err != nil {
 		return err
 	}
-	cfg := engine.Config{Dir: filepath.Join(dir, name, dbName), EncryptionKeys: keys}
-	return engine.Inspect(cfg, func(r *engine.Reader) (err error) {
-		if l.State, _, err = openState(keys, l.State); err != nil {
-			return err
-		}
-		return fn(name, l, r)
-	})
+	return errors.Join(s.Peek(fn), s.Close())
+}
+
+// OpenReadOnly opens the current generation with engine.Config.ReadOnly, also after a crash. The store must neither
+// take nor install a snapshot.
+func OpenReadOnly(dir string, keys [][]byte) (*Store, error) {
+	name, found, err := readCurrent(dir)
+	if err != nil || !found {
+		return nil, cmp.Or(err, fmt.Errorf("there is no %s in %s", currentName, dir))
+	}
+	g := &generation{name: name, dir: filepath.Join(dir, name)}
+	g.label, g.labeled, err = ReadLabel(g.dir)
+	if err != nil {
+		return nil, err
+	}
+	s := &Store{cfg: StoreConfig{Dir: dir, Engine: engine.Config{EncryptionKeys: keys, ReadOnly: true}}, current: g}
+	g.eng, err = engine.Open(s.engineConfig(g.dir))
+	if err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// Peek is the function Peek for an open store.
+func (s *Store) Peek(fn func(generation string, l Label, r *engine.Reader) error) (err error) {
+	l, _ := s.Label()
+	l.State, err = s.LabelState()
+	if err != nil {
+		return err
+	}
+	r, err := s.Engine().Read()
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	return fn(s.generation().name, l, r)
 }

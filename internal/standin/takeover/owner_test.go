@@ -272,6 +272,19 @@ func TestHandBackHasTheWholeLog(t *testing.T) {
 	check.Must(t, err)
 }
 
+// The keys are only in the memtable and in the Raft log.
+func TestHandBackAfterAKill(t *testing.T) {
+	long.Test(t)
+	s := newStandIns(t, 1)
+	s.write(0, member{applied: 10})
+	s.start(0)
+	s.expect(0, 10)
+	_, err := s.client(0, s.user).Put(s.context(), keyOf(11), strings.Repeat("chunks ", 100_000))
+	check.Must(t, err)
+	s.running[0].Kill()
+	s.handBack(0, "Handed back 11 keys")
+}
+
 func (s *standIns) expectExit(p *procs.Process, reason string) {
 	s.t.Helper()
 	select {

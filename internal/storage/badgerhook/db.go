@@ -5,7 +5,6 @@ import (
 	"reflect"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"unsafe"
 
 	badger "github.com/dgraph-io/badger/v2"
@@ -19,14 +18,14 @@ import (
 // DB gives access to the unexported parts of one open database. It ends with that database. Unless a method says
 // otherwise, it is safe for concurrent use.
 type DB struct {
-	db        *badger.DB // its lock guards memtable, full and head
-	memtable  **skl.Skiplist
-	full      *[]*skl.Skiplist // memtables that wait for their flush, oldest first
-	head      *ValuePointer    // the last entry of the value log that is in a memtable
-	flushes   *chan FlushTask
-	rotations *int32 // value-log files begun since the last flush
-	levels    []*Level
-	options   *badger.Options
+	db       *badger.DB // its lock guards memtable, full, head and flushed
+	memtable **skl.Skiplist
+	full     *[]*skl.Skiplist // memtables that wait for their flush, oldest first
+	head     *ValuePointer    // the last entry of the value log that is in a memtable
+	flushes  *chan FlushTask
+	flushed  uint64 // memtables written since TakeOverFlushes
+	levels   []*Level
+	options  *badger.Options
 
 	logs     *sync.RWMutex // guards logFiles and lastLog
 	logFiles *map[uint32]unsafe.Pointer
@@ -46,8 +45,8 @@ func Attach(db *badger.DB) *DB {
 	h := &DB{
 		db: db, memtable: field[*skl.Skiplist](v, "mt"), full: field[[]*skl.Skiplist](v, "imm"),
 		head: sameLayout[ValuePointer](v, "vhead"), flushes: sameLayout[chan FlushTask](v, "flushChan"),
-		rotations: field[int32](v, "logRotates"), options: field[badger.Options](v, "opt"),
-		logs: field[sync.RWMutex](vlog, "filesLock"), lastLog: field[uint32](vlog, "maxFid"),
+		options: field[badger.Options](v, "opt"),
+		logs:    field[sync.RWMutex](vlog, "filesLock"), lastLog: field[uint32](vlog, "maxFid"),
 		logFiles: sameLayout[map[uint32]unsafe.Pointer](vlog, "filesMap"),
 		registry: *field[*badger.KeyRegistry](v, "registry"), indexCache: *field[*ristretto.Cache](v, "indexCache"),
 		compactors: field[*y.Closer](v.FieldByName("closers"), "compactors"),
@@ -121,5 +120,21 @@ func (h *DB) DeleteLog(id uint32) error {
 	return deleteLogFile(h.vlog, file)
 }
 
-// CountNewLogs makes Badger believe that it has begun n more value-log files since the last flush.
-func (h *DB) CountNewLogs(n int32) { atomic.AddInt32(h.rotations, n) }
+// EmptyLog begins a new value-log file, unless the newest has only its header. It moves the head to the end of that
+// file, as an open does. No write may be in progress.
+func (h *DB) EmptyLog(headerBytes uint32) error {
+	id := h.NewestLog()
+	if h.head.Fid == id && h.head.Offset+h.head.Len > headerBytes {
+		if err := h.db.Sync(); err != nil {
+			return err
+		}
+		id++
+		if _, err := createVlogFile(h.vlog, id); err != nil {
+			return err
+		}
+	}
+	h.db.Lock()
+	defer h.db.Unlock()
+	*h.head = ValuePointer{Fid: id, Offset: headerBytes}
+	return nil
+}

@@ -1,5 +1,5 @@
 // Package badgerhook reaches the unexported parts of Badger v2.2007.4. Sett reads, flushes and compacts Badger's tables
-// itself (see package tree), and Badger has no API for that. So this package links eleven of its functions, finds some of
+// itself (see package tree), and Badger has no API for that. This package links twelve of its functions, finds some of
 // its fields by reflection, and mirrors two of its structs. It offers these as ordinary methods, and decides nothing.
 //
 // Invariants:

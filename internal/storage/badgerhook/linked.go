@@ -43,3 +43,6 @@ func deleteTables(handler unsafe.Pointer, remove []*sst.Table) error
 
 //go:linkname deleteLogFile github.com/dgraph-io/badger/v2.(*valueLog).deleteLogFile
 func deleteLogFile(vlog, file unsafe.Pointer) error
+
+//go:linkname createVlogFile github.com/dgraph-io/badger/v2.(*valueLog).createVlogFile
+func createVlogFile(vlog unsafe.Pointer, id uint32) (unsafe.Pointer, error)

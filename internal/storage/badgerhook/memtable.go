@@ -27,26 +27,35 @@ func (h *DB) Memtables(dst []*skl.Skiplist) []*skl.Skiplist {
 	return dst
 }
 
-// MemtableBytes returns the size of the memtable that takes the writes. No write may be in progress.
-func (h *DB) MemtableBytes() int64 { return (*h.memtable).MemSize() }
+// Memtable returns the memtable that takes the writes. No write may be in progress.
+func (h *DB) Memtable() *skl.Skiplist { return *h.memtable }
+
+// Flushes counts the memtables that were handed to the flush, and those of them that are in tables.
+func (h *DB) Flushes() (begun, done uint64) {
+	h.db.RLock()
+	defer h.db.RUnlock()
+	return h.flushed + uint64(len(*h.full)), h.flushed
+}
 
 // NewMemtable allocates a memtable for Rotate.
 func (h *DB) NewMemtable() *skl.Skiplist { return skl.NewSkiplist(arenaSize(*h.options)) }
 
 // Rotate hands the memtable to the flush and replaces it by next. It calls rotated while reads and the end of that
 // flush still wait. It returns false and does nothing if too many memtables wait for their flush. No write may be in
-// progress.
+// progress. A read-only database keeps all its memtables.
 func (h *DB) Rotate(next *skl.Skiplist, rotated func()) bool {
 	h.db.Lock()
 	defer h.db.Unlock()
-	select {
-	case *h.flushes <- FlushTask{Memtable: *h.memtable, Head: *h.head}:
-		*h.full, *h.memtable = append(*h.full, *h.memtable), next
-		rotated()
-		return true
-	default:
-		return false
+	if !h.options.ReadOnly {
+		select {
+		case *h.flushes <- FlushTask{Memtable: *h.memtable, Head: *h.head}:
+		default:
+			return false
+		}
 	}
+	*h.full, *h.memtable = append(*h.full, *h.memtable), next
+	rotated()
+	return true
 }
 
 // TakeOverFlushes makes Badger pass its full memtables to write, one after the other, in a new goroutine. After each,
@@ -68,6 +77,7 @@ func (h *DB) TakeOverFlushes(write func(FlushTask) error, written func()) {
 			}
 			h.db.Lock()
 			*h.full = (*h.full)[1:]
+			h.flushed++
 			h.db.Unlock()
 			task.Memtable.DecrRef()
 			written()

@@ -12,37 +12,6 @@ import (
 	"github.com/settkv/sett/internal/storage/table"
 )
 
-// Change sets a key, or deletes it if Value is nil.
-type Change struct{ Key, Value []byte }
-
-// Write commits changes to a managed database in one transaction, at the given version. If a key is changed twice, the
-// second change wins. Write must not be called concurrently with itself, with another write of the database or with
-// DB.Close. It may block forever once the database has failed.
-func (t *Tree) Write(changes []Change, version uint64) (err error) {
-	// Badger would replace a full memtable by itself, but it syncs the write-ahead log and allocates the memtable while
-	// reads and writes wait. Here the memtable is allocated in advance, and the flush syncs the log.
-	in := t.open.Load()
-	switch size := in.db.MemtableBytes(); {
-	case size >= in.options.MaxTableSize:
-		t.Flush()
-	case size > in.options.MaxTableSize/8*7:
-		in.allocateMemtable()
-	}
-	txn := in.badger.NewTransactionAt(version, true)
-	defer txn.Discard()
-	for _, c := range changes {
-		if c.Value == nil {
-			err = txn.Delete(c.Key)
-		} else {
-			err = txn.Set(c.Key, c.Value)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return txn.CommitAt(version, nil)
-}
-
 // takeOverFlushes makes Badger pass its full memtables to t.
 func (t *Tree) takeOverFlushes(in *opened) {
 	var b table.Builder
@@ -101,18 +70,27 @@ func (t *Tree) flush(in *opened, task badgerhook.FlushTask, b *table.Builder) er
 	return nil
 }
 
-// Flush hands the memtable to the flush, full or not, so that a replay begins after its entries. It does not wait for
-// the flush, and does nothing if too many memtables wait for theirs. No write may be in progress.
-func (t *Tree) Flush() {
+// Flush hands the memtable to the flush, unless it is empty, so that a replay begins after its entries. It does not
+// wait for the flush. It returns false and does nothing if too many memtables wait for theirs. No write may be in
+// progress.
+func (t *Tree) Flush() bool {
 	in := t.open.Load()
+	if in.db.Memtable().Empty() {
+		return true
+	}
 	in.allocateMemtable()
 	next := <-in.nextMemtable
-	if in.db.Rotate(next, func() { in.options.Logger.Debugf(RotationMessage) }) {
-		in.nextMemtable = nil
-	} else { // Badger makes the write wait
+	if !in.db.Rotate(next, func() { in.options.Logger.Debugf(RotationMessage) }) {
 		in.nextMemtable <- next
+		return false
 	}
+	in.nextMemtable = nil
+	return true
 }
+
+// Flushes counts the memtables that were handed to the flush, and those of them that are in tables. They are written in
+// order. So begun is also the number of the current memtable, which is durable once done is greater.
+func (t *Tree) Flushes() (begun, done uint64) { return t.open.Load().db.Flushes() }
 
 // allocateMemtable begins to allocate nextMemtable, unless there is one.
 func (in *opened) allocateMemtable() {

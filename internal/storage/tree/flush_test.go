@@ -88,7 +88,7 @@ func TestCompactionsKeepWhatReadersSee(t *testing.T) {
 	}
 
 	db.SetDiscardTs(math.MaxUint64)
-	tree.FlushAtNextWrite()
+	tree.Flush()
 	commitAt(t, tree, uint64(len(states)), badgertest.Key(keys), nil) // stays in the next memtable
 	awaitFlushes(t, tree)
 	for level := range 5 {
@@ -144,7 +144,7 @@ func TestFlushSyncsTheLogFirst(t *testing.T) {
 	if err := errors.Join(os.Remove(dbdir.LogPath(opt.Dir, 0)), os.Symlink(os.DevNull, dbdir.LogPath(opt.Dir, 0))); err != nil {
 		t.Fatal(err)
 	}
-	tree.FlushAtNextWrite()
+	tree.Flush()
 	commitAt(t, tree, 2, badgertest.Key(1), badgertest.Value(1))
 	badgertest.Eventually(t, "the flush ends", func() bool { return len(failed)+len(db.Tables(false)) > 0 })
 	if len(db.Tables(false)) > 0 {

@@ -5,7 +5,6 @@ import (
 
 	sst "github.com/dgraph-io/badger/v2/table"
 
-	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/internal/storage/table"
 )
 
@@ -83,7 +82,3 @@ func newestID(levels []*treeLevel) (id uint64) {
 	}
 	return id
 }
-
-// FlushAtNextWrite makes the next write begin a new memtable, however small the current one is. Badger flushes after a
-// number of new value-log files, so FlushAtNextWrite raises Badger's count of them.
-func (t *Tree) FlushAtNextWrite() { t.open.Load().db.CountNewLogs(dbdir.LogRotatesToFlush) }

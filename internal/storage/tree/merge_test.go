@@ -78,7 +78,7 @@ func TestLevelZeroIsCompactedDuringALongStep(t *testing.T) {
 	defer in.release(in.hold(job{level: deepLevel}))
 	commitAt(t, tree, 1, badgertest.Key(1), badgertest.Value(1))
 	for i := 2; i <= 3; i++ {
-		tree.FlushAtNextWrite()
+		tree.Flush()
 		commitAt(t, tree, uint64(i), badgertest.Key(i), badgertest.Value(i))
 		awaitFlushes(t, tree)
 		badgertest.Eventually(t, "level 0 is compacted", func() bool { return in.levels[0].Count() == 0 })

@@ -290,3 +290,28 @@ func backupKey(t *testing.T, path string) string {
 	must(t, os.WriteFile(path+".pub", []byte(key.Recipient().String()+"\n"), 0o600))
 	return path
 }
+
+// Until the feature level rises, a release can be put back, also after a kill. It has all writes without a quorum.
+func TestDowngradeAfterAKill(t *testing.T) {
+	needCompat(t)
+	for _, r := range releases {
+		old := pathOf(t, r.binary)
+		c := newCluster(t, old, 3)
+		n1 := c.Nodes[0]
+		c.start(old, c.Nodes, "--bootstrap-expect", "3")
+		c.stop(n1)
+		c.start(pathOf(t, thisVersion.binary), []*member{n1})
+		c.lead(n1)
+		c.sett("put", "last", "acknowledged")
+		for _, m := range c.Nodes {
+			m.Kill()
+		}
+		if out := c.sett("node", "inspect", "--data-dir", n1.Dir, "--keys"); !strings.Contains(out, `key "last"`) {
+			t.Errorf("%s does not see the last write:\n%s", r.name, out)
+		}
+		c.start(old, c.Nodes)
+		if got := c.sett("get", "last", "--endpoints", n1.URL); got != "acknowledged" {
+			t.Errorf("%s reads %q", r.name, got)
+		}
+	}
+}

@@ -374,7 +374,7 @@ var oursInTests = map[string][]string{
 	"internal/storage/table":      {"internal/testing/badgertest"},
 	"internal/storage/supervisor": {"internal/testing/badgertest"},
 	"internal/storage/dbdir":      {"internal/testing/badgertest"},
-	"node":                        {"client"},
+	"node":                        {"client", "internal/testing/crash"},
 	"engine":                      {"internal/testing/crash", "kv", "fsm", "snapshot"},
 	"raftstore":                   {"internal/testing/crash"},
 	"snapshot":                    {"internal/testing/crash"},

@@ -62,8 +62,9 @@ type Config struct {
 	ReadOnly bool
 	// Compression is "auto" (default), "none", "snappy" or "zstd". "auto" is snappy for all but the newest tables.
 	Compression string
-	// BlockCacheBytes is the size of the cache of blocks that are read often, 16 MiB by
-	// default; negative turns it off. IndexCacheBytes bounds the memory of the tables' bloom filters, and is at least 16 MiB.
+	// BlockCacheBytes is the memory of the caches of blocks, ranges and values, 16 MiB by
+	// default; negative turns them off.
+	// IndexCacheBytes bounds the memory of the tables' bloom filters, and is at least 16 MiB.
 	// Its default, 0, keeps all that gets have needed, which is the right choice for nearly every node.
 	BlockCacheBytes int64
 	IndexCacheBytes int64

@@ -64,6 +64,7 @@ type Engine struct {
 	readers    readers
 	tombstones tombstoneRanges
 	rows       rowCache
+	spans      spanCache
 
 	counters counters
 	garbage  garbage
@@ -114,6 +115,7 @@ func Open(cfg Config) (*Engine, error) {
 
 func (e *Engine) open() (err error) {
 	e.readers.init()
+	e.spans.init(e)
 	e.garbage.needed.Store(-1)
 	if err := os.MkdirAll(e.cfg.Dir, 0o700); err != nil {
 		return err

@@ -40,6 +40,8 @@ type Iterator struct {
 	key    []byte // the last key read, existing or deleted
 	stored []byte // the last value, with its checksum
 	value  []byte
+
+	spans *spanScan // reads for an iterator of ScanCached, which has no cursor itself
 }
 
 // Scan returns an iterator that is positioned before the first key of the range. Next returns false after an error,
@@ -65,9 +67,13 @@ func (it *Iterator) Next() bool {
 	if it.ended {
 		return false
 	}
-	found, err := it.next()
+	var found bool
+	if it.spans != nil {
+		found, it.err = it.spans.next()
+	} else {
+		found, it.err = it.next()
+	}
 	if !found {
-		it.err = err
 		it.Close()
 	}
 	return found
@@ -237,6 +243,14 @@ func (it *Iterator) parkLocked() {
 // Next has returned true.
 func (it *Iterator) Key() []byte { return it.key }
 
+// KeyString returns the current key as a string. That of a cached key costs no allocation.
+func (it *Iterator) KeyString() string {
+	if it.spans != nil {
+		return it.spans.key
+	}
+	return string(it.key)
+}
+
 // Value returns the current value, which is valid until the next call of Next. It is nil with KeysOnly.
 func (it *Iterator) Value() []byte { return it.value }
 
@@ -245,6 +259,9 @@ func (it *Iterator) Err() error { return it.err }
 
 // Close releases the iterator. It is idempotent.
 func (it *Iterator) Close() {
+	if it.spans != nil {
+		it.spans.close()
+	}
 	it.r.mu.Lock()
 	defer it.r.mu.Unlock()
 	it.ended = true

@@ -355,6 +355,7 @@ func (w *Writer) write(seq uint64) error {
 	e := w.e
 	e.tombstones.cut(w.buf.keys, w.seq)
 	e.rows.update(w.buf.keys, w.seq)
+	e.spans.update(w.buf.keys, w.seq)
 	if err := e.Err(); err != nil {
 		return err
 	}

@@ -20,7 +20,7 @@ type blockCache struct {
 	mu     sync.RWMutex
 	blocks map[uint64]block
 	order  []uint64 // the names in blocks, oldest first
-	bytes  int64
+	bytes  int64    // of the blocks, and what other caches have borrowed
 }
 
 // newBlockCache returns a cache of about limit bytes, or nil if limit is 0.
@@ -56,7 +56,21 @@ func (c *blockCache) offer(name uint64, b block) {
 		return
 	}
 	c.blocks[name], c.order = b, append(c.order, name)
-	for c.bytes += b.bytes(); c.bytes > c.limit; c.order = c.order[1:] {
+	c.growLocked(b.bytes())
+}
+
+// BorrowCache takes memory from the cache of blocks for another cache. A negative number gives it back.
+func (r *Reader) BorrowCache(bytes int64) {
+	if c := r.cache; c != nil {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.growLocked(bytes)
+	}
+}
+
+// growLocked counts more memory, and evicts the blocks that exceed the limit.
+func (c *blockCache) growLocked(bytes int64) {
+	for c.bytes += bytes; c.bytes > c.limit && len(c.order) > 0; c.order = c.order[1:] {
 		c.bytes -= c.blocks[c.order[0]].bytes()
 		delete(c.blocks, c.order[0])
 	}

@@ -37,3 +37,18 @@ func TestCacheKeepsBlocksThatAreReadAgain(t *testing.T) {
 		t.Error("the oldest block has stayed")
 	}
 }
+
+func TestBlocksMakeWayForBorrowedMemory(t *testing.T) {
+	const size = dbdir.BlockBytes
+	r := NewReader(8*size, 0)
+	for _, step := range []struct{ borrowed, kept, refilled int }{{0, 0, 8}, {5, 3, 3}, {4, 0, 0}, {-9, 0, 8}} {
+		r.BorrowCache(int64(step.borrowed) * size)
+		kept := len(r.cache.blocks)
+		for i := range uint64(40) {
+			r.cache.offer(1+i/2, block{entries: make([]byte, size)})
+		}
+		if kept != step.kept || len(r.cache.blocks) != step.refilled {
+			t.Errorf("%+v: the cache kept %d blocks, and then had %d", step, kept, len(r.cache.blocks))
+		}
+	}
+}

@@ -78,6 +78,9 @@ func (t *Tree) Options(opt badger.Options, fail func(error)) badger.Options {
 	return opt
 }
 
+// BorrowCache takes a part of CacheBytes for another cache. A negative number gives it back.
+func (t *Tree) BorrowCache(bytes int64) { t.open.Load().reader.BorrowCache(bytes) }
+
 // Attach makes t read db. It must be called right after each open, before any write.
 func (t *Tree) Attach(db *badger.DB) {
 	in := newOpened(db, table.NewReader(t.CacheBytes, t.FilterBytes))

@@ -452,7 +452,7 @@ var doors = map[string]map[string]reach{
 	"github.com/hashicorp/go-msgpack/v2":        {"consensus": oneFile},
 	"github.com/grpc-ecosystem/grpc-gateway/v2": {"internal/front/etcdapi": oneFile},
 	"github.com/coder/websocket":                {"internal/front/etcdapi": oneFile},
-	"github.com/google/btree":                   {"fsm": anywhere},
+	"github.com/google/btree":                   {"engine": anywhere, "fsm": anywhere},
 	"golang.org/x/sync/errgroup": {
 		"internal/cli/backups": oneFile, "internal/cli/bench": anywhere, "internal/testing/blackbox": oneFile,
 		"internal/testing/testcluster": inTests, "replica": oneFile, "scripts/bench": anywhere,

@@ -183,6 +183,7 @@ func (b *batch) settleKey(o *slot, rev kv.Revision) error {
 		return err
 	}
 	c := mvcc.Change{KeyChange: mvcc.KeyChange{Kind: o.eventType(), Rev: rev, Key: o.key}}
+	b.f.hot.Replace(old, cur, b.view.image.Fresh)
 	s.Written += uint64(len(o.key))
 	if cur != nil {
 		bytes := s.Set.WritePieces(b.w, b.view.image.Fresh, cur, rev)
@@ -251,7 +252,7 @@ func (b *batch) step() error {
 		return fmt.Errorf("commit: %w", err)
 	}
 	b.view.image.Close()
-	b.begin(&mvcc.Image{Reader: r, State: b.f.state, Rev: b.f.state.Rev})
+	b.begin(&mvcc.Image{Reader: r, State: b.f.state, Rev: b.f.state.Rev, Hot: &b.f.hot})
 	b.view.stepped = stepped
 	return nil
 }

@@ -9,7 +9,10 @@ import (
 
 // ReturnedBytes estimates the memory of the items that tx would return if it were applied now.
 func (f *FSM) ReturnedBytes(tx *kv.Txn) (int64, error) {
-	return readOne(f, func(im *mvcc.Image) (int64, error) { return cost.Returned(im, f.txnLimits(), tx) })
+	return readOne(f, func(im *mvcc.Image) (int64, error) {
+		im.Cached = true
+		return cost.Returned(im, f.txnLimits(), tx)
+	})
 }
 
 func (f *FSM) txnLimits() command.Limits { return command.LimitsOf(&f.pub.Load().settings) }
@@ -31,7 +34,10 @@ func MaxCost(tx kv.Txn) Cost { return Cost(cost.Worst(&tx)) }
 
 // Cost returns the cost of tx on the newest revision. It is less exact if DiskBytes is at most enough.
 func (f *FSM) Cost(tx kv.Txn, enough int64) (Cost, error) {
-	c, err := readOne(f, func(im *mvcc.Image) (cost.Cost, error) { return cost.Of(im, f.txnLimits(), &tx, enough) })
+	c, err := readOne(f, func(im *mvcc.Image) (cost.Cost, error) {
+		im.Cached = true
+		return cost.Of(im, f.txnLimits(), &tx, enough)
+	})
 	return Cost(c), err
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
@@ -31,6 +32,10 @@ func (f *FSM) List(q kv.Scan, rev kv.Revision) (*Listing, error) {
 	}
 	return &Listing{Scanner: s, whole: q.Range, newest: s.im.State.Rev}, nil
 }
+
+// Admit charges each value that Next reads to h, until the following call of Next. Only the node's own front ends
+// have a hold. They modify no value, so they get those of the cache without a copy.
+func (l *Listing) Admit(h *budget.Hold) { l.hold, l.im.Uncopied = h, h != nil }
 
 // Newest implements kv.Listing.
 func (l *Listing) Newest() kv.Revision { return l.newest }
@@ -150,6 +155,7 @@ func (c *counter) pass(n int) (ended bool) {
 		if c.err = err; err != nil {
 			return true
 		}
+		im.Cached = true
 		c.scan = c.l.f.scanHeld(im, kv.Scan{Range: c.keys, KeysOnly: true})
 	}
 	for ; n > 0 && c.scan.Next(); n-- {

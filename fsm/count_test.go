@@ -68,6 +68,8 @@ func TestCountEqualsScanUnderRandomWrites(t *testing.T) {
 
 func TestCountsScanOnlyFromTheLastMark(t *testing.T) {
 	m := newMachine(t)
+	m.cacheBytes = -1 // the allocations count the keys only if they come from disk
+	m.restart()
 	rev := m.putNumbered("d/%04d", 4000)
 	m.mustTxn(del("d/3000"), put("d/new", "v"), put("d/0001", "v"), del("d/3001"))
 	for _, c := range []struct {

@@ -14,12 +14,17 @@ func (b *batch) erase(struct{}) Result {
 	rev := b.f.state.Rev
 	r := b.compact(rev)
 	b.forgetReplaced(rev)
+	b.f.forgetValues()
 	if r.Compaction.To == rev {
 		b.f.metadata.erased = rev
 		b.set(metaErased, codec.EncodeJSON(rev))
 	}
 	return r
 }
+
+// forgetValues empties the cache of values. A write drops the value that it replaces, but an older reader may add it
+// again. It is called with mu held.
+func (f *FSM) forgetValues() { f.hot.Reset(f.store.Engine(), f.state.Rev) }
 
 // isErased reports whether the values that the oldest revision has replaced are discarded.
 func (f *FSM) isErased(oldest kv.Revision) bool { return f.pub.Load().erased == oldest }

@@ -66,6 +66,7 @@ type FSM struct {
 	cfg     Config
 	store   *snapshot.Store // of cfg
 	values  mvcc.SharedValues
+	hot     mvcc.HotValues
 	changes mvcc.ChangeIndex
 
 	failed atomic.Pointer[error]
@@ -171,6 +172,7 @@ func (f *FSM) load() error {
 	f.state = im.State
 	f.results, f.scrub = results.NewTable(&f.state), nil
 	f.passed, f.directories = nil, mvcc.Directories{Set: f.state.Set}
+	f.forgetValues()
 	if err := CheckLevel(f.state.Level); err != nil {
 		return err
 	}

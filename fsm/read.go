@@ -27,8 +27,10 @@ func (f *FSM) read() (*mvcc.Image, error) {
 	im, err := mvcc.ImageOf(r)
 	if err != nil {
 		r.Close()
+		return nil, err
 	}
-	return im, err
+	im.Hot = &f.hot
+	return im, nil
 }
 
 // reading calls fn with the newest commit. If that finds corruption, the node stops.

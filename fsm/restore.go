@@ -175,6 +175,7 @@ func (b *batch) switchTo(r *restoring, c command.Restore) (kv.Restored, *kv.Erro
 	f.directories = mvcc.Directories{Set: r.set}
 	f.scrub, f.passed = nil, nil
 	f.generation++
+	f.forgetValues()
 	b.switched = true
 	return b.remember(next), nil
 }

@@ -51,6 +51,7 @@ func (f *FSM) Scan(q kv.Scan, rev kv.Revision) (*Scanner, error) {
 		im.Close()
 		return nil, im.State.Compacted(im.Rev)
 	}
+	im.Cached = true
 	s := f.scanHeld(im, q)
 	s.release = release
 	return s, nil
@@ -118,6 +119,7 @@ func (s *Scanner) next() (bool, error) {
 		if err != nil {
 			return false, err
 		}
+		im.Cached, im.Uncopied = s.im.Cached, s.im.Uncopied
 		s.scan.Close()
 		s.im.Close()
 		s.read(im)
@@ -147,7 +149,8 @@ func (s *Scanner) next() (bool, error) {
 			rec.Value, err = s.im.Value(rec)
 		}
 	}
-	s.entry = kv.ScanEntry{Item: *rec.Item(key)}
+	s.entry.CommonPrefix = ""
+	rec.Fill(&s.entry.Item, key)
 	rec.Value = nil // the entry alone keeps a big value
 	if s.q.KeysOnly {
 		s.entry.Item.Value = nil

@@ -65,7 +65,7 @@ func (f *FSM) events(t *txn) *watch.Revision {
 		size, shared := len(value)+len(previous), previous == nil && t.shares(s.cur)
 		if shared {
 			size += int(s.cur.Size)
-			stored = append(stored, storedValue{event: i, record: *s.cur})
+			stored = append(stored, storedValue{event: i, record: *s.cur, hot: f.hot.Get(s.cur)})
 		}
 		if !re.Reserve(len(s.key), size) {
 			return nil
@@ -110,6 +110,7 @@ func (t *txn) inMemory(r *mvcc.Record) []byte {
 type storedValue struct {
 	event  int
 	record mvcc.Record
+	hot    []byte // the value, if the cache had it
 }
 
 // withPrevious returns a copy of events with their previous values, or nil if it can't read them from the data set that
@@ -123,7 +124,11 @@ func (f *FSM) withPrevious(events []*kv.Event, stored []storedValue, base kv.Rev
 	events = slices.Clone(events)
 	for _, s := range stored {
 		e := events[s.event]
-		previous, err := im.Item(e.Item.Key, &s.record)
+		previous := s.record.Item(e.Item.Key)
+		previous.Value = slices.Clone(s.hot)
+		if s.hot == nil {
+			previous.Value, err = im.Value(&s.record)
+		}
 		if err != nil || im.State.Base != base {
 			return nil
 		}

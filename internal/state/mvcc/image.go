@@ -17,8 +17,13 @@ type Image struct {
 	Rev    kv.Revision
 	Fresh  Fresh // pieces that are not committed yet; nil for reads
 
-	// Cached is set if current records may come from the engine's cache. Code that verifies the data reads the disk.
+	// Cached is set if current records may come from the engine's caches, and values from Hot, which may be nil.
+	//
+	// Invariant (caches hide no rot): code that verifies the data, or copies it for a backup, does not set Cached.
 	Cached bool
+	Hot    *HotValues
+	// Uncopied is set if values may be the memory of Hot, because they reach no caller of a public package.
+	Uncopied bool
 
 	// Shared and Index are set for reads of clients, and nil otherwise.
 	Shared *SharedValues

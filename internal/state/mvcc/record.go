@@ -147,14 +147,20 @@ func (r *Record) decode(b []byte) (*Record, error) {
 
 // Item returns the key as clients see it. Value is nil if the value lies in pieces and was not read.
 func (r *Record) Item(key string) *kv.Item {
-	it := &kv.Item{
+	it := new(kv.Item)
+	r.Fill(it, key)
+	return it
+}
+
+// Fill is Item with an item to overwrite.
+func (r *Record) Fill(it *kv.Item, key string) {
+	*it = kv.Item{
 		Key: key, Value: r.Value, CreateRevision: r.Create, ModRevision: r.Mod, Version: r.Version,
 		ContentType: r.ContentType, ExpiresAt: codec.TimeOf(r.Expires), Lease: r.Lease,
 	}
 	if it.Value == nil && !r.InPieces() {
 		it.Value = []byte{}
 	}
-	return it
 }
 
 // RecordOf returns the record of an item. It holds the whole value, however long that is.

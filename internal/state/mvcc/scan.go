@@ -41,7 +41,11 @@ const nearby = 8
 func (im *Image) Scan(r kv.Range, reverse bool) *RecordScan {
 	s := &RecordScan{im: im, reverse: reverse, current: cursor{used: true}, past: cursor{end: true}}
 	start, end := im.State.Set.currentRange(r)
-	s.current.it = im.Reader.Scan(engine.ScanOptions{Start: start, End: end, Reverse: reverse})
+	scan := (*engine.Reader).Scan
+	if im.Cached && im.Shared != nil { // a command mostly scans a range to delete it
+		scan = (*engine.Reader).ScanCached
+	}
+	s.current.it = scan(im.Reader, engine.ScanOptions{Start: start, End: end, Reverse: reverse})
 	if im.Newest() {
 		return s
 	}
@@ -146,7 +150,7 @@ func (s *RecordScan) advance() error {
 			}
 		} else {
 			_, key := SplitKey(c.it.Key())
-			c.key, c.used = string(key), false
+			c.key, c.used = c.it.KeyString()[len(c.it.Key())-len(key):], false
 		}
 	}
 	switch p := &s.past; {

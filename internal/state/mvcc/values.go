@@ -168,6 +168,8 @@ func (im *Image) Value(r *Record) ([]byte, error) {
 	switch {
 	case !r.InPieces():
 		return r.Value, nil
+	case im.Cached && im.Hot != nil && mayBeHot(r):
+		return im.hotValue(r)
 	case im.Shared != nil && (r.Size >= sharedBytes || im.Replayed && r.Size >= replayedBytes):
 		return im.Shared.load(r, im.join)
 	}

@@ -15,21 +15,32 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// encodeInPieces encodes a big response as protocol buffers, in pieces of about pieceBytes at most. Only the message is
-// admitted, so the pieces take its place: they refer to its big values, and it loses the elements of its lists as they
-// are copied. The values must never change, and m must not be used again. size is the result of proto.Size.
-func encodeInPieces(m proto.Message, size int) ([][]byte, error) {
-	e := pieceEncoder{left: size}
+const (
+	// copiedBytes is the size up to which the value of a key is copied into its response.
+	copiedBytes = 1 << 10
+	// The buffers of a response double in size from minBufferBytes to maxBufferBytes.
+	minBufferBytes = 512
+	maxBufferBytes = 32 << 10
+	// kvsField is the number of RangeResponse.Kvs.
+	kvsField = 2
+)
+
+// pieceEncoder encodes a big response as protocol buffers, in pieces of about pieceBytes at most. Only the message is
+// admitted, so the pieces take its place: they refer to its longer values, and it loses the elements of its lists as
+// they are copied. The values must never change. The zero value is ready for use.
+type pieceEncoder struct {
+	pieces      [][]byte
+	cutBytes    int    // in pieces
+	buf         []byte // the start of the next piece
+	bufferBytes int    // of the last buffer
+	err         error  // the first one
+}
+
+// finish appends the fields of m and returns all pieces. proto.Size must have seen m, which must not be used again.
+func (e *pieceEncoder) finish(m proto.Message) ([][]byte, error) {
 	e.fields(m.ProtoReflect())
 	e.cut()
 	return e.pieces, e.err
-}
-
-type pieceEncoder struct {
-	pieces [][]byte
-	buf    []byte // the start of the next piece
-	left   int    // bytes that are in no piece yet
-	err    error  // the first one
 }
 
 // sized reuses the sizes that proto.Size has left in a message and its parts.
@@ -43,16 +54,16 @@ func (e *pieceEncoder) fields(m protoreflect.Message) {
 		switch v := m.Get(f); {
 		case !m.Has(f):
 		case isBigValue(f, v):
-			e.head(f, len(v.Bytes()))
-			e.cut()
-			e.left -= len(v.Bytes())
-			e.pieces = slices.AppendSeq(e.pieces, slices.Chunk(v.Bytes(), pieceBytes))
+			e.refer(f.Number(), v.Bytes())
 		case f.Message() == nil || f.IsMap():
 			alone := m.New()
 			alone.Set(f, v)
 			e.whole(alone, proto.Size(alone.Interface()))
-		case f.IsList() && r != nil:
-			e.keyValues(f, r.Kvs)
+		case f.IsList() && r != nil: // reflection would take a sixth of the time of a list of keys
+			for i, v := range r.Kvs {
+				e.keyValue(kvsField, v)
+				r.Kvs[i] = nil
+			}
 		case f.IsList():
 			list := v.List()
 			empty := list.NewElement()
@@ -66,20 +77,48 @@ func (e *pieceEncoder) fields(m protoreflect.Message) {
 	}
 }
 
-// keyValues appends and clears the list f. Reflection would take a sixth of the time of a list of keys.
-func (e *pieceEncoder) keyValues(f protoreflect.FieldDescriptor, list []*mvccpb.KeyValue) {
-	for i, v := range list {
-		if list[i] = nil; len(v.Value) > chunkBytes/2 {
-			e.nested(f, v.ProtoReflect())
-			continue
-		}
-		size := sized.Size(v)
-		e.head(f, size)
-		e.reserve(size)
-		e.buf = appendNumber(appendNumber(appendNumber(appendBytes(e.buf, 1, v.Key), 2, v.CreateRevision), 3, v.ModRevision), 4, v.Version)
-		e.buf = appendNumber(appendBytes(e.buf, 5, v.Value), 6, v.Lease)
+// keyValue appends v, which may be nil, as a field. It keeps only v.Value.
+func (e *pieceEncoder) keyValue(field protowire.Number, v *mvccpb.KeyValue) {
+	if v == nil {
+		return
+	}
+	size := sizeOfBytes(v.Key) + sizeOfNumber(v.CreateRevision) + sizeOfNumber(v.ModRevision) +
+		sizeOfNumber(v.Version) + sizeOfBytes(v.Value) + sizeOfNumber(v.Lease)
+	e.head(field, size)
+	copied := len(v.Value) <= copiedBytes
+	if !copied {
+		size -= len(v.Value)
+	}
+	e.reserve(size)
+	b := appendNumber(appendBytes(e.buf, 1, v.Key), 2, v.CreateRevision)
+	e.buf = appendNumber(appendNumber(b, 3, v.ModRevision), 4, v.Version)
+	if copied {
+		e.buf = appendBytes(e.buf, 5, v.Value)
+	} else {
+		e.refer(5, v.Value)
+	}
+	e.buf = appendNumber(e.buf, 6, v.Lease)
+}
+
+// refer appends v as a field, without a copy.
+func (e *pieceEncoder) refer(field protowire.Number, v []byte) {
+	e.head(field, len(v))
+	e.cut()
+	e.cutBytes += len(v)
+	for piece := range slices.Chunk(v, pieceBytes) {
+		e.pieces = append(e.pieces, piece)
 	}
 }
+
+// sizeOfNumber and sizeOfBytes return the size of a field whose number is below 16.
+func sizeOfNumber(n int64) int {
+	if n == 0 {
+		return 0
+	}
+	return 1 + protowire.SizeVarint(uint64(n))
+}
+
+func sizeOfBytes(v []byte) int { return sizeOfNumber(int64(len(v))) + len(v) }
 
 func appendNumber(b []byte, field protowire.Number, n int64) []byte {
 	if n == 0 {
@@ -102,22 +141,38 @@ func isBigValue(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 
 // nested appends m as a value of f.
 func (e *pieceEncoder) nested(f protoreflect.FieldDescriptor, m protoreflect.Message) {
+	if v, ok := m.Interface().(*mvccpb.KeyValue); ok {
+		e.keyValue(f.Number(), v)
+		return
+	}
 	size := sized.Size(m.Interface())
-	e.head(f, size)
-	if size > chunkBytes {
+	e.head(f.Number(), size)
+	switch event, ok := m.Interface().(*mvccpb.Event); {
+	case ok:
+		e.reserve(sizeOfNumber(int64(event.Type)))
+		e.buf = appendNumber(e.buf, 1, int64(event.Type))
+		e.keyValue(2, event.Kv)
+		e.keyValue(3, event.PrevKv)
+	case size > chunkBytes:
 		e.fields(m)
-	} else {
+	default:
 		e.whole(m, size)
 	}
 }
 
-func (e *pieceEncoder) head(f protoreflect.FieldDescriptor, size int) {
-	e.reserve(protowire.SizeTag(f.Number()) + protowire.SizeVarint(uint64(size)))
-	e.buf = protowire.AppendVarint(protowire.AppendTag(e.buf, f.Number(), protowire.BytesType), uint64(size))
+func (e *pieceEncoder) head(field protowire.Number, size int) {
+	e.reserve(protowire.SizeTag(field) + protowire.SizeVarint(uint64(size)))
+	e.buf = protowire.AppendVarint(protowire.AppendTag(e.buf, field, protowire.BytesType), uint64(size))
 }
 
 func (e *pieceEncoder) whole(m protoreflect.Message, size int) {
-	if e.err == nil {
+	if e.err == nil && size > maxBufferBytes/8 { // a buffer of its own, so that the others waste little
+		e.cut()
+		rest := e.buf
+		e.buf, e.err = sized.Marshal(m.Interface())
+		e.cut()
+		e.buf = rest
+	} else if e.err == nil {
 		e.reserve(size)
 		e.buf, e.err = sized.MarshalAppend(e.buf, m.Interface())
 	}
@@ -127,14 +182,17 @@ func (e *pieceEncoder) whole(m protoreflect.Message, size int) {
 func (e *pieceEncoder) reserve(n int) {
 	if cap(e.buf)-len(e.buf) < n {
 		e.cut()
-		e.buf = make([]byte, 0, max(n, min(e.left, pieceBytes)))
+		e.bufferBytes = min(max(2*e.bufferBytes, minBufferBytes), maxBufferBytes)
+		e.buf = make([]byte, 0, max(n, e.bufferBytes))
 	}
 }
 
 // cut ends the current piece. The next one gets the rest of its buffer.
 func (e *pieceEncoder) cut() {
 	if n := len(e.buf); n > 0 {
-		e.pieces, e.buf, e.left = append(e.pieces, e.buf[:n:n]), e.buf[n:], e.left-n
+		e.pieces = append(e.pieces, e.buf[:n:n])
+		e.buf = e.buf[n:]
+		e.cutBytes += n
 	}
 }
 

@@ -10,6 +10,9 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/proto"
+	"pgregory.net/rapid"
+
+	"github.com/settkv/sett/internal/testing/property"
 )
 
 // bigResponse returns a response with 1000 small values and the value big.
@@ -34,7 +37,7 @@ func TestPiecesOfAResponseTakeThePlaceOfItsMessage(t *testing.T) {
 	}
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	pieces, err := encodeInPieces(m, proto.Size(m))
+	pieces, err := new(pieceEncoder).finish(m)
 	runtime.ReadMemStats(&after)
 	if got := slices.Concat(pieces...); err != nil || !bytes.Equal(got, want) {
 		t.Errorf("%d bytes in pieces differ from %d at once: %v", len(got), len(want), err)
@@ -44,5 +47,54 @@ func TestPiecesOfAResponseTakeThePlaceOfItsMessage(t *testing.T) {
 	}
 	if slices.ContainsFunc(list.Kvs, func(kv *mvccpb.KeyValue) bool { return kv.GetValue() != nil }) {
 		t.Error("the message keeps values that were copied")
+	}
+}
+
+func TestEventsInPiecesEqualTheirProtocolBuffers(t *testing.T) {
+	lengths := rapid.SampledFrom([]int{0, 1, 127, 128, copiedBytes, copiedBytes + 1, pieceBytes + 1})
+	keyValues := rapid.Custom(func(t *rapid.T) *mvccpb.KeyValue {
+		n := rapid.SliceOfN(rapid.Int64(), 4, 4).Draw(t, "numbers")
+		return &mvccpb.KeyValue{CreateRevision: n[0], ModRevision: n[1], Version: n[2], Lease: n[3]}
+	})
+	property.Check(t, func(t *rapid.T) {
+		m := &pb.WatchResponse{WatchId: 3, Fragment: true}
+		for i, v := range rapid.SliceOfN(keyValues, 0, 6).Draw(t, "events") {
+			v.Key, v.Value = make([]byte, i*100), bytes.Repeat([]byte{byte(i)}, lengths.Draw(t, "length"))
+			m.Events = append(m.Events, &mvccpb.Event{Kv: v, PrevKv: v}, &mvccpb.Event{Type: mvccpb.Event_DELETE, Kv: v})
+		}
+		want, _ := proto.Marshal(m)
+		pieces, err := new(pieceEncoder).finish(m)
+		if got := slices.Concat(pieces...); err != nil || !bytes.Equal(got, want) {
+			t.Fatalf("%d bytes in pieces differ from %d at once: %v", len(got), len(want), err)
+		}
+	})
+}
+
+// Without the reports, a slow client would look like one that has stalled.
+func TestResponseOfManyValuesReportsItsProgress(t *testing.T) {
+	value := make([]byte, 5000)
+	var e pieceEncoder
+	for range 1000 {
+		e.keyValue(kvsField, &mvccpb.KeyValue{Key: []byte("k"), Value: value})
+	}
+	pieces, err := e.finish(&pb.RangeResponse{Count: 1000})
+	if err != nil || &pieces[1][0] != &value[0] {
+		t.Fatalf("the first value was copied, or: %v", err)
+	}
+	data, written := reportingBuffers(pieces)
+	silent := 0
+	for _, b := range data {
+		silent += b.Len()
+		if silent > pieceBytes+copiedBytes {
+			t.Fatalf("%d bytes were written without a report", silent)
+		}
+		reports := len(written)
+		b.Free()
+		if len(written) > reports {
+			silent = 0
+		}
+	}
+	if silent > copiedBytes || len(written) != cap(written) {
+		t.Errorf("%d of %d reports came, the last one %d bytes before the end", len(written), cap(written), silent)
 	}
 }

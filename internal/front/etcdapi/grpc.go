@@ -79,6 +79,8 @@ type grpcStream struct {
 	request  *gate.Transfer // while nothing is reserved for the message
 	response *gate.Transfer // nil until a message may have to wait for the client
 
+	begun pieceEncoder // the first fields of the next response, if its handler has encoded them
+
 	sent       int        // small messages
 	runWritten signalPool // see sendSmall
 }
@@ -236,10 +238,21 @@ func errIncomplete(ctx context.Context) error {
 // call's memory stays admitted until then. The caller must not use a big message again.
 func (g *grpcStream) SendMsg(m any) error {
 	message, _ := m.(proto.Message)
-	size := int64(proto.Size(message))
+	e := g.begun
+	g.begun = pieceEncoder{}
+	begunBytes := e.cutBytes + len(e.buf)
+	size := int64(begunBytes + proto.Size(message))
 	small := size <= budget.FreeBytes
 	if small && !g.x.method.streams {
-		return g.ServerStream.SendMsg(m)
+		if begunBytes == 0 {
+			return g.ServerStream.SendMsg(m)
+		}
+		e.cut()
+		data, err := sized.MarshalAppend(slices.Concat(e.pieces...), message)
+		if err != nil {
+			return err
+		}
+		return g.ServerStream.SendMsg(mem.BufferSlice{mem.SliceBuffer(data)})
 	}
 	if g.response == nil {
 		g.response = g.newTransfer(gate.TransferConfig{Link: g.x.conn.Responses(), Watch: g.x.method.follows()})
@@ -249,21 +262,15 @@ func (g *grpcStream) SendMsg(m any) error {
 	if small { // it may stay queued for long, and a buffer of gRPC's pool can have 32 times its size
 		return g.sendSmall(message)
 	}
-	pieces, err := encodeInPieces(message, int(size))
+	pieces, err := e.finish(message)
 	if err != nil {
 		return err
 	}
-	written, data, pending := make(signalPool, len(pieces)), make(mem.BufferSlice, len(pieces)), 0
-	for i, piece := range pieces {
-		data[i] = mem.NewBuffer(&piece, written)
-		if !mem.IsBelowBufferPoolingThreshold(cap(piece)) {
-			pending++ // gRPC doesn't return tiny buffers
-		}
-	}
+	data, written := reportingBuffers(pieces)
 	if err := g.ServerStream.SendMsg(data); err != nil {
 		return err
 	}
-	for range pending {
+	for range cap(written) {
 		select {
 		case <-written:
 			g.response.WaitToSend(0, size)
@@ -272,6 +279,26 @@ func (g *grpcStream) SendMsg(m any) error {
 		}
 	}
 	return nil
+}
+
+// reportingBuffers wraps the pieces of a message. gRPC signals written after about each pieceBytes and at the end,
+// cap(written) times in all.
+func reportingBuffers(pieces [][]byte) (data mem.BufferSlice, written signalPool) {
+	data = make(mem.BufferSlice, len(pieces))
+	var reporting []int
+	unreported := pieceBytes
+	for i, piece := range slices.Backward(pieces) {
+		data[i] = (*mem.SliceBuffer)(&pieces[i])
+		unreported += len(piece)
+		if unreported > pieceBytes && !mem.IsBelowBufferPoolingThreshold(cap(piece)) { // gRPC returns no tiny buffer
+			reporting, unreported = append(reporting, i), len(piece)
+		}
+	}
+	written = make(signalPool, len(reporting))
+	for _, i := range reporting {
+		data[i] = mem.NewBuffer(&pieces[i], written)
+	}
+	return data, written
 }
 
 // sendSmall queues a small message of a stream. gRPC bounds only the bytes in its queue, but a tiny message takes many

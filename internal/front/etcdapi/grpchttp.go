@@ -1,6 +1,7 @@
 package etcdapi
 
 import (
+	"bufio"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -102,16 +103,18 @@ func (f framedStream) SendMsg(m any) (err error) {
 	if f.sending <= budget.FreeBytes {
 		pieces[0], err = proto.Marshal(message)
 	} else {
-		pieces, err = encodeInPieces(message, int(f.sending))
+		pieces, err = new(pieceEncoder).finish(message)
 	}
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(binary.BigEndian.AppendUint32([]byte{0}, uint32(f.sending)))
-	for i := 0; i < len(pieces) && err == nil; i++ {
-		_, err = f.Write(pieces[i])
+	header := binary.BigEndian.AppendUint32([]byte{0}, uint32(f.sending))
+	w := bufio.NewWriterSize(f, min(len(header)+int(f.sending), chunkBytes))
+	_, _ = w.Write(header) // Flush returns the first error
+	for _, piece := range pieces {
+		_, _ = w.Write(piece)
 	}
-	if err != nil {
+	if err := w.Flush(); err != nil {
 		return err
 	}
 	return f.flush() // else net/http would send a Content-Length, and some clients then miss the trailers

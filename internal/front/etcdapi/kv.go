@@ -162,6 +162,10 @@ func (s kvService) list(ctx context.Context, r *pb.RangeRequest, q kv.Scan, send
 	}
 	defer l.Close()
 	resp := &pb.RangeResponse{Header: s.header(l.Newest())}
+	add := func(it *kv.Item) { resp.Kvs = append(resp.Kvs, rangeValue(r, it)) }
+	if g, ok := exchangeOf(ctx).ServerStream.(*grpcStream); ok && send == nil && !r.CountOnly {
+		add = beginList(&g.begun, r, resp)
+	}
 	var n int64
 	for size := 0; !r.CountOnly && (r.Limit <= 0 || n < r.Limit); n++ {
 		if !l.Next() {
@@ -169,7 +173,7 @@ func (s kvService) list(ctx context.Context, r *pb.RangeRequest, q kv.Scan, send
 			return resp, l.Err()
 		}
 		it := &l.Entry().Item
-		resp.Kvs = append(resp.Kvs, rangeValue(r, it))
+		add(it)
 		if size += len(it.Key) + len(it.Value) + keyValueBytes; size < chunkBytes && n+1 != firstChunkKeys {
 			continue
 		}
@@ -184,6 +188,20 @@ func (s kvService) list(ctx context.Context, r *pb.RangeRequest, q kv.Scan, send
 	count, err := l.Count(ctx)
 	resp.Count, resp.More = int64(count), !r.CountOnly && int64(count) > n
 	return resp, err
+}
+
+// beginList moves the header of resp to e. add encodes an item there, which saves a message for each key.
+func beginList(e *pieceEncoder, r *pb.RangeRequest, resp *pb.RangeResponse) (add func(*kv.Item)) {
+	e.whole(resp.ProtoReflect(), proto.Size(resp))
+	resp.Header = nil
+	var v mvccpb.KeyValue
+	return func(it *kv.Item) {
+		setKeyValue(&v, it)
+		if r.KeysOnly {
+			v.Lease = 0 // see rangeValue
+		}
+		e.keyValue(kvsField, &v)
+	}
 }
 
 // keyValueBytes is the memory of a mvccpb.KeyValue without its key and its value.
@@ -249,8 +267,17 @@ func keyValue(it *kv.Item) *mvccpb.KeyValue {
 	if it == nil {
 		return nil
 	}
-	return &mvccpb.KeyValue{
-		Key: []byte(it.Key), Value: it.Value, Lease: int64(it.Lease),
-		CreateRevision: int64(it.CreateRevision), ModRevision: int64(it.ModRevision), Version: int64(it.Version),
-	}
+	v := new(mvccpb.KeyValue)
+	setKeyValue(v, it)
+	return v
+}
+
+// setKeyValue overwrites v, and reuses the memory of its key.
+func setKeyValue(v *mvccpb.KeyValue, it *kv.Item) {
+	v.Key = append(v.Key[:0], it.Key...)
+	v.Value = it.Value
+	v.Lease = int64(it.Lease)
+	v.CreateRevision = int64(it.CreateRevision)
+	v.ModRevision = int64(it.ModRevision)
+	v.Version = int64(it.Version)
 }

@@ -211,13 +211,14 @@ func (w *world) isOnTheRoster(a applicant) *refusal {
 
 // completesRestore reports whether p takes a free place of a restored or recovered cluster. Such a cluster begins with
 // one member, whose own list names the others. Each place counts once, because the list stays after a removal.
+// After a takeover the list counts for nothing, because no record shows the members that etcd has removed.
 func (w *world) completesRestore(p sighting) bool {
 	for _, r := range w.records {
 		if r.ID == p.Name || sameAddr(r.GossipAddr, p.GossipAddr) {
 			return false
 		}
 	}
-	return !wasFormed(w.clusterID) && leadsTo(w.own.Join, p.RaftAddr)
+	return tokenOf(w.clusterID) == "" && !w.fromEtcd && leadsTo(w.own.Join, p.RaftAddr)
 }
 
 // afterRemoval ends the advice to remove the server that is in a new node's way.

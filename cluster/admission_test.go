@@ -109,9 +109,9 @@ func TestRosterOnlyAdmitsNamedNodes(t *testing.T) {
 }
 
 // The flags of a cluster that has moved from etcd may list a member that etcd has removed long ago.
-func TestOldFlagsAdmitNobodyToAFormedCluster(t *testing.T) {
+func TestOldFlagsAdmitNobodyAfterATakeover(t *testing.T) {
 	w := testWorld("a", "b")
-	w.clusterID = newClusterID("")
+	w.fromEtcd = true
 	w.rosterOnly, w.own.Join = true, []string{"c:7000"}
 	id := identity{ServerID: "c", ID: "c", RaftAddr: "c:7000"}
 	if steps, no := w.admit(applicant{via: viaGossip, id: id, node: id.sighting()}); no == nil {

@@ -169,6 +169,8 @@ type Config struct {
 	SteadyFor time.Duration
 	// RosterOnly, if not nil, reports whether gossip may bring in only unstarted members and successors of lost ones.
 	RosterOnly func() bool
+	// FromEtcd, if not nil, reports whether the cluster continues one of etcd.
+	FromEtcd func() bool
 	// ReplaceAfter is how long a server must have had no Raft contact before a new server
 	// with the same name replaces it; default 30 s.
 	ReplaceAfter time.Duration

@@ -47,10 +47,7 @@ func restoreOf(clusterID string) string {
 }
 
 // FormedWithUndo reports whether the cluster was formed by a version of Sett that has undo.
-func (c *Cluster) FormedWithUndo() bool { return wasFormed(c.ClusterID()) }
-
-// wasFormed reports whether a cluster id comes from a formation by version 0.1.0 or later.
-func wasFormed(clusterID string) bool {
-	id, err := uuid.Parse(clusterID)
+func (c *Cluster) FormedWithUndo() bool {
+	id, err := uuid.Parse(c.ClusterID())
 	return err == nil && (id.Version() == plainUUIDVersion || id.Version() == tokenUUIDVersion)
 }

@@ -22,6 +22,7 @@ type world struct {
 	founders   []founder
 	listed     []kv.ListedMember    // the list of a formation in which this process took part
 	rosterOnly bool                 // see Config.RosterOnly
+	fromEtcd   bool                 // see Config.FromEtcd
 	numbers    bool                 // the feature level allows numbers and URLs in records
 	contact    map[string]time.Time // last Raft contact in this term, if any
 	match      map[string]uint64

@@ -118,6 +118,7 @@ func (r *reconciler) world() (*world, error) {
 		presence: map[string]time.Duration{}, steadyFor: c.cfg.SteadyFor,
 	}
 	w.rosterOnly = c.cfg.RosterOnly != nil && c.cfg.RosterOnly()
+	w.fromEtcd = c.cfg.FromEtcd != nil && c.cfg.FromEtcd()
 	if c.form.startedEmpty { // at a later start, the list may be outdated
 		w.listed = c.cfg.Listed
 	}

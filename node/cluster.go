@@ -21,6 +21,7 @@ func (n *Node) openCluster(ctx context.Context) (err error) {
 	cc.Listed, cc.SteadyFor = n.opts.Members, n.opts.SteadyFor
 	if n.opts.LoginsGuardRoster && len(n.gossip) == 0 {
 		cc.RosterOnly = func() bool { return n.fsm.Access().Enabled() }
+		cc.FromEtcd = func() bool { return n.fsm.Info().EtcdID != 0 }
 	}
 	if t := n.opts.Takeover; t != nil {
 		cc.TakingOver, cc.EtcdMember = func() bool { return t.Detail() != "" }, t.Data.Member

@@ -3,12 +3,16 @@
 package takeover
 
 import (
+	"context"
+	"errors"
 	"reflect"
 	"testing"
 
 	"github.com/settkv/sett/internal/front/etcdimport"
+	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/internal/testing/procs"
 )
 
 func TestWithLoginsOnlyAnAddedNodeJoins(t *testing.T) {
@@ -19,6 +23,9 @@ func TestWithLoginsOnlyAnAddedNodeJoins(t *testing.T) {
 	member{id: s.members[0].ID, members: s.members[:1], withPassword: true, applied: 10}.write(t, s.dirs[0])
 	s.listAll("existing")
 	s.start(0)
+	s.expect(0, 10)
+	check.Must(t, s.running[0].Stop())
+	s.start(0) // only now it uses the list in its flags
 	c := s.client(0, s.user)
 	s.start(1)
 	s.expectUnready(1, "add its peer URL with etcdctl member add")
@@ -26,6 +33,39 @@ func TestWithLoginsOnlyAnAddedNodeJoins(t *testing.T) {
 	check.Must(t, err)
 	s.members[1].ID = added.Member.ID
 	s.expect(1, 10)
+}
+
+func TestRestoredClusterWithLoginsAdmitsItsListedMembers(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	lost, target := newStandIns(t, 1), t.TempDir()
+	lost.user = "root"
+	lost.write(0, member{applied: 10})
+	lost.environ = []string{"SETT_BACKUP_TARGET=" + target}
+	lost.start(0)
+	lost.expect(0, 10)
+
+	s := newStandIns(t, 3)
+	path, _ := program()
+	check.Must(t, blackbox.Await(s.context(), "a backup", func(context.Context) error {
+		restore := procs.Command(path, "node", "restore", target, "--data-dir", s.dirs[0], "--id", "m0")
+		restore.Args[0] = "sett"
+		if out, err := restore.CombinedOutput(); err != nil {
+			return errors.New(string(out))
+		}
+		return nil
+	}))
+	s.listAll("new")
+	s.start(0)
+	for _, i := range []int{1, 2} { // the last one comes when the cluster serves
+		s.start(i)
+		got, err := s.client(i, lost.user).Get(s.context(), keyOf(10))
+		if err != nil || got.Count != 1 {
+			t.Fatalf("member %d has %.100v, %v", i, got, err)
+		}
+		_, err = s.client(i, "").Get(s.context(), keyOf(10))
+		expectError(t, err, "user name is empty")
+	}
 }
 
 func TestPeersOnUnixSocketsMoveBothWays(t *testing.T) {

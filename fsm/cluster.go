@@ -14,7 +14,9 @@ import (
 func (b *batch) initCluster(c command.Init) Result {
 	switch m := b.f.metadata; {
 	case c.EtcdID != 0:
-		m.etcdID = cmp.Or(m.etcdID, c.EtcdID)
+		if m.etcdID == 0 {
+			m.etcdID, m.etcdEnd = c.EtcdID, c.EtcdEnd
+		}
 		b.storeCluster()
 	case m.clusterID == "":
 		m.clusterID, m.clusterName, m.settings = c.ClusterID, c.ClusterName, c.Settings
@@ -32,7 +34,7 @@ func (b *batch) initCluster(c command.Init) Result {
 
 func (b *batch) storeCluster() {
 	m := b.f.metadata
-	b.set(metaCluster, codec.EncodeJSON(clusterJSON{m.clusterID, m.clusterName, m.etcdID}))
+	b.set(metaCluster, codec.EncodeJSON(clusterJSON{m.clusterID, m.clusterName, m.etcdID, m.etcdEnd}))
 }
 
 // lostRevisions is the number of revisions that a cluster skips after it may have lost changes. It exceeds the number

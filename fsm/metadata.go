@@ -7,6 +7,7 @@ import (
 	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/internal/base/daytime"
 	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/integrity"
 	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
@@ -37,6 +38,7 @@ type metadata struct {
 	clusterID   string
 	clusterName string
 	etcdID      uint64
+	etcdEnd     command.EtcdEntry
 	corrections daytime.Corrections
 	settings    kv.ClusterSettings
 	backups     BackupRecord
@@ -62,6 +64,8 @@ type clusterJSON struct {
 	ID     string `json:"id"`
 	Name   string `json:"name"`
 	EtcdID uint64 `json:"etcd_id,omitempty"` // needs the third feature level
+
+	EtcdEnd command.EtcdEntry `json:"etcd_end,omitzero"` // needs the fourth feature level
 }
 
 // loadMetadata reads the metadata, and the digest's newest checkpoint if there is one.
@@ -76,6 +80,7 @@ func loadMetadata(r *engine.Reader) (*metadata, *integrity.Checkpoint, error) {
 		case name == metaCluster:
 			c := codec.FromJSON[clusterJSON](d)
 			s.clusterID, s.clusterName, s.etcdID = c.ID, c.Name, c.EtcdID
+			s.etcdEnd = c.EtcdEnd
 		case name == metaCorrections:
 			s.corrections = codec.FromJSON[daytime.Corrections](d)
 		case name == metaSettings:

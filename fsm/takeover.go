@@ -13,3 +13,18 @@ func (f *FSM) TakeoverPermit() Permit {
 	}
 	return permitTakeover
 }
+
+// EncodeTakeover is EncodeEtcdID. From the fourth feature level on, the command also stores the result of EtcdEnd.
+func (f *FSM) EncodeTakeover(id, term, index uint64) []byte {
+	if f.pub.Load().Level < command.FourthLevel {
+		return EncodeEtcdID(id)
+	}
+	end := command.EtcdEntry{Term: term, Index: index}
+	return command.OfJSON(command.KindInit, command.Init{EtcdID: id, EtcdEnd: end})
+}
+
+// EtcdEnd returns the last entry of etcd's log that the cluster has taken over, or zeros if that is unknown.
+func (f *FSM) EtcdEnd() (term, index uint64) {
+	end := f.pub.Load().etcdEnd
+	return end.Term, end.Index
+}

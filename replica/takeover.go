@@ -3,13 +3,17 @@ package replica
 import (
 	"context"
 
-	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/kv"
 )
 
 // SetEtcdID makes the cluster the successor of the cluster of etcd with this id, unless it has such an id already.
 func (r *Replica) SetEtcdID(ctx context.Context, id uint64) error {
-	_, err := r.Own().command(ctx, anyCaller, command{body: fsm.EncodeEtcdID(id)}, patient, &kv.Trace{})
+	return r.CompleteTakeover(ctx, id, 0, 0)
+}
+
+// CompleteTakeover is SetEtcdID, and also records the last entry of etcd's log that the cluster's data has.
+func (r *Replica) CompleteTakeover(ctx context.Context, id, term, index uint64) error {
+	_, err := r.Own().command(ctx, anyCaller, command{body: r.fsm.EncodeTakeover(id, term, index)}, patient, &kv.Trace{})
 	return err
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/settkv/sett/cluster"
+	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/standin/datadir"
 	"github.com/settkv/sett/node"
 )
@@ -40,16 +41,30 @@ func (t *Takeover) fence(n *node.Node) error {
 		if err != nil || !os.SameFile(now, t.database) || !now.ModTime().Equal(t.database.ModTime()) {
 			return errors.New("etcd's database has changed since this member has read it: restart the member")
 		}
-		// The cluster's history begins at the revision that it has taken over, or later.
-		if oldest := uint64(max(n.FSM().Info().Oldest, 1)); t.files.Revision > oldest {
-			return fmt.Errorf("etcd's files have the revision %d, and the cluster continues from %d, so it may lack "+
-				"writes; to join it nevertheless, move everything out of the data directory", t.files.Revision, oldest)
+		if err := t.checkNotAhead(n.FSM()); err != nil {
+			return fmt.Errorf("%w, so it may lack writes; to join it nevertheless, move everything out of the data "+
+				"directory", err)
 		}
 	}
 	t.dir.Report = &datadir.Report{Data: t.data, Members: t.Members, Self: t.Self, Restored: t.restored}
 	err := t.dir.Fence()
 	t.fenced.Store(err == nil)
 	return err
+}
+
+// checkNotAhead returns an error if etcd's database is newer than the data that the cluster has taken over. The log
+// may be longer: etcd has not acknowledged those entries.
+func (t *Takeover) checkNotAhead(f *fsm.FSM) error {
+	// Changes of users and leases take no revision.
+	if term, index := f.EtcdEnd(); term != 0 && t.stored.compare(position{term, index}) > 0 {
+		return fmt.Errorf("etcd's database has entry %d of term %d, and the cluster continues from entry %d of term %d",
+			t.stored.index, t.stored.term, index, term)
+	}
+	// The cluster's history begins at the revision that it has taken over, or later.
+	if oldest := uint64(max(f.Info().Oldest, 1)); t.files.Revision > oldest {
+		return fmt.Errorf("etcd's files have the revision %d, and the cluster continues from %d", t.files.Revision, oldest)
+	}
+	return nil
 }
 
 // quorumIsFenced reports whether the fenced members are a quorum by the newest list of etcd's voters.

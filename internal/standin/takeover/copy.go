@@ -59,7 +59,7 @@ func (t *Takeover) copy(ctx context.Context, n *node.Node) error {
 	if err := renewLeases(ctx, n.Replica().Own(), t.state.Leases); err != nil {
 		return err
 	}
-	return n.Replica().SetEtcdID(ctx, t.data.Cluster)
+	return n.Replica().CompleteTakeover(ctx, t.data.Cluster, t.data.AppliedTerm, t.data.Applied)
 }
 
 // copyKeys restores keys and leases into a cluster in the state has.

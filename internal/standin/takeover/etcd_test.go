@@ -100,6 +100,8 @@ type member struct {
 	last         uint64
 	restored     bool
 	withPassword bool
+	// keyless is the number of the database's last entries that put no key.
+	keyless uint64
 	// voters is Raft's configuration, if the database has one.
 	voters []uint64
 }
@@ -150,7 +152,7 @@ func (m member) fill(t *testing.T, tx *bbolt.Tx, term uint64) {
 		check.Must(t, err)
 		set(etcdfile.MembersBucket, fmt.Sprintf("%x", other.ID), b)
 	}
-	for i := uint64(1); i <= m.applied; i++ {
+	for i := uint64(1); i <= m.applied-m.keyless; i++ {
 		item := &mvccpb.KeyValue{Key: []byte(keyOf(i)), Value: []byte(valueOf(i)), Version: 1, CreateRevision: int64(i + 1), ModRevision: int64(i + 1)}
 		if i == 1 {
 			item.Lease = leaseID

@@ -34,3 +34,30 @@ func TestRestoredMembersServeBesideASurvivor(t *testing.T) {
 	s.expect(2, 5)
 	check.Must(t, s.running[2].Stop())
 }
+
+func TestLateMemberWithFurtherUsersStaysOut(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	s := newStandIns(t, 3)
+	s.write(0, member{applied: 10})
+	s.write(1, member{applied: 10})
+	s.start(0, 1)
+	s.expect(0, 10)
+	member{id: s.members[2].ID, members: s.members, applied: 14, keyless: 4, withPassword: true}.write(t, s.dirs[2])
+	s.start(2)
+	s.expectRefusal(2, "may lack writes")
+	expectFence(t, s.dirs[2], "")
+}
+
+func TestLateMemberWithUncommittedEntriesJoins(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	s := newStandIns(t, 3)
+	s.write(0, member{applied: 8, last: 10})
+	s.write(1, member{applied: 8})
+	s.write(2, member{applied: 10, last: 14})
+	s.start(0, 1)
+	s.expect(0, 10)
+	s.start(2)
+	s.expect(2, 10)
+}

@@ -41,6 +41,9 @@ func TestRestoredClusterWithLoginsAdmitsItsListedMembers(t *testing.T) {
 	lost, target := newStandIns(t, 1), t.TempDir()
 	lost.user = "root"
 	lost.write(0, member{applied: 10})
+	lost.start(0)
+	lost.expect(0, 10)
+	check.Must(t, lost.running[0].Stop())
 	lost.environ = []string{"SETT_BACKUP_TARGET=" + target}
 	lost.start(0)
 	lost.expect(0, 10)

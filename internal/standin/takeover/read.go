@@ -42,7 +42,7 @@ func (t *Takeover) read(ctx context.Context, logs []string) error {
 		Cluster: w.cluster, Member: w.member, Applied: db.ConsistentIndex, Revision: uint64(db.Revision),
 		Checksum: w.checksum,
 	}
-	t.voted = w.voted
+	t.stored, t.voted = w.stored, w.voted
 	t.restored = w.restored()
 	if err := t.findMembers(snapshot, w, db); err != nil {
 		return err

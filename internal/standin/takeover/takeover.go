@@ -41,6 +41,7 @@ type Takeover struct {
 	dir      *datadir.Dir
 	files    datadir.Fingerprint
 	database os.FileInfo // etcd's, when Open read it
+	stored   position    // the last entry in that database
 	fenced   atomic.Bool
 	voted    bool                   // in etcd, for another member
 	restored bool                   // etcdutl wrote the files, and etcd has not run on them

@@ -16,12 +16,20 @@ type Init struct {
 	Settings    kv.ClusterSettings `json:"settings"`
 	// EtcdID is the id of the cluster of etcd that this cluster continues. It needs ThirdLevel.
 	EtcdID uint64 `json:"etcd_id,omitempty"`
+	// EtcdEnd goes with EtcdID, and needs FourthLevel.
+	EtcdEnd EtcdEntry `json:"etcd_end,omitzero"`
+}
+
+// EtcdEntry is a position in the log of etcd.
+type EtcdEntry struct {
+	Term  uint64 `json:"term"`
+	Index uint64 `json:"index"`
 }
 
 // checkEtcdID accepts the only Init that a follower may send.
 func checkEtcdID(d *codec.Decoder) Init {
 	c := codec.FromJSON[Init](d)
-	d.FailIf(c.EtcdID == 0 || c != Init{EtcdID: c.EtcdID})
+	d.FailIf(c.EtcdID == 0 || c != Init{EtcdID: c.EtcdID, EtcdEnd: c.EtcdEnd})
 	return c
 }
 

@@ -102,6 +102,9 @@ func accessLevel(body []byte) uint64 {
 
 func initLevel(body []byte) uint64 {
 	c := codec.FromJSON[Init](&codec.Decoder{Buf: body})
+	if c.EtcdEnd != (EtcdEntry{}) {
+		return FourthLevel
+	}
 	if s := c.Settings; s.MaxRevisionKeys != 0 || s.UndoWindow != 0 || s.UndoWindowBytes != 0 || c.EtcdID != 0 {
 		return ThirdLevel
 	}

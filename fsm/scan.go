@@ -149,7 +149,7 @@ func (s *Scanner) next() (bool, error) {
 			rec.Value, err = s.im.Value(rec)
 		}
 	}
-	s.entry.CommonPrefix = ""
+	s.entry.CommonPrefix, s.entry.Skipped = "", false
 	rec.Fill(&s.entry.Item, key)
 	rec.Value = nil // the entry alone keeps a big value
 	if s.q.KeysOnly {

@@ -182,6 +182,7 @@ func (b *batch) settleKey(o *slot, rev kv.Revision) error {
 	if err := b.view.leases.Count(o.key, old, cur); err != nil {
 		return err
 	}
+	b.f.taken.changed(b.view, o)
 	c := mvcc.Change{KeyChange: mvcc.KeyChange{Kind: o.eventType(), Rev: rev, Key: o.key}}
 	b.f.hot.Replace(old, cur, b.view.image.Fresh)
 	s.Written += uint64(len(o.key))

@@ -132,8 +132,9 @@ func (b *batch) applyTxn(d *codec.Decoder) (Result, error) {
 	defer func() { b.view.prepared = nil }()
 	t := beginTxn(s, b.view, &p.txn, &f.metadata.settings)
 	t.wanted, t.floor = b.wanted, f.metadata.floor
+	t.taken = &f.taken
 	res, err := t.run(&p.txn)
-	if err == nil {
+	if err == nil && !command.IsTake(&p.txn) { // workers must be able to empty a full queue
 		err = b.checkQuotas(t)
 	}
 	if err == nil {

@@ -39,6 +39,9 @@ type txn struct {
 	items       int // returned ones
 	maxReturned uint64
 	maxVisited  int
+
+	jobs  int64        // ids that were used for new jobs
+	taken *takenRanges // nil if the transaction is a read
 }
 
 // beginTxn prepares the evaluation of tx on v.
@@ -172,6 +175,10 @@ func (t *txn) op(op *kv.Op) (kv.OpResult, error) {
 		return t.readRange(op)
 	case kv.OpDeleteRange:
 		return t.deleteRange(op)
+	case kv.OpEnqueue:
+		return t.enqueue(op)
+	case kv.OpTake:
+		return t.take(op)
 	}
 	s, err := t.at(op.Key)
 	if err != nil {

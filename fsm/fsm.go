@@ -94,6 +94,7 @@ type FSM struct {
 	mayFree     func(bytes int) bool
 	results     *results.Table
 	directories mvcc.Directories
+	taken       takenRanges
 	digest      *integrity.Digest
 	passed      []kv.Digest // of the last milestones; replaced, never changed
 	// covered is the revision of the digest in the data store, and uncovered the number of keys that changed since
@@ -173,6 +174,7 @@ func (f *FSM) load() error {
 	f.results, f.scrub = results.NewTable(&f.state), nil
 	f.passed, f.directories = nil, mvcc.Directories{Set: f.state.Set}
 	f.forgetValues()
+	f.taken = takenRanges{}
 	if err := CheckLevel(f.state.Level); err != nil {
 		return err
 	}

@@ -85,7 +85,7 @@ func (r *modelRun) compareUsage() {
 	if level < kv.MaxDirectoryLevels { // such a query reads only counters
 		deepest = min(deepest, kv.MaxDirectoryLevels)
 	}
-	for _, dir := range modelDirectories {
+	for _, dir := range slices.Sorted(slices.Values(slices.Concat(modelDirectories, queueDirectories))) {
 		if u := usageOf(r.o.keys, dir); u.Keys > 0 && strings.HasPrefix(dir, q.Directory) && strings.Count(dir, "/") <= deepest {
 			u.Quota = r.o.quotas[dir]
 			want = append(want, u)

@@ -249,6 +249,7 @@ func runModel(t *testing.T, seed uint64) {
 		for range 1 + r.rng.IntN(4) {
 			r.entry()
 		}
+		r.queueEntry()
 		r.deliver(r.m)
 		r.event(r.m)
 		r.compareTimeline()

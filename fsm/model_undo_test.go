@@ -59,13 +59,14 @@ func anyKey(string) bool { return true }
 func (r *modelRun) compareChanges(s kv.Selection) {
 	r.t.Helper()
 	var got, want []string
+	all := r.o.keysSince(s.From - 1)
 	for rev := s.To; rev >= s.From; rev-- {
-		keys := slices.DeleteFunc(slices.Sorted(slices.Values(modelKeys)), func(key string) bool { return !r.o.selects(&s, key, rev) })
+		keys := slices.DeleteFunc(slices.Clone(all), func(key string) bool { return !r.o.selects(&s, key, rev) })
 		if len(keys) > 0 {
 			want = append(want, fmt.Sprintf("%d %v %d %q", rev, r.o.made[rev], len(keys), keys))
 		}
 	}
-	for q := (kv.ChangesQuery{Selection: s, Limit: 1 + r.rng.IntN(5), Keys: len(modelKeys)}); q.To != 0; {
+	for q := (kv.ChangesQuery{Selection: s, Limit: 1 + r.rng.IntN(5), Keys: len(all)}); q.To != 0; {
 		page, err := r.m.Changes(q, anyKey, nil)
 		if err != nil || len(page.Revisions) > q.Limit {
 			r.t.Fatalf("%+v: %+v, %v", q, page, err)
@@ -145,7 +146,7 @@ func (r *modelRun) compareUndo(q kv.Undo) {
 	}
 	im.Close()
 	got, want := map[string]string{}, map[string]string{}
-	for _, key := range modelKeys {
+	for _, key := range r.o.keysSince(q.From - 1) {
 		if step := r.o.undo(&q, key, im.State.Clock); step != "" {
 			want[key] = step
 		}

@@ -85,7 +85,9 @@ func (o *model) do(once kv.Idempotency, decide func() Result) Result {
 		return was.res
 	}
 	res := decide()
-	o.once[once.Key] = modelOutcome{once.Request, o.clock, res}
+	if res.Err == nil || res.Err.Reason != kv.ReasonNoJob {
+		o.once[once.Key] = modelOutcome{once.Request, o.clock, res}
+	}
 	return res
 }
 
@@ -200,6 +202,9 @@ func (o *model) decide(tx kv.Txn) Result {
 		return o.reject(err)
 	}
 	for dir, q := range o.quotas {
+		if command.IsTake(&tx) {
+			break
+		}
 		before, after := usageOf(o.keys, dir), usageOf(w.next, dir)
 		if q.Keys > 0 && after.Keys > max(q.Keys, before.Keys) || q.Bytes > 0 && after.Bytes > max(q.Bytes, before.Bytes) {
 			return o.reject(kv.ErrQuotaExceeded)
@@ -353,6 +358,7 @@ type modelWork struct {
 	o       *model
 	next    map[string]kv.Item
 	touched map[string]bool
+	jobs    int64
 }
 
 func (w *modelWork) creates(key string) bool {
@@ -496,6 +502,10 @@ func (w *modelWork) op(op *kv.Op) (kv.OpResult, *kv.Error) {
 			return r, kv.ErrConflict
 		}
 		w.set(op.Key, kv.Item{Value: old.Value, ContentType: old.ContentType, ExpiresAt: w.expiry(op)})
+	case kv.OpEnqueue:
+		return w.enqueue(op)
+	case kv.OpTake:
+		return w.take(op)
 	case kv.OpRange:
 		return w.read(op)
 	case kv.OpDeleteRange:

@@ -172,7 +172,7 @@ func (b *batch) switchTo(r *restoring, c command.Restore) (kv.Restored, *kv.Erro
 	f.digest = new(r.digest)
 	f.digest.Base = s.Base
 	f.checkpoint(b.w)
-	f.directories = mvcc.Directories{Set: r.set}
+	f.directories, f.taken = mvcc.Directories{Set: r.set}, takenRanges{}
 	f.scrub, f.passed = nil, nil
 	f.generation++
 	f.forgetValues()

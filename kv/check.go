@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/settkv/sett/internal/base/jobkey"
 )
 
 // MinTTL and MaxTTL bound a time to live. MaxTTL is 100 years.
@@ -46,6 +48,11 @@ func (s ClusterSettings) CheckCond(c *Cond) error {
 
 // CheckOp rejects an operation whose key, range, limit, value, content type or time to live is out of bounds.
 func (s ClusterSettings) CheckOp(op *Op) error {
+	if op.Kind == OpEnqueue {
+		if err := checkSize("job's key", len(op.Key)+len(jobkey.Jobs)+jobkey.NewIDBytes, s.MaxKeyBytes); err != nil {
+			return err
+		}
+	}
 	switch {
 	case op.Kind == OpTxn:
 		return nil

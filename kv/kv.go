@@ -47,11 +47,16 @@ const (
 	OpDeleteRange OpKind = 8
 	// OpTxn is a nested transaction.
 	OpTxn OpKind = 9
+	// OpEnqueue is a put of a new job at the end of the queue Key; see OpResult.JobID.
+	OpEnqueue OpKind = 10
+	// OpTake claims the oldest free job of the queue Key for the worker Value, with a TTL or a Lease. It must be alone in
+	// its transaction. Its result has the job's key in Item, and the attempt in Count. Clients use Queue.Take.
+	OpTake OpKind = 11
 )
 
 var opNames = []string{
 	OpPut: "put", OpDelete: "delete", OpIncr: "incr", OpAppend: "append", OpTouch: "touch", OpGet: "get",
-	OpRange: "range", OpDeleteRange: "delete", OpTxn: "txn",
+	OpRange: "range", OpDeleteRange: "delete", OpTxn: "txn", OpEnqueue: "enqueue", OpTake: "take",
 }
 
 // String returns the operation's name as the HTTP API spells it.

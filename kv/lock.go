@@ -3,6 +3,8 @@ package kv
 import (
 	"strconv"
 	"strings"
+
+	"github.com/settkv/sett/internal/base/jobkey"
 )
 
 // Claim is the place of one lease in the queue of a lock or an election.
@@ -37,10 +39,10 @@ func ParseClaimKey(key string) (name string, lease LeaseID) {
 	return key[:slash], LeaseID(id)
 }
 
-// IsClaim reports whether the item is the claim of a lock: its key ends with the id of its own lease.
+// IsClaim reports whether the item is the claim of a job, or of a lock, whose key ends with the id of its own lease.
 func (it *Item) IsClaim() bool {
 	_, lease := ParseClaimKey(it.Key)
-	return lease != 0 && lease == it.Lease
+	return lease != 0 && lease == it.Lease || it.ContentType == jobkey.ClaimType
 }
 
 // MaxLockLimit is the highest number of holders of a semaphore.

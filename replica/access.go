@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/base/jobkey"
 	"github.com/settkv/sett/kv"
 )
 
@@ -302,6 +303,11 @@ func (s *Session) op(o *kv.Op) error {
 			err = s.in(kv.PermissionRead, o.Range)
 		}
 		return err
+	case kv.OpEnqueue:
+		return s.in(kv.PermissionWrite, kv.PrefixRange(o.Key+jobkey.Jobs))
+	case kv.OpTake: // without delete, a worker could neither finish its job nor give it back
+		keys := kv.PrefixRange(o.Key + jobkey.Any)
+		return cmp.Or(s.in(kv.PermissionRead, keys), s.in(kv.PermissionWrite, keys), s.in(kv.PermissionDelete, keys))
 	case kv.OpGet:
 		return s.on(kv.PermissionRead, o.Key)
 	case kv.OpDelete:

@@ -71,7 +71,7 @@ func writeOp(b *strings.Builder, o *kv.Op) {
 		fmt.Fprintf(b, " %v from %q to %q", o.Kind, o.Range.Start, o.Range.End)
 	case o.KeepValue:
 		fmt.Fprintf(b, " %v %q keeping the value", o.Kind, o.Key)
-	case o.Kind == kv.OpPut || o.Kind == kv.OpAppend:
+	case o.Kind == kv.OpPut || o.Kind == kv.OpAppend || o.Kind == kv.OpEnqueue || o.Kind == kv.OpTake:
 		fmt.Fprintf(b, " %v %q %s", o.Kind, o.Key, codec.Preview(o.Value))
 	case o.Kind == kv.OpIncr:
 		fmt.Fprintf(b, " %v %q by %d", o.Kind, o.Key, o.By)

@@ -29,6 +29,7 @@ const (
 var (
 	opLevels = [256]uint8{
 		kv.OpPut: 1, kv.OpDelete: 1, kv.OpIncr: 1, kv.OpAppend: 1, kv.OpTouch: 1, kv.OpGet: 1, kv.OpRange: 1, kv.OpDeleteRange: 1, kv.OpTxn: 2,
+		kv.OpEnqueue: 4, kv.OpTake: 4,
 	}
 	opFlagLevels     = [256]uint8{opPrevious: 1, opReverse: 1, opKeysOnly: 1, opExpiresAt: 1, opLease: 2, opKeepValue: 2, opKeepLease: 2, opQuery: 2}
 	condTargetLevels = [256]uint8{

@@ -190,7 +190,8 @@ func decodeOp(d *codec.Decoder, depth int) kv.Op {
 	flags := d.Flags(opFlags)
 	op.Previous, op.Reverse, op.KeysOnly = flags&opPrevious != 0, flags&opReverse != 0, flags&opKeysOnly != 0
 	op.KeepValue, op.KeepLease = flags&opKeepValue != 0, flags&opKeepLease != 0
-	d.FailIf(flags&opLease != 0 && op.Kind != kv.OpPut || flags&opQuery != 0 && op.Kind != kv.OpRange)
+	d.FailIf(flags&opLease != 0 && op.Kind != kv.OpPut && op.Kind != kv.OpTake)
+	d.FailIf(flags&opQuery != 0 && op.Kind != kv.OpRange)
 	if op.Kind == kv.OpTxn {
 		op.Txn = new(decodeTxnBody(d, depth+1))
 		return op
@@ -266,7 +267,7 @@ func ValidateTxn(t kv.Txn) (err error) {
 		if c != nil {
 			err = validateCond(c)
 		} else {
-			err = cmp.Or(validateOp(op), validateOptions(op), validateCounter(op))
+			err = cmp.Or(validateOp(op), validateOptions(op), validateCounter(op), validateQueueOp(&t, op))
 		}
 		if err != nil {
 			break
@@ -334,7 +335,7 @@ func validateOptions(op *kv.Op) error {
 	switch q := op.Query; {
 	case (op.Txn != nil) != (op.Kind == kv.OpTxn):
 		return badTxn("a nested transaction must be an operation of its own")
-	case (leased || op.KeepValue) && op.Kind != kv.OpPut:
+	case (op.Lease != 0 && op.Kind != kv.OpTake || op.KeepLease || op.KeepValue) && op.Kind != kv.OpPut:
 		return badTxn("only a put can have a lease, or keep the lease or the value")
 	case leased && (op.TTL != 0 || !op.ExpiresAt.IsZero()):
 		return badTxn("a key can have a lease or a ttl, but not both")

@@ -158,6 +158,10 @@ func (e *estimator) op(op *kv.Op) error {
 	if command.IsRange(op.Kind) {
 		return e.scan(op)
 	}
+	if op.Kind == kv.OpEnqueue || op.Kind == kv.OpTake {
+		e.queueOp(op)
+		return nil
+	}
 	old, returns := worstShape, op.Previous || op.Kind == kv.OpGet
 	switch {
 	case e.im == nil && returns:

@@ -213,7 +213,7 @@ func newStep(im *Image, key string, before, cur *Record) *undo.Step {
 
 // obstacle returns why before must never replace cur, or "". A claim that is put back or removed could give a lock two holders.
 func (p *UndoPlanner) obstacle(im *Image, key string, before, cur *Record) (kv.SkipReason, error) {
-	isClaim := func(r *Record) bool { return LeaseOf(r) != 0 && r.Item(key).IsClaim() }
+	isClaim := func(r *Record) bool { return r != nil && r.Item(key).IsClaim() }
 	exceeds := func(size, limit uint64) bool { return limit != 0 && size > limit }
 	switch {
 	case isClaim(before) || isClaim(cur):

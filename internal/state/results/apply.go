@@ -54,7 +54,8 @@ func (t *Table) Apply(c *Command, run func() (command.Result, error)) (res comma
 	if err != nil || f.rejection != nil {
 		return command.Result{Err: f.rejection, Txn: kv.TxnResult{Revision: t.state.Rev}}, 0, err
 	}
-	if res, err = run(); err != nil || res.Err != nil && res.Err.Code == kv.CodeOverloaded {
+	res, err = run()
+	if err != nil || res.Err != nil && (res.Err.Code == kv.CodeOverloaded || res.Err.Reason == kv.ReasonNoJob) {
 		return res, 0, err // not stored, because the client retries with the same key
 	}
 	o := &Record{Request: c.Once.Request, Decided: t.state.Clock, Body: command.EncodeResult(&res), Owner: c.Owner}

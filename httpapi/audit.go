@@ -21,7 +21,7 @@ func (x *exchange) auditTarget() (target, query string) {
 	var pairs []string
 	for _, q := range p {
 		name, v := q.name, q.value
-		if slices.Contains([]string{"key", "prefix", "start", "end", "after", "match"}, name) {
+		if slices.Contains([]string{"key", "prefix", "start", "end", "after", "match", "id"}, name) {
 			v = x.s.gate.Conceal(v)
 		}
 		pairs = append(pairs, name+"="+querySeparators.Replace(gate.EscapeKey(v)))

@@ -18,7 +18,7 @@ tags:
   - {name: ranges, description: Many keys at once}
   - {name: transactions, description: Atomic changes of many keys}
   - {name: history, description: Watches and history}
-  - {name: coordination, description: "Leases, locks and elections"}
+  - {name: coordination, description: "Leases, locks, elections and work queues"}
   - {name: cluster, description: Members and settings}
   - {name: access, description: Tokens and policies}
   - {name: node, description: One node}
@@ -1023,6 +1023,173 @@ paths:
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/OutcomeUnknown"}
 
+  /v1/queues/{name}:
+    parameters: *queue
+    get:
+      tags: [coordination]
+      operationId: getQueue
+      summary: Count the jobs of a work queue, and show who has which
+      parameters:
+        - {$ref: "#/components/parameters/timeout"}
+        - name: limit
+          in: query
+          description: the number of holders to show
+          schema: {type: integer, minimum: 1, maximum: 1000, default: 100}
+      responses:
+        "200":
+          description: The queue at one revision
+          content: {application/json: {schema: {$ref: "#/components/schemas/QueueStatus"}}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/Timeout"}
+
+  /v1/queues/{name}/add:
+    parameters: *queue
+    post:
+      tags: [coordination]
+      operationId: addJob
+      summary: Add a job, whose value is the body
+      parameters:
+        - {$ref: "#/components/parameters/timeout"}
+        - {$ref: "#/components/parameters/idempotency-key"}
+      requestBody: {content: {"*/*": {}}}
+      responses:
+        "201":
+          description: The job is at the end of the queue
+          content: {application/json: {schema: {$ref: "#/components/schemas/JobName"}}}
+        "307": {$ref: "#/components/responses/Redirect"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        "507": {$ref: "#/components/responses/DiskFull"}
+
+  /v1/queues/{name}/take:
+    parameters: *queue
+    post:
+      tags: [coordination]
+      operationId: takeJob
+      summary: Wait for the oldest free job, and claim it
+      parameters:
+        - {$ref: "#/components/parameters/wait"}
+        - {$ref: "#/components/parameters/job-ttl"}
+        - {$ref: "#/components/parameters/idempotency-key"}
+        - name: lease
+          in: query
+          description: the job returns when this lease ends, instead of after a ttl
+          schema: {$ref: "#/components/schemas/LeaseID"}
+        - name: attempts
+          in: query
+          description: sets aside the jobs that were taken so many times already
+          schema: {type: integer, minimum: 1}
+        - name: worker
+          in: query
+          description: the name in the queue's status; by default the client's address
+          schema: {type: string, maxLength: 128}
+      responses:
+        "200":
+          description: The worker has the job
+          content: {application/json: {schema: {$ref: "#/components/schemas/Job"}}}
+        "204": {description: No job became free within the timeout}
+        "307": {$ref: "#/components/responses/Redirect"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        "507": {$ref: "#/components/responses/DiskFull"}
+
+  /v1/queues/{name}/finish:
+    parameters: *queue
+    post:
+      tags: [coordination]
+      operationId: finishJob
+      summary: Delete a job that is done
+      parameters:
+        - {$ref: "#/components/parameters/job"}
+        - {$ref: "#/components/parameters/job-fence"}
+        - {$ref: "#/components/parameters/timeout"}
+        - {$ref: "#/components/parameters/idempotency-key"}
+      responses: &heldJob
+        "204": {description: Done. A worker that has lost the job gets 409 with the reason not-holder}
+        "307": {$ref: "#/components/responses/Redirect"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        "507": {$ref: "#/components/responses/DiskFull"}
+
+  /v1/queues/{name}/release:
+    parameters: *queue
+    post:
+      tags: [coordination]
+      operationId: releaseJob
+      summary: Return a job to its queue at once
+      parameters:
+        - {$ref: "#/components/parameters/job"}
+        - {$ref: "#/components/parameters/job-fence"}
+        - {$ref: "#/components/parameters/timeout"}
+        - {$ref: "#/components/parameters/idempotency-key"}
+      responses: *heldJob
+
+  /v1/queues/{name}/extend:
+    parameters: *queue
+    post:
+      tags: [coordination]
+      operationId: extendJob
+      summary: Keep a job for longer
+      parameters:
+        - {$ref: "#/components/parameters/job"}
+        - {$ref: "#/components/parameters/job-fence"}
+        - {$ref: "#/components/parameters/timeout"}
+        - {$ref: "#/components/parameters/idempotency-key"}
+        - {$ref: "#/components/parameters/job-ttl"}
+      responses: *heldJob
+
+  /v1/queues/{name}/retry:
+    parameters: *queue
+    post:
+      tags: [coordination]
+      operationId: retryJob
+      summary: Return a job that was set aside
+      parameters:
+        - {$ref: "#/components/parameters/job"}
+        - {$ref: "#/components/parameters/timeout"}
+        - {$ref: "#/components/parameters/idempotency-key"}
+      responses:
+        "204": {description: The job is free}
+        "307": {$ref: "#/components/responses/Redirect"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        "507": {$ref: "#/components/responses/DiskFull"}
+
   /v1/elections/{name}:
     parameters: *queue
     get:
@@ -2008,6 +2175,9 @@ components:
     lease: {name: lease, in: query, description: the key is deleted when this lease ends; not with ttl, schema: {$ref: "#/components/schemas/LeaseID"}}
     holder: {name: lease, in: query, required: true, description: the lease that holds the lock or waits for it, schema: {$ref: "#/components/schemas/LeaseID"}}
     fence: {name: fence, in: query, description: only if the lease still has this fence; without it a late request affects a later claim of the lease, schema: {type: integer, format: int64, minimum: 1}}
+    job: {name: id, in: query, required: true, description: the id of the job, schema: {type: string}}
+    job-fence: {name: fence, in: query, required: true, schema: {type: integer, format: int64, minimum: 1}}
+    job-ttl: {name: ttl, in: query, description: the job returns after this time, schema: {type: string, default: 30s}}
     wait: {name: timeout, in: query, description: "bounds the wait in the queue; default 10s; 0 only tries, and never is no bound", schema: {type: string}, example: 1m}
     consistency: {name: consistency, in: query, schema: {enum: [linearizable, leader, stale], default: linearizable}}
     max_staleness: {name: max_staleness, in: query, description: with stale, schema: {type: string}, example: 5s}
@@ -2271,6 +2441,51 @@ components:
               waiters: {type: array, items: {$ref: "#/components/schemas/Claim"}}
         more: {type: boolean}
         next: {type: string, description: "the parameter after of the next page, if there are more leases"}
+    JobName:
+      type: object
+      additionalProperties: false
+      properties:
+        id: {type: string}
+        id_base64: {$ref: "#/components/schemas/Base64"}
+        key: {type: string}
+        key_base64: {$ref: "#/components/schemas/Base64"}
+    Job:
+      type: object
+      required: [fence, attempt]
+      additionalProperties: false
+      properties:
+        id: {type: string}
+        id_base64: {$ref: "#/components/schemas/Base64"}
+        key: {type: string}
+        key_base64: {$ref: "#/components/schemas/Base64"}
+        claim: {type: string}
+        claim_base64: {$ref: "#/components/schemas/Base64"}
+        value: {type: string}
+        value_base64: {$ref: "#/components/schemas/Base64"}
+        fence: {type: integer, format: int64, minimum: 0}
+        attempt: {type: integer, format: int64, minimum: 0}
+    JobHolder:
+      type: object
+      required: [fence, attempt]
+      additionalProperties: false
+      properties:
+        id: {type: string}
+        id_base64: {$ref: "#/components/schemas/Base64"}
+        worker: {type: string}
+        worker_base64: {$ref: "#/components/schemas/Base64"}
+        fence: {type: integer, format: int64, minimum: 0}
+        attempt: {type: integer, format: int64, minimum: 0}
+        lease: {$ref: "#/components/schemas/LeaseID"}
+        expires_at: {type: string, format: date-time}
+    QueueStatus:
+      type: object
+      required: [waiting, taken, dead, holders]
+      additionalProperties: false
+      properties:
+        waiting: {type: integer, format: int64, minimum: 0}
+        taken: {type: integer, format: int64, minimum: 0}
+        dead: {type: integer, format: int64, minimum: 0}
+        holders: {type: array, items: {$ref: "#/components/schemas/JobHolder"}}
     ElectionLine:
       oneOf:
         - allOf: [{$ref: "#/components/schemas/Claim"}, {type: object, required: [type, revision], properties: {type: {const: leader}, revision: {$ref: "#/components/schemas/Revision"}}}]
@@ -2634,6 +2849,19 @@ components:
             min: {type: integer, format: int64, description: a smaller sum fails the transaction}
             max: {type: integer, format: int64, description: a greater sum fails the transaction}
             ttl: {$ref: "#/components/schemas/TTL"}
+        enqueue:
+          type: object
+          allOf:
+            - oneOf: [{required: [queue]}, {required: [queue_base64]}]
+            - oneOf: [{required: [value]}, {required: [value_base64]}]
+          additionalProperties: false
+          properties:
+            queue: {type: string}
+            queue_base64: {$ref: "#/components/schemas/Base64"}
+            value: {type: string}
+            value_base64: {$ref: "#/components/schemas/Base64"}
+            content_type: {type: string}
+            ttl: {$ref: "#/components/schemas/TTL"}
         touch:
           type: object
           required: [ttl]
@@ -2698,6 +2926,11 @@ components:
         put: {$ref: "#/components/schemas/Written"}
         append: {$ref: "#/components/schemas/Written"}
         incr: {type: object, required: [value], additionalProperties: false, properties: {value: {type: integer, format: int64}}}
+        enqueue:
+          type: object
+          required: [id, mod_revision]
+          additionalProperties: false
+          properties: {id: {type: string}, mod_revision: {$ref: "#/components/schemas/Revision"}}
         touch: {type: object, required: [mod_revision], additionalProperties: false, properties: {mod_revision: {$ref: "#/components/schemas/Revision"}}}
         get: {$ref: "#/components/schemas/ItemOrNull"}
         range:

@@ -213,6 +213,10 @@ func TestOpenAPI(t *testing.T) {
 	}
 
 	d.seeSuccess(t)
+	queues := withLeases(t)
+	for _, s := range queueSteps() {
+		d.see(t, queues, s)
+	}
 	d.seeMalformed(t)
 	d.seeBadRequests(t)
 	d.seeFailures(t)
@@ -337,9 +341,9 @@ func isStream(s step) bool {
 	return strings.HasPrefix(s.req, "GET /v1/watch") || strings.Contains(s.req, "/observe")
 }
 
-// isCoordination reports whether s is a request for a lease, a lock or an election.
+// isCoordination reports whether s is a request for a lease, a lock, an election or a queue.
 func isCoordination(s step) bool {
-	return regexp.MustCompile(` /v1/(leases|locks|elections)`).MatchString(s.req)
+	return regexp.MustCompile(` /v1/(leases|locks|elections|queues)`).MatchString(s.req)
 }
 
 // coordinationSteps uses leases, locks and elections. The idempotency key "t" belongs to another request.
@@ -419,6 +423,9 @@ func theRequests(backupFile string) []step {
 		{req: "GET /v1/leases?"}, {req: "POST /v1/leases?", body: `{"ttl":"1h"}`, headers: js}, {req: "GET /v1/leases/a?"}, {req: "DELETE /v1/leases/a?"}, {req: "POST /v1/leases/a/renew?"},
 		{req: "GET /v1/locks?"}, {req: "GET /v1/locks/l?"}, {req: "POST /v1/locks/l?lease=a&"}, {req: "DELETE /v1/locks/l?lease=a&"}, {req: "GET /v1/elections/l?"}, {req: "POST /v1/elections/l?lease=a&"},
 		{req: "PUT /v1/elections/l?lease=a&"}, {req: "DELETE /v1/elections/l?lease=a&"}, {req: "POST /v1/elections/l/resign?lease=a&"}, {req: "GET /v1/elections/l/observe?"},
+		{req: "GET /v1/queues/q?"}, {req: "POST /v1/queues/q/add?"}, {req: "POST /v1/queues/q/take?"},
+		{req: "POST /v1/queues/q/finish?id=a&fence=2&"}, {req: "POST /v1/queues/q/release?id=a&fence=2&"},
+		{req: "POST /v1/queues/q/extend?id=a&fence=2&"}, {req: "POST /v1/queues/q/retry?id=a&"},
 		{req: "GET /v1/top?"}, {req: "GET /v1/usage?"}, {req: "GET /v1/quotas?"}, {req: "PUT /v1/quotas?", body: `{"prefix":"a/","keys":5}`, headers: js},
 		{req: "GET /v1/auth/policies?"}, {req: "GET /v1/auth/policies/p?"}, {req: "GET /v1/auth/tokens/t?"}, {req: "PUT /v1/auth/policies/p?", body: `{}`, headers: js}, {req: "DELETE /v1/auth/policies/p?"},
 		{req: "GET /v1/auth/tokens?"}, {req: "GET /v1/auth/state?"}, {req: "PUT /v1/auth/tokens/t?", body: aToken, headers: js}, {req: "DELETE /v1/auth/tokens/t?"}, {req: "POST /v1/auth/enable?", body: anAdmin, headers: js},
@@ -576,6 +583,8 @@ func (d *description) seeFailures(t *testing.T) {
 			return all + "disk-full"
 		case s.req == "POST /v1/backup?":
 			return all + "conflict"
+		case strings.HasPrefix(s.req, "POST /v1/queues/"):
+			return all + "conflict too-large disk-full"
 		case s.req == "GET /v1/locks?":
 			return all + "too-large"
 		case strings.HasPrefix(s.req, "PUT /v1/snapshot"):

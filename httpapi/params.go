@@ -216,10 +216,13 @@ func (x *exchange) pathID(prefix string) string {
 	return unescape(id)
 }
 
-// namePaths has, for each route that names a key, a lock or an election, the parts of the path around the name.
+// namePaths has, for each route that names a key, lock, election or queue, the parts of the path around the name.
 var namePaths = map[string]struct{ prefix, suffix string }{
 	routeKey: {keyPrefix, ""}, "lock": {lockPrefix, ""}, "election": {electionPrefix, ""},
 	"election_resign": {electionPrefix, resignSuffix}, "election_observe": {electionPrefix, observeSuffix},
+	"queue": {queuePrefix, ""}, "queue_add": {queuePrefix, "/add"}, "queue_take": {queuePrefix, "/take"},
+	"queue_finish": {queuePrefix, "/finish"}, "queue_release": {queuePrefix, "/release"},
+	"queue_extend": {queuePrefix, "/extend"}, "queue_retry": {queuePrefix, "/retry"},
 }
 
 // pathName returns the name in the path of one of namePaths, percent-decoded once. It may contain slashes.

@@ -118,6 +118,13 @@ func (s *Server) routeTable() []route {
 			http.MethodPost: {handle: s.acquire, params: []string{"lease"}, leader: true, waits: true},
 			http.MethodPut:  {handle: s.proclaim, params: []string{"lease", "fence"}, leader: true},
 		}},
+		queueRoute("add", s.addJob),
+		queueRoute("take", s.takeJob, "ttl", "lease", "attempts", "worker"),
+		queueRoute("finish", s.finishJob, "id", "fence"),
+		queueRoute("release", s.releaseJob, "id", "fence"),
+		queueRoute("extend", s.extendJob, "id", "fence", "ttl"),
+		queueRoute("retry", s.retryJob, "id"),
+		{name: "queue", path: queuePath, methods: only(http.MethodGet, s.getQueue, "limit")},
 		{name: "compact", path: "/v1/compact", methods: onLeader(http.MethodPost, s.postCompact)},
 		{name: "pins", path: "/v1/pins", methods: map[string]endpoint{
 			http.MethodGet:  {handle: s.getPins, params: []string{"consistency", "max_staleness", "min_revision"}},

@@ -13,6 +13,7 @@ import (
 	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/internal/front/httprules"
 	"github.com/settkv/sett/internal/front/listener"
+	"github.com/settkv/sett/internal/front/queues"
 	"github.com/settkv/sett/kv"
 )
 
@@ -28,6 +29,7 @@ type Server struct {
 	eventBuffers  bufferPool
 	parts         sync.Pool // of idle *part values
 	commonHeaders http.Header
+	waiters       queues.Waiters
 
 	// serving is locked for reading while Serve runs, so that Shutdown and Close can wait for it.
 	serving sync.RWMutex

@@ -6,6 +6,7 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"github.com/settkv/sett/internal/base/jobkey"
 	"github.com/settkv/sett/kv"
 )
 
@@ -36,6 +37,8 @@ func appendOpResult(dst []byte, op *kv.Op, r *kv.OpResult, next func([]byte) []b
 	case kv.OpPut, kv.OpAppend:
 		dst = strconv.AppendBool(append(dst, `{"created":`...), r.Created)
 		dst = appendUint(dst, `,"mod_revision":`, uint64(r.ModRevision))
+	case kv.OpEnqueue:
+		dst = appendUint(dst, `{"id":"`+r.JobID()+`","mod_revision":`, uint64(r.ModRevision))
 	case kv.OpTouch:
 		dst = appendUint(dst, `{"mod_revision":`, uint64(r.ModRevision))
 	case kv.OpIncr:
@@ -105,6 +108,7 @@ func parseOpResult(data []byte, op *kv.Op, r *kv.OpResult) error {
 		return err
 	}
 	var f struct {
+		ID          string      `json:"id"`
 		Created     bool        `json:"created"`
 		ModRevision kv.Revision `json:"mod_revision"`
 		Deleted     uint64      `json:"deleted"`
@@ -118,6 +122,9 @@ func parseOpResult(data []byte, op *kv.Op, r *kv.OpResult) error {
 	}
 	r.Created, r.ModRevision, r.Deleted, r.Number, r.More = f.Created, f.ModRevision, f.Deleted, f.Value, f.More
 	r.Items = append(r.Items, f.Items...) // nil if there are none
+	if op.Kind == kv.OpEnqueue {
+		r.Number = jobkey.Number(f.ID)
+	}
 	if counts(op) {
 		r.Count = f.Count
 	}

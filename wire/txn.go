@@ -32,6 +32,8 @@ type (
 		Append *pairForm   `json:"append,omitzero"`
 		Touch  *touchForm  `json:"touch,omitzero"`
 		Txn    *txnForm    `json:"txn,omitzero"`
+
+		Enqueue *enqueueForm `json:"enqueue,omitzero"`
 	}
 	putForm struct {
 		pairForm
@@ -240,6 +242,11 @@ func newOpForm(op *kv.Op) (*opForm, error) {
 		return &opForm{Txn: &txnForm{op.Txn.If, op.Txn.Then, op.Txn.Else}}, nil
 	case kv.OpAppend:
 		return &opForm{Append: new(newPairForm(op.Key, op.Value))}, nil
+	case kv.OpEnqueue:
+		if op.Lease != 0 {
+			return nil, errors.New("a job has no lease")
+		}
+		return &opForm{Enqueue: newEnqueueForm(op)}, nil
 	case kv.OpTouch:
 		return &opForm{Touch: &touchForm{key, TTL(op.TTL)}}, nil
 	case kv.OpIncr:
@@ -270,16 +277,21 @@ func newOpForm(op *kv.Op) (*opForm, error) {
 // op converts f to an operation.
 func (f *opForm) op() (op kv.Op, err error) {
 	given := 0
-	for _, set := range []bool{f.Put != nil, f.Get != nil, f.Range != nil, f.Delete != nil, f.Incr != nil, f.Append != nil, f.Touch != nil, f.Txn != nil} {
+	for _, set := range []bool{
+		f.Put != nil, f.Get != nil, f.Range != nil, f.Delete != nil, f.Incr != nil, f.Append != nil, f.Touch != nil,
+		f.Txn != nil, f.Enqueue != nil,
+	} {
 		if set {
 			given++
 		}
 	}
 	switch {
 	case given != 1:
-		return op, errors.New("an operation is one of put, get, range, delete, incr, append, touch and txn")
+		return op, errors.New("an operation is one of put, get, range, delete, incr, append, touch, enqueue and txn")
 	case f.Put != nil:
 		return f.Put.op()
+	case f.Enqueue != nil:
+		return f.Enqueue.op()
 	case f.Txn != nil:
 		op.Kind, op.Txn = kv.OpTxn, new(f.Txn.txn())
 	case f.Append != nil:

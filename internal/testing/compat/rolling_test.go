@@ -171,6 +171,7 @@ func upgradeFrom(t *testing.T, from release) {
 		} else {
 			c.useLevel3(upgraded)
 			c.refusesIntegers(upgraded, n3, from)
+			c.refusesQueues(upgraded, n3, from)
 			c.awaitSaved(leader, target...)
 		}
 		if from.level < 2 {
@@ -210,6 +211,7 @@ func upgradeFrom(t *testing.T, from release) {
 		c.useLevel2(m)
 		c.useLevel3(m)
 		c.useIntegers(m)
+		c.useQueue(m)
 	}
 	hasUsersAndMembers := c.useUsersAndMembers(n1)
 	for _, list := range []string{"policy list", "token list"} {

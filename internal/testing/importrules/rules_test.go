@@ -8,8 +8,12 @@ const (
 // ours lists which packages of Sett each package may import. Packages are named by their directory. All other imports of
 // this module are forbidden.
 var ours = map[string][]string{
-	// The parsers for the values and files that people give, the time of day, and the sign on each port of a node.
-	everywhere:               {"internal/base/input", "internal/base/daytime", "internal/base/signpost"},
+	// The parsers for the values and files that people give, the time of day, the sign on each port of a node, and the
+	// keys of queues.
+	everywhere: {
+		"internal/base/input", "internal/base/daytime", "internal/base/signpost", "internal/base/jobkey",
+	},
+	"internal/base/jobkey":   {},
 	"internal/base/signpost": {},
 	"internal/base/input":    {},
 	"internal/base/daytime":  {"kv"},
@@ -106,7 +110,7 @@ var ours = map[string][]string{
 		"internal/base/expect",
 		"backup", "internal/base/undo", "internal/base/budget", "internal/base/deadline",
 		"internal/base/backend", "internal/front/console", "internal/front/dump", "internal/front/gate",
-		"internal/front/httprules", "internal/front/listener", "internal/front/locks",
+		"internal/front/httprules", "internal/front/listener", "internal/front/locks", "internal/front/queues",
 		"internal/storage/badgerfile", "kv", "wire",
 	},
 	"client": {
@@ -154,6 +158,8 @@ var ours = map[string][]string{
 	"internal/front/etcdfile": {"kv", "internal/base/files", "internal/front/etcdauth"},
 	// Locks and elections, for all front ends.
 	"internal/front/locks": {"kv", "internal/front/gate", "internal/base/sleep"},
+	// Work queues.
+	"internal/front/queues": {"kv", "internal/front/gate"},
 	// The types that httpapi and client exchange.
 	"wire": {"kv"},
 	// Converts the files of sett import to the lines of a bulk load.
@@ -344,6 +350,7 @@ var oursInTests = map[string][]string{
 	everywhere:               {"internal/testing/long", "internal/testing/nocloud", "internal/testing/check", "internal/testing/procs", "internal/testing/property"},
 	"internal/front/tracing": {"config", "node", "internal/testing/testnode"},
 	"internal/front/locks":   {"replica", "internal/base/backend", "internal/base/sleep", "internal/testing/testnode"},
+	"internal/front/queues":  {"replica", "internal/base/backend", "internal/base/sleep", "internal/testing/testnode"},
 	"internal/front/gate":    {"config", "httpapi", "node", "internal/testing/testnode"},
 	"httpapi": {
 		"client", "config", "internal/testing/faultnet", "internal/testing/testnode",
@@ -367,7 +374,7 @@ var oursInTests = map[string][]string{
 	"cluster":                  {"internal/testing/faultnet"},
 	"consensus":                {"internal/testing/faultnet"},
 	"internal/testing/testcluster": {
-		"engine", "fsm", "httpapi", "internal/cli/backups", "kv", "peer", "replica", "snapshot", "wire",
+		"client", "engine", "fsm", "httpapi", "internal/cli/backups", "kv", "peer", "replica", "snapshot", "wire",
 	},
 	"internal/storage/recovery":   {"internal/testing/badgertest", "internal/testing/crash"},
 	"internal/storage/tree":       {"internal/testing/badgertest", "internal/storage/recovery"},

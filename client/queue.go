@@ -1,0 +1,192 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
+)
+
+// ErrNoJob matches the error of Queue.Take if no job became free in time.
+var ErrNoJob = errors.New("the queue has no free job")
+
+// takeRound bounds the wait of one request for a job, so that a node that hangs delays a worker only briefly.
+const takeRound = 10 * time.Second
+
+// Queue is a work queue. It needs no creation, and is safe for concurrent use.
+type Queue struct {
+	c    *Client
+	name string
+}
+
+// Queue returns the queue whose keys begin with name and "/_".
+func (c *Client) Queue(name string) Queue { return Queue{c, name} }
+
+// TakeOptions are the options of Queue.Take.
+type TakeOptions struct {
+	// TTL is the time after which the job returns to the queue. Default 30 s, unless there is a Lease.
+	TTL time.Duration
+	// Lease makes the job return when that lease ends, instead of a TTL.
+	Lease kv.LeaseID
+	// Wait is the longest time to wait for a job. With 0, Take only tries.
+	Wait time.Duration
+	// Attempts, unless it is 0, sets aside the jobs that were taken so many times already.
+	Attempts int
+	// Worker names the worker in the queue's status. Default: the client's address.
+	Worker string
+}
+
+// post returns a write with the given idempotency key, or a new one.
+func (q Queue) post(action, key string) request {
+	r := namedRequest(http.MethodPost, "/v1/queues/", q.name, action)
+	r.setTxnOnce(key)
+	return r
+}
+
+// do sends r. It returns the job in the response, if that has a body.
+func (q Queue) do(ctx context.Context, r request) (kv.Job, error) {
+	if err := kv.CheckQueue(q.name); err != nil {
+		return kv.Job{}, err
+	}
+	a, err := q.c.do(ctx, r)
+	if err != nil || a.status == http.StatusNoContent {
+		return kv.Job{}, matchNotHeld(err)
+	}
+	job, err := wire.ParseJob(a.body)
+	if err != nil {
+		return kv.Job{}, r.unreadable(a, err)
+	}
+	return job, nil
+}
+
+func matchNotHeld(err error) error {
+	if e, ok := errors.AsType[*kv.Error](err); ok && e.Reason == kv.ReasonNotHolder {
+		e.Err = ErrNotHeld
+	}
+	return err
+}
+
+// Add appends a job and returns its id. In a transaction, kv.OpEnqueue does the same.
+func (q Queue) Add(ctx context.Context, value []byte, o OnceOptions) (id string, err error) {
+	r := q.post("/add", o.IdempotencyKey)
+	r.body = value
+	job, err := q.do(ctx, r)
+	return job.ID, err
+}
+
+// Take claims the oldest free job. Its error matches ErrNoJob if there was none within o.Wait.
+//
+// After an error with an unknown outcome, a job may be claimed all the same. It returns when o.TTL ends. With o.Lease,
+// Take tries for a second to release it; if the outcome is still unknown, the worker must end its lease.
+func (q Queue) Take(ctx context.Context, o TakeOptions) (kv.Job, error) {
+	for began := time.Now(); ctx.Err() == nil; {
+		left := max(o.Wait-time.Since(began), 0)
+		switch job, err := q.takeWithin(ctx, o, min(left, takeRound)); {
+		case errors.Is(err, ErrNotHeld): // a response was lost, and its job has returned before the retry
+		case err != nil || job.Fence != 0:
+			return job, err
+		case left <= takeRound:
+			e := kv.NotApplied(kv.CodeNotFound, "the queue %s has no free job", wire.Quote(q.name))
+			e.Reason, e.Err = kv.ReasonNoJob, ErrNoJob
+			return kv.Job{}, e
+		}
+	}
+	return kv.Job{}, endOfContext(ctx)
+}
+
+// takeWithin sends one request that waits. It returns the zero job if there was none.
+func (q Queue) takeWithin(caller context.Context, o TakeOptions, wait time.Duration) (kv.Job, error) {
+	key := q.c.counter.Next() // withdraw needs it too
+	r := q.post("/take", key.String())
+	r.untimed = true
+	r.query.Set("timeout", kv.RoundTTL(wait).String())
+	setParam(r.query, "ttl", o.TTL, time.Duration.String)
+	setParam(r.query, "lease", o.Lease, kv.LeaseID.String)
+	setParam(r.query, "attempts", o.Attempts, strconv.Itoa)
+	setText(r.query, "worker", o.Worker)
+	// An attempt gets half of the time until the deadline, which must not cut the wait short.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(caller), 2*wait+q.c.timeout)
+	defer cancel()
+	defer context.AfterFunc(caller, cancel)()
+	job, err := q.do(ctx, r)
+	if err == nil {
+		q.c.counter.Finish(key)
+		return job, nil
+	}
+	q.c.counter.Abandon(key)
+	if o.Lease != 0 && kv.AsError(err).Outcome == kv.OutcomeUnknown && q.withdraw(caller, r) {
+		err = kv.NotApplied(kv.CodeTimeout, "the cluster did not respond in time, and no job is claimed: retry")
+	}
+	if caller.Err() != nil {
+		e := endOfContext(caller)
+		e.Outcome = kv.AsError(err).Outcome
+		return job, e
+	}
+	return job, err
+}
+
+// withdraw repeats a take whose response was lost, and releases its job. It reports whether no job is left claimed.
+func (q Queue) withdraw(caller context.Context, take request) bool {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(caller), leaveWait)
+	defer cancel()
+	take.query.Set("timeout", "0")
+	job, err := q.do(ctx, take)
+	if job.Fence != 0 {
+		err = q.Release(ctx, job)
+	}
+	return err == nil || errors.Is(err, ErrNotHeld)
+}
+
+// Finish deletes a job and executes results, in one transaction. If the worker has lost the job, Finish changes nothing
+// and its error matches ErrNotHeld. So do the errors of Release and Extend.
+func (q Queue) Finish(ctx context.Context, job kv.Job, results ...kv.Op) error {
+	if len(results) == 0 {
+		return q.onJob(ctx, q.post("/finish", ""), job)
+	}
+	job.Queue = q.name
+	res, err := q.c.Txn(ctx, job.Finish(results...))
+	if err == nil && !res.Succeeded {
+		return matchNotHeld(kv.LostJob(job))
+	}
+	return err
+}
+
+// Release returns a job to its place in the queue at once. The attempt counts.
+func (q Queue) Release(ctx context.Context, job kv.Job) error {
+	return q.onJob(ctx, q.post("/release", ""), job)
+}
+
+// Extend lets the worker keep a job for ttl from now on, in place of its time or its lease.
+func (q Queue) Extend(ctx context.Context, job kv.Job, ttl time.Duration) error {
+	r := q.post("/extend", "")
+	setParam(r.query, "ttl", ttl, time.Duration.String)
+	return q.onJob(ctx, r, job)
+}
+
+// Retry returns a job that was set aside to its place in the queue. It returns kv.ErrNotFound if there is no such job.
+func (q Queue) Retry(ctx context.Context, id string) error {
+	return q.onJob(ctx, q.post("/retry", ""), kv.Job{ID: id})
+}
+
+func (q Queue) onJob(ctx context.Context, r request, job kv.Job) error {
+	r.query.Set("id", job.ID)
+	setParam(r.query, "fence", job.Fence, formatRevision)
+	_, err := q.do(ctx, r)
+	return err
+}
+
+// Status counts the jobs, and describes the holders of up to limit jobs: 100 if it is 0, and 1000 at most.
+func (q Queue) Status(ctx context.Context, limit int) (kv.QueueStatus, error) {
+	if err := kv.CheckQueue(q.name); err != nil {
+		return kv.QueueStatus{}, err
+	}
+	r := namedRequest(http.MethodGet, "/v1/queues/", q.name, "")
+	setParam(r.query, "limit", limit, strconv.Itoa)
+	var res wire.QueueStatus
+	err := q.c.call(ctx, r, &res)
+	return res.Status(), err
+}

@@ -1,0 +1,145 @@
+package queues
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/settkv/sett/internal/base/jobkey"
+	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/kv"
+)
+
+// Request asks for a job.
+type Request struct {
+	Queue, Worker string
+	// The claim ends after TTL, or with Lease.
+	TTL   time.Duration
+	Lease kv.LeaseID
+	// Attempts, unless it is 0, sets aside the jobs that were taken so many times already.
+	Attempts uint64
+	// Wait bounds the wait for a job. With 0 the request only tries.
+	Wait time.Duration
+	// Once gives all copies of the request the same job. It is used up only by a copy that finds one.
+	Once kv.Idempotency
+}
+
+// IsEmpty reports whether err, which may be nil, says that a queue had no free job.
+func IsEmpty(err error) bool { return err != nil && kv.AsError(err).Reason == kv.ReasonNoJob }
+
+// Take claims the oldest free job. ctx ends when the client is gone. While it waits, the call counts as a watch.
+// Its error has kv.ReasonNotHolder if an earlier copy of the request has taken a job whose claim has ended.
+func (w *Waiters) Take(ctx context.Context, s gate.Session, r Request) (kv.Job, error) {
+	t := &taker{Request: r, s: s}
+	err := t.claim(ctx)
+	if IsEmpty(err) && r.Wait > 0 {
+		err = w.wait(ctx, t, err)
+	}
+	if err != nil {
+		return kv.Job{}, err
+	}
+	return t.deliver(ctx)
+}
+
+// taker is a request in progress.
+type taker struct {
+	Request
+	s   gate.Session
+	job kv.Job
+	// rev is the revision of the last write. Each copy of the request writes the claim before it delivers the job, so
+	// no later copy relies on a claim that still has this mod revision.
+	rev kv.Revision
+}
+
+// write executes a transaction that outlasts the client. Otherwise it would be unknown whether there is a claim.
+func (t *taker) write(ctx context.Context, txn kv.Txn) (res kv.TxnResult, err error) {
+	err = t.s.Step(func(s gate.Session) error {
+		res, err = s.Txn(context.WithoutCancel(ctx), txn)
+		return err
+	})
+	t.rev = res.Revision
+	return res, err
+}
+
+// claim makes the first free job that has attempts left t.job, without its value.
+func (t *taker) claim(ctx context.Context) error {
+	take := kv.Op{Kind: kv.OpTake, Key: t.Queue, Value: []byte(t.Worker), TTL: t.TTL, Lease: t.Lease}
+	for ctx.Err() == nil {
+		res, err := t.write(ctx, kv.Txn{Then: []kv.Op{take}, Once: t.Once})
+		if err != nil {
+			return err
+		}
+		_, _, id := jobkey.Split(res.Ops[0].Item.Key)
+		t.job = kv.Job{Queue: t.Queue, ID: id, Fence: res.Revision, Attempt: res.Ops[0].Count}
+		switch {
+		case t.Attempts != 0 && t.job.Attempt > t.Attempts:
+		case res.Replayed:
+			return t.takeOver(ctx)
+		default:
+			return nil
+		}
+		if err := t.s.Step(func(s gate.Session) error { return setAside(ctx, s, t.job) }); err != nil {
+			return t.fail(ctx, err)
+		}
+		if t.Once.Key != "" { // all copies go through the same keys, and so reach the same job
+			t.Once.Key = fmt.Sprintf("%x", gate.Digest([]byte("next job"), []byte(t.Once.Key)))
+		}
+	}
+	return ctx.Err()
+}
+
+// takeOver writes the claim of an earlier copy again, with its full time.
+func (t *taker) takeOver(ctx context.Context) error {
+	res, err := t.write(ctx, onClaim(t.job, kv.Op{Kind: kv.OpPut, KeepValue: true, TTL: t.TTL, Lease: t.Lease}))
+	if err == nil && !res.Succeeded {
+		return t.errLost()
+	}
+	return err
+}
+
+func (t *taker) errLost() error {
+	return kv.LostJob(t.job).Restate("an earlier request with this idempotency key took the job %+.64q, "+
+		"and no longer has it; take again with a new key", t.job.ID)
+}
+
+// deliver returns the claimed job with its value.
+func (t *taker) deliver(ctx context.Context) (kv.Job, error) {
+	it, err := t.s.Get(ctx, t.job.Key(), kv.ReadOptions{Consistency: kv.Stale, Revision: t.rev, MinRevision: t.rev})
+	if errors.Is(err, kv.ErrNotFound) { // it was deleted between two copies
+		err = t.errLost()
+	}
+	err = cmp.Or(ctx.Err(), err)
+	if err != nil {
+		return kv.Job{}, t.fail(ctx, err)
+	}
+	t.job.Value = it.Value
+	return t.job, nil
+}
+
+// fail ends a request that has a claim. If the client can retry with its key, the claim stays for that copy.
+// Otherwise fail frees the job, unless a later copy has taken it over.
+func (t *taker) fail(ctx context.Context, cause error) error {
+	unknown := kv.Unknown(cause, "a job was taken but not delivered (%s); retry with the same idempotency key, "+
+		"or the job returns when its time or its lease ends", kv.AsError(cause).Code)
+	if t.Once.Key != "" && ctx.Err() == nil && isTransient(cause) {
+		return unknown
+	}
+	release := Release(t.job)
+	release.If = append(release.If, writtenAt(t.job.Claim().Key, t.rev))
+	if _, err := t.write(ctx, release); err != nil && isTransient(err) {
+		return unknown
+	}
+	return cause
+}
+
+// isTransient reports whether a retry may succeed after err.
+func isTransient(err error) bool {
+	switch kv.AsError(err).Code {
+	case kv.CodeNoLeader, kv.CodeNotReady, kv.CodeOverloaded, kv.CodeTimeout, kv.CodeOutcomeUnknown, kv.CodeCompacted:
+		return true
+	default:
+		return false
+	}
+}

@@ -1,0 +1,252 @@
+package queues_test
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/internal/base/backend"
+	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/internal/front/queues"
+	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/testing/testnode"
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/replica"
+)
+
+// rig is a gate in front of a real node. It is the backend of that gate, so that tests can count and interleave takes.
+type rig struct {
+	*replica.Session
+	t       *testing.T
+	gate    *gate.Gate
+	waiters queues.Waiters
+	takes   atomic.Int64
+	// afterClaim runs once, after the next take that finds a job.
+	afterClaim atomic.Pointer[func()]
+	// failedGets and compactedWatches are the numbers of the next such operations that fail.
+	failedGets, compactedWatches atomic.Int64
+}
+
+func newRig(t *testing.T) *rig {
+	t.Parallel()
+	n := testnode.Start(t)
+	r := &rig{Session: n.Replica().Own(), t: t}
+	login := func(context.Context, string) (backend.Session, error) { return r, nil }
+	r.gate = gate.New(gate.Config{Store: n.Replica(), Login: login})
+	return r
+}
+
+func (r *rig) Begin(_ *backend.Call, t kv.Txn, w *kv.Trace) backend.Write {
+	return backend.WriteFunc(func(ctx context.Context) (kv.TxnResult, error) {
+		res, err := r.Txn(ctx, t, w)
+		if t.Then[0].Kind != kv.OpTake {
+			return res, err
+		}
+		r.takes.Add(1)
+		if err != nil {
+			return res, err
+		}
+		if f := r.afterClaim.Swap(nil); f != nil {
+			(*f)()
+		}
+		return res, nil
+	})
+}
+
+func (r *rig) Get(
+	ctx context.Context, key string, o kv.ReadOptions, admit kv.Admit, w *kv.Trace,
+) (kv.Item, kv.Revision, error) {
+	if r.failedGets.Add(-1) >= 0 {
+		return kv.Item{}, 0, kv.ErrNotReady
+	}
+	return r.Session.Get(ctx, key, o, admit, w)
+}
+
+func (r *rig) Watch(ctx context.Context, q kv.Watch) (kv.Watcher, error) {
+	if r.compactedWatches.Add(-1) >= 0 {
+		r.add("missed")
+		return nil, kv.ErrCompacted
+	}
+	return r.Session.Watch(ctx, q)
+}
+
+func (r *rig) succeeds(t kv.Txn) bool {
+	r.t.Helper()
+	res, err := r.Txn(r.t.Context(), t, &kv.Trace{})
+	check.Must(r.t, err)
+	return res.Succeeded
+}
+
+func (r *rig) add(values ...string) {
+	var t kv.Txn
+	for _, v := range values {
+		t.Then = append(t.Then, kv.Op{Kind: kv.OpEnqueue, Key: "q", Value: []byte(v)})
+	}
+	r.succeeds(t)
+}
+
+func (r *rig) session(ctx context.Context) gate.Session {
+	c := r.gate.Begin(ctx, gate.Request{Operation: gate.Operation{Route: "test"}})
+	r.t.Cleanup(c.End)
+	s, err := c.Admit()
+	check.Must(r.t, err)
+	return s
+}
+
+type outcome struct {
+	kv.Job
+	err error
+}
+
+// patience is the wait of a request that must be woken.
+const patience = 20 * time.Second
+
+func (r *rig) take(ctx context.Context, q queues.Request) outcome {
+	q.Queue = "q"
+	if q.TTL == 0 && q.Lease == 0 {
+		q.TTL = time.Hour
+	}
+	job, err := r.waiters.Take(ctx, r.session(ctx), q)
+	return outcome{job, err}
+}
+
+func (r *rig) want(got outcome, value string, attempt uint64) kv.Job {
+	r.t.Helper()
+	if got.err != nil || string(got.Value) != value || got.Attempt != attempt {
+		r.t.Fatalf("took %q in attempt %d, want %q in attempt %d: %v", got.Value, got.Attempt, value, attempt, got.err)
+	}
+	return got.Job
+}
+
+// wait starts a request, and returns when it waits.
+func (r *rig) wait(ctx context.Context, q queues.Request, done chan<- outcome) {
+	before := r.waiters.Waiting("q")
+	q.Wait = patience
+	go func() { done <- r.take(ctx, q) }()
+	for r.waiters.Waiting("q") == before && len(done) == 0 {
+		sleep.For(ctx, time.Millisecond)
+	}
+}
+
+func TestWorkerThatHasLostItsJobCannotFinishIt(t *testing.T) {
+	r, ctx := newRig(t), t.Context()
+	r.add("a")
+	slow := r.want(r.take(ctx, queues.Request{TTL: kv.MinTTL}), "a", 1)
+	next := r.want(r.take(ctx, queues.Request{Wait: patience}), "a", 2)
+	for _, txn := range []kv.Txn{slow.Finish(), queues.Release(slow), queues.Extend(slow, time.Hour)} {
+		if r.succeeds(txn) {
+			t.Errorf("the first worker has executed %+v", txn.Then)
+		}
+	}
+	if !r.succeeds(next.Finish()) || r.succeeds(next.Finish()) || r.succeeds(kv.Job{Queue: "q", ID: next.ID}.Finish()) {
+		t.Error("the second worker has not finished the job exactly once")
+	}
+}
+
+func TestOneJobWakesOneWaiter(t *testing.T) {
+	r := newRig(t)
+	const waiters = 12
+	done := make(chan outcome, waiters)
+	for range waiters {
+		r.wait(t.Context(), queues.Request{}, done)
+	}
+	for range waiters / 4 {
+		r.add("a")
+		r.succeeds(queues.Release(r.want(<-done, "a", 1)))
+		job := r.want(<-done, "a", 2)
+		r.succeeds(queues.Extend(job, time.Hour))
+		r.succeeds(job.Finish())
+		r.add("b", "b")
+		r.want(<-done, "b", 1)
+		r.want(<-done, "b", 1)
+	}
+	if n := r.takes.Load(); n != 2*waiters || r.waiters.Lines() > 0 {
+		t.Errorf("%d waiters made %d takes, want two each; %d lines are left", waiters, n, r.waiters.Lines())
+	}
+}
+
+func TestWaiterThatHasGoneLosesNoJob(t *testing.T) {
+	for when, attempt := range map[string]uint64{"while it waits": 1, "after its claim": 2, "with its lease": 1} {
+		t.Run(when, func(t *testing.T) {
+			r := newRig(t)
+			ctx, leave := context.WithCancel(t.Context())
+			defer leave()
+			_, err := r.session(ctx).Grant(ctx, 1, time.Hour, kv.Idempotency{})
+			check.Must(t, err)
+			first, second := make(chan outcome, 1), make(chan outcome, 1)
+			r.wait(ctx, queues.Request{Lease: 1}, first)
+			r.wait(t.Context(), queues.Request{}, second)
+			switch when {
+			case "while it waits":
+				leave()
+			case "after its claim":
+				r.afterClaim.Store(new(func() { leave() }))
+			default:
+				check.Must(t, r.session(ctx).Revoke(ctx, 1, kv.Idempotency{}))
+			}
+			r.add("a")
+			if got := <-first; got.err == nil {
+				t.Errorf("the first waiter took %+v", got)
+			}
+			r.want(<-second, "a", attempt)
+		})
+	}
+}
+
+func TestWaiterLooksAgainAfterACompaction(t *testing.T) {
+	r := newRig(t)
+	r.compactedWatches.Store(1)
+	r.want(r.take(t.Context(), queues.Request{Wait: patience}), "missed", 1)
+}
+
+func TestRetriedTakeGetsTheSameJob(t *testing.T) {
+	r, ctx := newRig(t), t.Context()
+	keyed := queues.Request{Attempts: 1, Once: kv.Idempotency{Key: "k"}}
+	if got := r.take(ctx, keyed); !queues.IsEmpty(got.err) {
+		t.Fatalf("an empty queue: %+v", got)
+	}
+	r.add("spent", "a", "b")
+	r.succeeds(queues.Release(r.want(r.take(ctx, queues.Request{}), "spent", 1)))
+	job := r.want(r.take(ctx, keyed), "a", 1)
+	if again := r.want(r.take(ctx, keyed), "a", 1); again.Fence != job.Fence || !r.succeeds(job.Finish()) {
+		t.Errorf("the fence was %d, and is %d", job.Fence, again.Fence)
+	}
+	if late := r.take(ctx, keyed); !errors.Is(late.err, kv.ErrConflict) {
+		t.Errorf("a late copy: %+v", late)
+	}
+	if s, err := queues.Status(ctx, r.session(ctx), "q", 1); err != nil || s.Waiting != 1 || s.Taken != 0 || s.Dead != 1 {
+		t.Errorf("the status is %+v: %v", s, err)
+	}
+}
+
+func TestAbandonedTakeLeavesTheJobToItsRetry(t *testing.T) {
+	r := newRig(t)
+	keyed := queues.Request{Once: kv.Idempotency{Key: "k"}}
+	r.add("a")
+	ctx, leave := context.WithCancel(t.Context())
+	defer leave()
+	var job kv.Job
+	r.afterClaim.Store(new(func() {
+		leave()
+		job = r.want(r.take(t.Context(), keyed), "a", 1)
+	}))
+	if got := r.take(ctx, keyed); got.err == nil || !r.succeeds(job.Finish()) {
+		t.Errorf("the first copy has ended with %+v, and the retry can't finish", got)
+	}
+}
+
+func TestUndeliveredJobIsNotLost(t *testing.T) {
+	r := newRig(t)
+	for key, attempt := range map[string]uint64{"": 2, "k": 1} {
+		q := queues.Request{Once: kv.Idempotency{Key: key}}
+		r.add("a")
+		r.failedGets.Store(1)
+		if got := r.take(t.Context(), q); got.err == nil || errors.Is(got.err, kv.ErrOutcomeUnknown) != (key != "") {
+			t.Errorf("with the key %q: %+v", key, got)
+		}
+		r.want(r.take(t.Context(), q), "a", attempt)
+	}
+}

@@ -1,0 +1,182 @@
+package testcluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/kv"
+)
+
+// queueRun is the state of the producers and the workers of one queue. It is also their transport.
+type queueRun struct {
+	t                               *testing.T
+	c                               *Cluster
+	queue                           client.Queue
+	requests, added, done, returned atomic.Int64
+	// corpses has the jobs that workers had when they were killed.
+	corpses sync.Map
+}
+
+func (r *queueRun) RoundTrip(req *http.Request) (*http.Response, error) {
+	r.requests.Add(1)
+	return r.c.http.Transport.RoundTrip(req)
+}
+
+func (r *queueRun) produce(ctx context.Context, jobs int64) {
+	for n := r.added.Add(1); n <= jobs && ctx.Err() == nil; n = r.added.Add(1) {
+		if _, err := r.queue.Add(ctx, strconv.AppendInt(nil, n, 10), client.OnceOptions{}); err != nil {
+			r.t.Errorf("add job %d: %v", n, err)
+		}
+	}
+}
+
+// finish counts a job in the store, in the transaction that finishes it.
+func (r *queueRun) finish(ctx context.Context, job kv.Job) error {
+	return r.queue.Finish(ctx, job, kv.Op{Kind: kv.OpIncr, Key: "done/" + string(job.Value), By: 1})
+}
+
+// work takes and finishes one job. Now and then the worker is killed: during a request, or between the two.
+func (r *queueRun) work(ctx context.Context, rng *rand.Rand) {
+	ctx, kill := context.WithCancel(ctx)
+	defer kill()
+	fate := rng.IntN(400)
+	if fate == 0 {
+		defer time.AfterFunc(time.Duration(rng.Int64N(int64(20*time.Millisecond))), kill).Stop()
+	}
+	job, err := r.queue.Take(ctx, client.TakeOptions{TTL: 3 * time.Second, Wait: time.Hour})
+	if err == nil && fate == 1 {
+		r.corpses.Store(job.ID, job)
+		return
+	}
+	corpse, _ := r.corpses.LoadAndDelete(job.ID)
+	if old, ok := corpse.(kv.Job); ok && old.Fence < job.Fence { // that worker was only frozen
+		r.returned.Add(1)
+		if r.finish(ctx, old) == nil {
+			r.t.Errorf("a worker has finished the job %s after it had lost it", job.ID)
+		}
+	}
+	if err == nil {
+		err = r.finish(ctx, job)
+	}
+	if err == nil {
+		r.done.Add(1)
+	} else if ctx.Err() == nil && !errors.Is(err, client.ErrNotHeld) {
+		r.t.Errorf("a worker has failed: %v", err)
+	}
+}
+
+// count returns the number of keys with a prefix, and whether all of them have the value 1.
+func (r *queueRun) count(prefix string) (n int64, ones bool) {
+	keys := kv.PrefixRange(prefix)
+	ops := []kv.Op{{Kind: kv.OpRange, Range: keys, Query: &kv.Query{CountOnly: true}}}
+	t := kv.Txn{If: []kv.Cond{{Range: &keys, Target: kv.CondValue, Op: kv.CmpEqual, Value: []byte("1")}}}
+	t.Then, t.Else = ops, ops
+	own := r.c.Nodes[0].Running().Replica().Own()
+	res, err := own.View(within(r.t, time.Minute), t, kv.ReadOptions{}, nil, &kv.Trace{})
+	must(r.t, err)
+	return int64(res.Ops[0].Count), res.Succeeded
+}
+
+// Workers and the leader are killed. SETT_QUEUE_JOBS is the number of jobs.
+func TestEveryJobIsFinishedOnce(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	jobs, err := strconv.ParseInt(cmp.Or(os.Getenv("SETT_QUEUE_JOBS"), "8000"), 10, 64)
+	must(t, err)
+	seed := seedOf(t)
+	c := startSteady(t, 3, seed)
+	r := &queueRun{t: t, c: c}
+	cl, err := client.New(client.Config{
+		Endpoints:  []string{c.Nodes[0].url(), c.Nodes[1].url(), c.Nodes[2].url()},
+		HTTPClient: &http.Client{Transport: r}, Timeout: time.Minute,
+	})
+	must(t, err)
+	defer cl.Close()
+	r.queue = cl.Queue("q")
+
+	var producers, workers sync.WaitGroup
+	ctx, stop := context.WithCancel(t.Context())
+	defer workers.Wait()
+	defer producers.Wait()
+	defer stop()
+	for range 32 {
+		producers.Go(func() { r.produce(ctx, jobs) })
+	}
+	for i := range uint64(64) {
+		workers.Go(func() {
+			for rng := rand.New(rand.NewPCG(seed, i)); ctx.Err() == nil && !t.Failed(); {
+				r.work(ctx, rng)
+			}
+		})
+	}
+	kills := 1 + jobs/25_000
+	for i := range kills {
+		atLeast(c, 3*time.Minute, "finished jobs", (i+1)*jobs/(kills+1), r.done.Load)
+		var leader *Node
+		c.until(time.Minute, "a leader", func() bool { leader = c.Leader(); return leader != nil })
+		must(t, leader.Kill())
+		must(t, leader.Start())
+	}
+	producers.Wait()
+	c.until(3*time.Minute, "an empty queue", func() bool { n, _ := r.count("q/"); return n == 0 })
+	each := float64(r.requests.Load()) / float64(jobs)
+	t.Logf("%d jobs, %.3f requests each; %d leaders killed, %d jobs returned", jobs, each, kills, r.returned.Load())
+	if n, once := r.count("done/"); n != jobs || !once || each > 3.1 || r.returned.Load() == 0 {
+		t.Errorf("%d jobs are finished, each once: %v; want all, with at most 3.1 requests each", n, once)
+	}
+}
+
+// lateCancel is a transport whose caller gives up just when the response to a take arrives.
+type lateCancel struct {
+	http.RoundTripper
+	cancel func()
+}
+
+func (l *lateCancel) RoundTrip(req *http.Request) (*http.Response, error) {
+	resp, err := l.RoundTripper.RoundTrip(req)
+	if err != nil || l.cancel == nil {
+		return resp, err
+	}
+	l.cancel()
+	l.cancel = nil
+	<-req.Context().Done()
+	return nil, errors.Join(context.Canceled, resp.Body.Close())
+}
+
+func TestCanceledTakeLeavesNoJobWithItsLease(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	c := startSteady(t, 1, seedOf(t))
+	transport := &lateCancel{RoundTripper: c.http.Transport}
+	cl, err := client.New(client.Config{
+		Endpoints: []string{c.Nodes[0].url()}, HTTPClient: &http.Client{Transport: transport},
+	})
+	must(t, err)
+	defer cl.Close()
+	lease, err := cl.Grant(t.Context(), time.Hour, client.OnceOptions{})
+	must(t, err)
+	add := kv.Op{Kind: kv.OpEnqueue, Key: "q"}
+	added, err := cl.Txn(t.Context(), kv.Txn{Then: []kv.Op{add, add}})
+	must(t, err)
+	ctx, cancel := context.WithCancel(t.Context())
+	transport.cancel = cancel
+	if _, err := cl.Queue("q").Take(ctx, client.TakeOptions{Lease: lease.ID}); !errors.Is(err, context.Canceled) {
+		t.Fatalf("the canceled take: %v", err)
+	}
+	for _, want := range added.Ops {
+		if job, err := cl.Queue("q").Take(t.Context(), client.TakeOptions{}); err != nil || job.ID != want.JobID() {
+			t.Errorf("took %+v, want %s: %v", job, want.JobID(), err)
+		}
+	}
+}

@@ -1,0 +1,121 @@
+package wire
+
+import (
+	"cmp"
+	"errors"
+	"time"
+	"unicode/utf8"
+
+	"github.com/settkv/sett/internal/base/jobkey"
+	"github.com/settkv/sett/kv"
+)
+
+type (
+	// JobName names a job. It is the response to a request that adds one.
+	JobName struct {
+		idForm
+		keyForm
+	}
+	idForm struct {
+		ID       text `json:"id,omitzero"`
+		IDBase64 blob `json:"id_base64,omitzero"`
+	}
+	// jobForm is a kv.Job without its value.
+	jobForm struct {
+		JobName
+		Claim       text        `json:"claim,omitzero"`
+		ClaimBase64 blob        `json:"claim_base64,omitzero"`
+		Fence       kv.Revision `json:"fence"`
+		Attempt     uint64      `json:"attempt"`
+	}
+	// QueueStatus is the JSON form of a kv.QueueStatus.
+	QueueStatus struct {
+		Waiting uint64       `json:"waiting"`
+		Taken   uint64       `json:"taken"`
+		Dead    uint64       `json:"dead"`
+		Holders []holderForm `json:"holders"`
+	}
+	holderForm struct {
+		idForm
+		Worker       text        `json:"worker,omitzero"`
+		WorkerBase64 blob        `json:"worker_base64,omitzero"`
+		Fence        kv.Revision `json:"fence"`
+		Attempt      uint64      `json:"attempt"`
+		Lease        LeaseID     `json:"lease,omitzero"`
+		ExpiresAt    time.Time   `json:"expires_at,omitzero"`
+	}
+	enqueueForm struct {
+		Queue       text   `json:"queue,omitzero"`
+		QueueBase64 blob   `json:"queue_base64,omitzero"`
+		Value       text   `json:"value,omitzero"`
+		ValueBase64 blob   `json:"value_base64,omitzero"`
+		ContentType string `json:"content_type,omitzero"`
+		TTL         TTL    `json:"ttl,omitzero"`
+	}
+)
+
+// NewJobName returns the id and the key of j.
+func NewJobName(j kv.Job) JobName {
+	f := JobName{keyForm: newKeyForm(j.Key())}
+	f.ID, f.IDBase64 = split(j.ID)
+	return f
+}
+
+// AppendJob appends the response to a request that has taken j. next is used as in AppendItem.
+func AppendJob(dst []byte, j kv.Job, next func([]byte) []byte) []byte {
+	f := jobForm{JobName: NewJobName(j), Fence: j.Fence, Attempt: j.Attempt}
+	f.Claim, f.ClaimBase64 = split(j.Claim().Key)
+	head, _ := Marshal(f) // strings and numbers always marshal
+	head[len(head)-1] = ','
+	return append(appendValue(append(dst, head...), j.Value, utf8.Valid(j.Value), next), '}')
+}
+
+// ParseJob parses the output of AppendJob, or a JobName.
+func ParseJob(data []byte) (kv.Job, error) {
+	var f struct {
+		Claim
+		Attempt uint64 `json:"attempt"`
+	}
+	err := Unmarshal(data, &f)
+	c, badClaim := f.Claim.Claim()
+	queue, _, id := jobkey.Split(c.Key)
+	return kv.Job{Queue: queue, ID: id, Value: c.Value, Fence: c.Fence, Attempt: f.Attempt}, cmp.Or(err, badClaim)
+}
+
+// NewQueueStatus returns the JSON form of s.
+func NewQueueStatus(s kv.QueueStatus) QueueStatus {
+	return QueueStatus{s.Waiting, s.Taken, s.Dead, mapped(s.Holders, func(h kv.JobHolder) holderForm {
+		f := holderForm{Fence: h.Fence, Attempt: h.Attempt, Lease: LeaseID(h.Lease), ExpiresAt: h.ExpiresAt}
+		f.ID, f.IDBase64 = split(h.ID)
+		f.Worker, f.WorkerBase64 = split(h.Worker)
+		return f
+	})}
+}
+
+// Status returns the status that f describes.
+func (f QueueStatus) Status() kv.QueueStatus {
+	holders := mapped(f.Holders, func(h holderForm) kv.JobHolder {
+		return kv.JobHolder{
+			ID: cmp.Or(string(h.ID), string(h.IDBase64)), Worker: cmp.Or(string(h.Worker), string(h.WorkerBase64)),
+			Fence: h.Fence, Attempt: h.Attempt, Lease: kv.LeaseID(h.Lease), ExpiresAt: h.ExpiresAt,
+		}
+	})
+	return kv.QueueStatus{Waiting: f.Waiting, Taken: f.Taken, Dead: f.Dead, Holders: holders}
+}
+
+func newEnqueueForm(op *kv.Op) *enqueueForm {
+	f := &enqueueForm{ContentType: op.ContentType, TTL: TTL(op.TTL)}
+	f.Queue, f.QueueBase64 = split(op.Key)
+	f.Value, f.ValueBase64 = split(op.Value)
+	return f
+}
+
+func (f *enqueueForm) op() (op kv.Op, err error) {
+	if f.Queue == nil && f.QueueBase64 == nil {
+		return op, errors.New(`enqueue needs a queue, for example {"queue": "mail", "value": "hello"}`)
+	}
+	op = kv.Op{Kind: kv.OpEnqueue, ContentType: f.ContentType, TTL: time.Duration(f.TTL)}
+	pair := pairForm{keyForm{f.Queue, f.QueueBase64}, f.Value, f.ValueBase64}
+	op.Key, op.Value, err = pair.pair()
+	return op, err
+}

@@ -17,7 +17,7 @@ import (
 
 const (
 	// copiedBytes is the size up to which the value of a key is copied into its response.
-	copiedBytes = 1 << 10
+	copiedBytes = 512
 	// The buffers of a response double in size from minBufferBytes to maxBufferBytes.
 	minBufferBytes = 512
 	maxBufferBytes = 32 << 10

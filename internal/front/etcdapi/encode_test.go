@@ -72,7 +72,7 @@ func TestEventsInPiecesEqualTheirProtocolBuffers(t *testing.T) {
 
 // Without the reports, a slow client would look like one that has stalled.
 func TestResponseOfManyValuesReportsItsProgress(t *testing.T) {
-	value := make([]byte, 5000)
+	value := make([]byte, 1000)
 	var e pieceEncoder
 	for range 1000 {
 		e.keyValue(kvsField, &mvccpb.KeyValue{Key: []byte("k"), Value: value})
@@ -85,7 +85,7 @@ func TestResponseOfManyValuesReportsItsProgress(t *testing.T) {
 	silent := 0
 	for _, b := range data {
 		silent += b.Len()
-		if silent > pieceBytes+copiedBytes {
+		if silent > pieceBytes {
 			t.Fatalf("%d bytes were written without a report", silent)
 		}
 		reports := len(written)
@@ -94,7 +94,7 @@ func TestResponseOfManyValuesReportsItsProgress(t *testing.T) {
 			silent = 0
 		}
 	}
-	if silent > copiedBytes || len(written) != cap(written) {
+	if silent > 0 || len(written) != cap(written) {
 		t.Errorf("%d of %d reports came, the last one %d bytes before the end", len(written), cap(written), silent)
 	}
 }

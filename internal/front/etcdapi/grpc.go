@@ -281,22 +281,26 @@ func (g *grpcStream) SendMsg(m any) error {
 	return nil
 }
 
+// noBytes is the content of a buffer that only reports that gRPC has reached it. gRPC doesn't return tiny buffers.
+var noBytes = make([]byte, 0, 2<<10)
+
 // reportingBuffers wraps the pieces of a message. gRPC signals written after about each pieceBytes and at the end,
 // cap(written) times in all.
 func reportingBuffers(pieces [][]byte) (data mem.BufferSlice, written signalPool) {
-	data = make(mem.BufferSlice, len(pieces))
-	var reporting []int
-	unreported := pieceBytes
-	for i, piece := range slices.Backward(pieces) {
-		data[i] = (*mem.SliceBuffer)(&pieces[i])
+	data = make(mem.BufferSlice, 0, len(pieces)*9/8+1)
+	var reports []int
+	unreported := 0
+	for i, piece := range pieces {
+		data = append(data, (*mem.SliceBuffer)(&pieces[i]))
 		unreported += len(piece)
-		if unreported > pieceBytes && !mem.IsBelowBufferPoolingThreshold(cap(piece)) { // gRPC returns no tiny buffer
-			reporting, unreported = append(reporting, i), len(piece)
+		if i == len(pieces)-1 || unreported+len(pieces[i+1]) > pieceBytes {
+			reports, unreported = append(reports, len(data)), 0
+			data = append(data, nil)
 		}
 	}
-	written = make(signalPool, len(reporting))
-	for _, i := range reporting {
-		data[i] = mem.NewBuffer(&pieces[i], written)
+	written = make(signalPool, len(reports))
+	for _, i := range reports {
+		data[i] = mem.NewBuffer(&noBytes, written)
 	}
 	return data, written
 }

@@ -242,7 +242,8 @@ func badgerSettings() []setting {
 		{name: "badger.compression", def: "auto", binding: bind(oneOf("auto", "none", "snappy", "zstd"), func(c *Config) *string { return &c.Badger.Compression }),
 			help: "compression of table blocks; auto is snappy for all but the newest 50 MiB or so"},
 		{name: "badger.block_cache_size", def: "0", binding: bind(size[int64](0, 1<<40), func(c *Config) *int64 { return &c.Badger.BlockCacheBytes }),
-			help: "cache of blocks that are read often; 0 is 16MiB; the default is 1/64 of the memory, from 16MiB to 256MiB"},
+			help: "memory of the caches of blocks, ranges and values; 0 is 16MiB; " +
+				"the default is 1/64 of the memory, from 16MiB to 256MiB"},
 		{name: "badger.index_cache_size", def: "0", binding: bind(size[int64](0, 1<<40), func(c *Config) *int64 { return &c.Badger.IndexCacheBytes }),
 			help: "limit of the memory for the tables' bloom filters, about 2 bytes a key; 0 is no limit; without its filter, a table is read for keys that it lacks"},
 		{name: "badger.encryption_key_file", defDoc: "none",

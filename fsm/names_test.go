@@ -28,9 +28,10 @@ func loggedAsJSON() []any {
 	token.MorePolicies, token.User, token.Password, token.Since = "a\nb", true, "hash", 2
 	edit := kv.AccessEdit{Kind: kv.EditGrantRange, Token: "till", Policy: "shop", Rule: rule, Password: "hash", Hash: [32]byte{4}}
 	checked := CheckedChain{Full: "full", Revision: 1, Time: codec.TimeOf(2)}
+	end := command.EtcdEntry{Term: 9, Index: 10}
 	return []any{
 		settings, policy, token, edit,
-		command.Init{ClusterID: "c-1", ClusterName: "sett", Settings: settings, EtcdID: 8},
+		command.Init{ClusterID: "c-1", ClusterName: "sett", Settings: settings, EtcdID: 8, EtcdEnd: end},
 		kv.SettingsChange{
 			HistoryRetention: &settings.HistoryRetention, HistoryRetentionBytes: &settings.HistoryRetentionBytes,
 			MaxKeyBytes: &settings.MaxKeyBytes, MaxValueBytes: &settings.MaxValueBytes, MaxRequestBytes: &settings.MaxRequestBytes,
@@ -43,7 +44,7 @@ func loggedAsJSON() []any {
 		},
 		kv.Quota{Keys: 1, Bytes: 2},
 		accessJSON{Enabled: true, EnabledAt: 1, Changes: 2, NeverRevoked: true},
-		clusterJSON{ID: "c-1", Name: "sett", EtcdID: 8},
+		clusterJSON{ID: "c-1", Name: "sett", EtcdID: 8, EtcdEnd: end},
 		pin{ID: "pin-7-1", Revision: 3, Expires: 4, Made: [2]uint64{7, 1}},
 		restored{ID: 1, Revision: 2, Keys: 3, SHA256: [32]byte{4}, Repeated: true, Clock: 5, Author: "ann"},
 		integrity.TermStart{Term: 1, Index: 2, Clock: 3},

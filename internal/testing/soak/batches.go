@@ -59,7 +59,23 @@ func (c *coordination) startCrowd(ctx context.Context, wg *sync.WaitGroup, clien
 	for i := range int64(crowdCounters) {
 		wg.Go(func() { w.countUp(ctx, on, 1000+i) })
 	}
+	if c.run.level >= fullLevel {
+		w.startStock(ctx, wg)
+	}
 	return nil
+}
+
+// persist retries a valid write that has an idempotency key. It reports whether that succeeded before ctx ended.
+func (w crowd) persist(ctx context.Context, write func(context.Context) error) bool {
+	return retry(ctx, "a write", func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, 1500*time.Millisecond)
+		defer cancel()
+		err := write(ctx)
+		if errors.Is(err, kv.ErrConflict) {
+			w.violate("a valid write or its retry was rejected: %v", err)
+		}
+		return err
+	}) == nil
 }
 
 // aloneKey is the key of a *atomic.Bool in the context of a call. It is set if the call had a request of its own.

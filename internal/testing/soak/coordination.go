@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -54,6 +55,9 @@ var figures = []figure{
 	etcdSnapshots, accountChanges, clientTenures, clientOperations, clientIncrements, batchedCalls, batchRequests,
 }
 
+// fullFigures are those of the clients that need fullLevel.
+var fullFigures = []figure{stockChanges, stockRejections}
+
 // coordination is the part of a load that uses leases, a lock, etcd's API and batches.
 type coordination struct {
 	run     *run
@@ -63,6 +67,8 @@ type coordination struct {
 	watcher watcher // of the keys in the ledger
 	// accounts has one writer while the load runs.
 	accounts []account
+	// checks are more checks of the stopped load. They get its keys.
+	checks []func(context.Context, listing) error
 
 	mu        sync.Mutex
 	counts    map[figure]int
@@ -160,7 +166,11 @@ func (r *run) ask(ctx context.Context, method, path, body string) (got reply, er
 func (c *coordination) covered(context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, f := range figures {
+	needed := figures
+	if c.run.level >= fullLevel {
+		needed = slices.Concat(figures, fullFigures)
+	}
+	for _, f := range needed {
 		if c.run.tally.figures[f]+c.counts[f] == 0 && c.load.wrongResponses() == nil {
 			return fmt.Errorf("the run has checked no %s", f)
 		}
@@ -176,5 +186,9 @@ func (c *coordination) check(ctx context.Context, got listing) error {
 	if err := c.watcher.agrees(got, c.load.prefix); err != nil {
 		return fmt.Errorf("through etcd's API, %w", err)
 	}
-	return errors.Join(fencesRise(c.writes), c.awaitExpiries(ctx), c.checkAccounts(ctx))
+	err := errors.Join(fencesRise(c.writes), c.awaitExpiries(ctx), c.checkAccounts(ctx))
+	for _, check := range c.checks {
+		err = errors.Join(err, check(ctx, got))
+	}
+	return err
 }

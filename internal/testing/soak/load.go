@@ -122,11 +122,12 @@ func (r *run) judge(l *load) error {
 	r.tally.events += l.watcher.events
 	r.tally.increments += l.increments
 	r.tally.reads += counts.Reads
-	return errors.Join(l.wrongResponses(), r.linearizable(histories.Registers.ToModel(), l.registers), r.linearizable(histories.Trios.ToModel(), l.trios))
+	return errors.Join(l.wrongResponses(),
+		r.linearizable(histories.Registers.ToModel(), l.registers.Operations()),
+		r.linearizable(histories.Trios.ToModel(), l.trios.Operations()))
 }
 
-func (r *run) linearizable(model porcupine.Model, recorder *histories.Recorder) error {
-	history := recorder.Operations()
+func (r *run) linearizable(model porcupine.Model, history []porcupine.Operation) error {
 	switch porcupine.CheckOperationsTimeout(model, history, 10*time.Second) {
 	case porcupine.Ok:
 		r.tally.linearized += len(history)

@@ -153,7 +153,11 @@ func raiseLoopback() error {
 	return errors.Join(err, unix.Close(socket))
 }
 
-const defaultChecker = "bin/robustness"
+const (
+	defaultChecker = "bin/robustness"
+	// fullLevel is the feature level that the whole load needs.
+	fullLevel = 4
+)
 
 // options are the arguments of a run.
 type options struct {
@@ -163,6 +167,7 @@ type options struct {
 	binary      string
 	checker     string
 	keysOnly    bool
+	level       int
 	faults      []kind
 	modes       []mode
 	nodeFlags   []string
@@ -178,6 +183,7 @@ func parseOptions(args []string) (options, error) {
 	flags.StringVar(&o.binary, "binary", "bin/sett-soak", "the sett binary to test")
 	flags.StringVar(&o.checker, "checker", defaultChecker, "the program that checks etcd's model")
 	flags.BoolVar(&o.keysOnly, "keys-only", false, "leave out leases, locks, batches, backups and etcd's API, for a binary that lacks them")
+	flags.IntVar(&o.level, "level", fullLevel, "the feature level of the binary; the load leaves out newer features")
 	listFlag(flags, "faults", "kinds of fault", &o.faults)
 	listFlag(flags, "modes", "kinds of cluster", &o.modes)
 	err := flags.Parse(args)
@@ -202,6 +208,9 @@ func (o options) arguments() []string {
 	}
 	if o.keysOnly {
 		args = append(args, "-keys-only")
+	}
+	if o.level != fullLevel {
+		args = append(args, "-level", fmt.Sprint(o.level))
 	}
 	if len(o.nodeFlags) > 0 {
 		args = append(append(args, "--"), o.nodeFlags...)

@@ -306,7 +306,8 @@ func (t *tally) print(w io.Writer, enabled []kind) {
 		fmt.Fprintf(w, "%-14s %9d\n", m, t.rounds[m])
 	}
 	fmt.Fprintf(w, "\nchecked: %d acknowledged writes, %d reads, %d watch events, %d increments\n", t.acked, t.reads, t.events, t.increments)
-	for _, f := range slices.Concat(figures, []figure{targetOutages, targetChecks, rehearsals, rejectedReads}) {
+	ofRun := []figure{targetOutages, targetChecks, rehearsals, rejectedReads}
+	for _, f := range slices.Concat(figures, fullFigures, ofRun) {
 		fmt.Fprintf(w, "%9d %s\n", t.figures[f], f)
 	}
 	fmt.Fprintf(w, "etcd's model: %d operations, %d watch events, %d writes that took effect without a response\n",

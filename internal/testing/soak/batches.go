@@ -61,6 +61,7 @@ func (c *coordination) startCrowd(ctx context.Context, wg *sync.WaitGroup, clien
 	}
 	if c.run.level >= fullLevel {
 		w.startStock(ctx, wg)
+		w.startQueue(ctx, wg)
 	}
 	return nil
 }

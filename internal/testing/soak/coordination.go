@@ -56,7 +56,7 @@ var figures = []figure{
 }
 
 // fullFigures are those of the clients that need fullLevel.
-var fullFigures = []figure{stockChanges, stockRejections}
+var fullFigures = []figure{stockChanges, stockRejections, finishedJobs, returnedJobs, lostJobs}
 
 // coordination is the part of a load that uses leases, a lock, etcd's API and batches.
 type coordination struct {

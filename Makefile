@@ -26,7 +26,7 @@ CHECK_TMPDIR ?= $(shell [ "$$(df --output=avail -k /dev/shm 2>/dev/null | tail -
 PACKAGES := ./...
 RUN      := .
 # The other modules that have Go files.
-MODULES := scripts/conformance scripts/badger scripts/bench/etcd
+MODULES := scripts/conformance scripts/badger scripts/bench/etcd scripts/bench/nats
 # The suites of `make conformance`, and the server that they test.
 CONFORMANCE        ?= ./...
 CONFORMANCE_SERVER ?= $(CURDIR)/bin/etcd
@@ -165,11 +165,12 @@ kube-test: ## kubeadm and the Helm chart on three hosts with real kubelets; need
 bench: build ## throughput and latency of three real processes
 	$(GO) run ./scripts/bench $(BENCH)
 
-# etcd comes from a module of its own, so that it adds nothing to Sett's.
+# etcd and NATS come from modules of their own, so that they add nothing to Sett's.
 bench-etcd: ## a plain build of Sett in turn with etcd: the table of ratios, and the chart
 	$(GO) build -o bin/plain/sett ./cmd/sett
 	$(GO) -C scripts/bench/etcd build -o ../../../bin/bench-etcd .
-	$(GO) run ./scripts/bench -sett bin/plain/sett -etcd bin/bench-etcd $(BENCH_ETCD)
+	$(GO) -C scripts/bench/nats build -o ../../../bin/bench-nats .
+	$(GO) run ./scripts/bench -sett bin/plain/sett -etcd bin/bench-etcd -nats bin/bench-nats $(BENCH_ETCD)
 
 image: build ## the container image, from bin/sett
 	docker build --target prebuilt --tag sett:$(VERSION) --tag sett:dev .

@@ -21,10 +21,11 @@ import (
 	"github.com/settkv/sett/internal/testing/procs"
 )
 
-// store describes how to run Sett or etcd.
+// store describes how to run Sett, etcd or NATS.
 type store struct {
 	name, path string
 	isEtcd     bool
+	isNATS     bool
 	flags      []string
 	memoryMiB  int    // of each node's control group; 0 for none
 	profiled   bool   // the nodes serve profiles
@@ -67,6 +68,9 @@ func (s store) start(ctx context.Context, nodes int) (_ *cluster, err error) {
 		if err := c.startNode(n); err != nil {
 			return nil, fmt.Errorf("start %s (make bench or make bench-etcd builds it): %w", s.path, err)
 		}
+	}
+	if s.isNATS { // only its load has a client, and waits
+		return c, nil
 	}
 	err = c.awaitReady(ctx)
 	if err == nil && s.atFollower {
@@ -115,6 +119,9 @@ func (c *cluster) confine(n *procs.Node, mebibytes int) (err error) {
 }
 
 func (c *cluster) startNode(n *procs.Node) error {
+	if c.isNATS {
+		return c.startNATS(n)
+	}
 	if !c.isEtcd {
 		return n.Start()
 	}

@@ -23,6 +23,7 @@ import (
 type options struct {
 	sett, etcd, against     string
 	settFlags, againstFlags string
+	nats                    string
 	nodeMemoryMiB           int
 	duration                time.Duration
 	valueBytes, keys        int
@@ -57,6 +58,7 @@ func main() {
 	flag.IntVar(&o.keys, "keys", 20_000, "keys to choose from")
 	flag.StringVar(&clients, "clients", "1,64", "numbers of concurrent clients; each is measured on its own")
 	flag.StringVar(&o.etcd, "etcd", "", "compare with etcd; the path of its binary")
+	flag.StringVar(&o.nats, "nats", "", "compare the part queue with NATS too; the binary of scripts/bench/nats")
 	flag.StringVar(&o.against, "against", "", "compare with another sett binary instead of etcd")
 	flag.StringVar(&o.settFlags, "sett-flags", "", "more flags for sett serve, separated by spaces")
 	flag.StringVar(&o.againstFlags, "against-flags", "", "the same for the binary of -against")
@@ -69,7 +71,7 @@ func main() {
 	})
 	flag.Float64Var(&o.scale, "scale", 1, "multiplies the keys, watchers, waiters and leases of the part kube")
 	flag.DurationVar(&o.roundTrip, "round-trip", 30*time.Millisecond, "between the nodes, in the load link of the part kube")
-	flag.IntVar(&o.nodes, "nodes", 3, "nodes of the parts kube, http, go and kv, and of -big-cluster")
+	flag.IntVar(&o.nodes, "nodes", 3, "nodes of the parts kube, http, go, kv and queue, and of -big-cluster")
 	flag.BoolVar(&o.far, "far", false, "with -etcd or -against: run each load at one follower, with -round-trip")
 	flag.BoolVar(&o.tails, "p99", false, "with -etcd or -against: run each row that has a p99 for the 30 s that it needs")
 	flag.DurationVar(&o.bigCluster, "big-cluster", 0, "measure only the big cluster for this time: on Sett, and then on the store of -etcd or -against")

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-const defaultParts = "kube,http,go"
+const defaultParts = "kube,http,go,queue"
 
 // part is a measurement with clusters of its own, so that it does not pay for the background work of another.
 type part struct {
@@ -22,6 +22,7 @@ func parts() []part {
 	return []part{
 		{[]string{"kube"}, (*comparison).measureKubernetes},
 		{slices.Compact(mapped(speedRows(), func(r speedRow) string { return r.part })), (*comparison).measureSpeed},
+		{[]string{"queue"}, (*comparison).measureQueues},
 		{[]string{"idle"}, onPair((*comparison).measureIdleCPU)},
 		{[]string{"memory"}, onPair((*comparison).measureMemory)},
 		{[]string{"cold"}, (*comparison).measureColdGets},
@@ -45,7 +46,7 @@ func selects(word, part string) bool { return part == word || strings.HasPrefix(
 // comparison measures Sett and another store, and collects the table of their ratios.
 type comparison struct {
 	options
-	table table
+	table, natsTable table
 }
 
 func (c *comparison) wants(part string) bool {
@@ -72,6 +73,9 @@ func measureParts(ctx context.Context, o options) (err error) {
 		fmt.Printf("\nAll requests went to one follower, and the links between the nodes took %v.\n", o.roundTrip)
 	}
 	fmt.Print("\n", c.table.markdown(o.stores()))
+	if len(c.natsTable) > 0 {
+		fmt.Print("\n", c.natsTable.markdown([2]store{o.store(), o.natsStore()}))
+	}
 	if err != nil || o.chart == "" { // a chart must not hide missing rows
 		return err
 	}

@@ -327,8 +327,9 @@ var ours = map[string][]string{
 	"scripts/soak":                 {"internal/testing/soak"},
 	"internal/testing/importrules": {},
 	"internal/testing/manual":      {},
+	"internal/testing/jobload":     {},
 	"scripts/bench": {
-		"client", "internal/base/sleep", "internal/cli/bench", "internal/cli/kubebench",
+		"client", "internal/base/sleep", "internal/cli/bench", "internal/cli/kubebench", "internal/testing/jobload",
 		"internal/testing/blackbox", "internal/testing/nocloud", "internal/testing/procs", "kv",
 	},
 	"scripts/image":  {},
@@ -463,7 +464,7 @@ var doors = map[string]map[string]reach{
 	"golang.org/x/sync/errgroup": {
 		"internal/cli/backups": oneFile, "internal/cli/bench": anywhere, "internal/testing/blackbox": oneFile,
 		"internal/testing/testcluster": inTests, "replica": oneFile, "scripts/bench": anywhere,
-		"internal/standin/takeover": oneFile,
+		"internal/standin/takeover": oneFile, "internal/testing/jobload": oneFile,
 	},
 	"golang.org/x/sync/semaphore": {"consensus": anywhere, "peer": oneFile, "replica": anywhere},
 	"golang.org/x/sys": {
@@ -519,7 +520,7 @@ var doors = map[string]map[string]reach{
 	},
 	"go.etcd.io/etcd/client/v3": {
 		"internal/cli/bench": oneFile, "internal/cli/kubebench": anywhere, "internal/front/etcdapi": inTests,
-		"internal/standin/takeover": inTests, "internal/testing/soak": anywhere,
+		"internal/standin/takeover": inTests, "internal/testing/soak": anywhere, "scripts/bench": oneFile,
 	},
 	"go.uber.org/zap": {
 		"internal/cli/bench": oneFile, "internal/front/etcdapi": inTests, "internal/standin/takeover": inTests,

@@ -32,7 +32,7 @@ type load struct {
 	watcher          watcher
 	increments       int
 	coordination     *coordination // nil with -keys-only
-	mirror           *mirror       // the same
+	mirror           *mirror       // the same, and below fullLevel
 	// verdict ends the traffic of the checker, and waits for its verdict. It is nil for the mixed load.
 	verdict func() (verdict, error)
 	// stop ends the load and waits for its requests. It may be called again.
@@ -64,8 +64,10 @@ func (r *run) startLoad(ctx context.Context, prefix string) *load {
 	if r.keysOnly {
 		return l
 	}
-	l.mirror = &mirror{prefixes: []string{l.prefix, "still/0"}}
-	wg.Go(func() { l.mirror.follow(ctx, r.nodes, rand.New(rand.NewPCG(r.seed, uint64(r.round)))) })
+	if r.level >= fullLevel {
+		l.mirror = &mirror{prefixes: []string{l.prefix, "still/0"}}
+		wg.Go(func() { l.mirror.follow(ctx, r.nodes, rand.New(rand.NewPCG(r.seed, uint64(r.round)))) })
+	}
 	l.coordination = &coordination{run: r, load: l, prefix: on.Prefix, counts: map[figure]int{}}
 	l.coordination.watcher.listing = listing{r.content.revision, map[string]blackbox.Seen{}}
 	if err := errors.Join(l.coordination.start(ctx, &wg), l.coordination.startCrowd(ctx, &wg, &clients)); err != nil {

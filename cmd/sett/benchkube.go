@@ -35,7 +35,8 @@ instead, through etcd's API. It checks the results, and stops at a wrong one.
   lock     turns at a mutex with 100 waiters
   hot      one key with 100 000 versions
   leases   20 000 leases are granted, renewed, and expire together
-  link     puts at the leader, which show the network between the nodes
+  lone     one client that puts, at the leader and at a follower
+  link     writes that show the network between the nodes
   big      only on request: --keys pods (150 000) of 10 to 20 KB get --rate
            updates a second (1 000) for --duration (30m), with three watchers
            and a compaction every 90 s; it reports each such period

@@ -538,7 +538,7 @@ var doors = map[string]map[string]reach{
 	"pgregory.net/rapid":                    {everywhere: inTests, "internal/testing/property": oneFile},
 	"github.com/anishathalye/porcupine": {
 		"internal/testing/faulttest": inTests, "internal/testing/histories": anywhere,
-		"internal/testing/soak": oneFile, "internal/testing/testcluster": inTests,
+		"internal/testing/soak": anywhere, "internal/testing/testcluster": inTests,
 	},
 }
 

@@ -52,7 +52,7 @@ func TestConsole(t *testing.T) {
 		{"file", x.savesTheChosenFile}, {"compaction", x.editsAfterCompaction}, {"double click", x.takesADoubleClickAsOne}, {"back", x.leavesDialogs},
 		{"odd values", x.keepsOddValues}, {"keyboard", x.worksByKeyboard}, {"big directory", x.pagesBigDirectories},
 		{"locks", x.managesLocks}, {"usage", x.setsQuotas}, {"top", x.showsTop}, {"kubernetes", x.showsObjectsOfKubernetes}, {"undo", x.undoesADeletedFolder},
-		{"access", x.managesAccess}, {"few permissions", x.servesFewPermissions},
+		{"queues", x.showsQueues}, {"access", x.managesAccess}, {"few permissions", x.servesFewPermissions},
 		{"proxy", x.worksBehindProxy}, {"cluster", x.showsCluster}, {"failures", x.survivesFailures},
 	} {
 		start := time.Now()

@@ -12,6 +12,7 @@ import {keysView} from "./keys.js";
 import {leasesView} from "./leases.js";
 import {setIdentity} from "./permissions.js";
 import {loaded, loading} from "./problem.js";
+import {queuesView} from "./queues.js";
 import {current, link} from "./route.js";
 import {signInPage} from "./signin.js";
 import {timelineView} from "./timeline.js";
@@ -28,6 +29,7 @@ const views = new Map([
   ["access", {title: "Access", symbol: "shield", open: accessView}],
   ["top", {title: "Top", symbol: "pulse", open: topView}],
   ["changes", {title: "Changes", symbol: "undo", open: timelineView}],
+  ["queues", {title: "Queues", symbol: "queue", open: queuesView}],
 ]);
 
 let session = null; // null while the user is signed out

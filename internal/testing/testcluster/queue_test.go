@@ -122,14 +122,14 @@ func TestEveryJobIsFinishedOnce(t *testing.T) {
 	}
 	kills := 1 + jobs/25_000
 	for i := range kills {
-		atLeast(c, 3*time.Minute, "finished jobs", (i+1)*jobs/(kills+1), r.done.Load)
+		c.until(3*time.Minute, "finished jobs", func() bool { return r.done.Load() >= (i+1)*jobs/(kills+1) || t.Failed() })
 		var leader *Node
 		c.until(time.Minute, "a leader", func() bool { leader = c.Leader(); return leader != nil })
 		must(t, leader.Kill())
 		must(t, leader.Start())
 	}
 	producers.Wait()
-	c.until(3*time.Minute, "an empty queue", func() bool { n, _ := r.count("q/"); return n == 0 })
+	c.until(3*time.Minute, "an empty queue", func() bool { n, _ := r.count("q/"); return n == 0 || t.Failed() })
 	each := float64(r.requests.Load()) / float64(jobs)
 	t.Logf("%d jobs, %.3f requests each; %d leaders killed, %d jobs returned", jobs, each, kills, r.returned.Load())
 	if n, once := r.count("done/"); n != jobs || !once || each > 3.1 || r.returned.Load() == 0 {

@@ -1,6 +1,7 @@
 //go:build linux && !race
 
-// Package examples tests what the READMEs of the examples promise. The examples run as processes, so the race detector would see nothing.
+// Package examples tests what the READMEs of the examples and the recipes of the manual promise. They run as processes,
+// so the race detector would see nothing.
 package examples
 
 import (
@@ -36,7 +37,7 @@ func TestExamples(t *testing.T) {
 	c := startCluster(t)
 	t.Run("lock", c.testLock)
 	t.Run("election", c.testElection)
-	t.Run("watcher", c.testWatcher) // last, because it kills the nodes
+	t.Run("recipes", c.testRecipes) // last, because it kills the nodes
 }
 
 func (c *cluster) testLock(t *testing.T) {
@@ -130,63 +131,6 @@ func (c *cluster) recordTxn(t *testing.T) (proxyURL string, repeat func()) {
 			return err
 		})
 	}
-}
-
-func (c *cluster) testWatcher(t *testing.T) {
-	python, err := exec.LookPath("python3")
-	long.Need(t, "python3", err, exec.ErrNotFound)
-	// A launcher such as pyenv's needs more of the environment than the example gets.
-	path, err := exec.Command(python, "-c", "import sys; print(sys.executable, end='')").Output()
-	must(t, err)
-	commit := func(ops ...kv.Op) kv.Revision {
-		t.Helper()
-		res, err := c.Txn(t.Context(), kv.Txn{Then: ops})
-		must(t, err)
-		return res.Revision
-	}
-	put := func(key, value string) kv.Op { return kv.Op{Kind: kv.OpPut, Key: key, Value: []byte(value)} }
-	remove := func(key string) kv.Op { return kv.Op{Kind: kv.OpDelete, Key: key} }
-
-	commit(put("c/a", "1"), put("other", "1"))
-	w := c.run(t, "/usr/bin/env", "PATH="+filepath.Dir(string(path)), "watcher/watcher.py", "c/")
-	var want string
-	expect := func(lines ...string) {
-		t.Helper()
-		want += strings.Join(lines, "\n") + "\n"
-		w.stdout.await(t, "\n", strings.Count(want, "\n"))
-		if got := w.stdout(); got != want {
-			t.Fatalf("the watcher has printed:\n%swant:\n%s", got, want)
-		}
-	}
-	expect(`{"c/a": "1"}`)
-	commit(put("c/a", ""), put("c/b", "é\xff"))
-	expect(`{"c/a": "", "c/b": "\u00e9\udcff"}`)
-
-	// The watcher uses the first node. It must get each change that it has missed from another.
-	w.pause(t)
-	c.nodes[0].Kill()
-	commit(remove("c/b"))
-	commit(put("c/a", "2"))
-	must(t, w.Signal(syscall.SIGCONT))
-	expect(`{"c/a": ""}`, `{"c/a": "2"}`)
-
-	// The cluster restarts, so the watcher must resume again. By then, the changes that it has missed are compacted.
-	w.pause(t)
-	c.nodes[1].Kill()
-	c.nodes[2].Kill()
-	for _, n := range c.nodes {
-		must(t, n.Start())
-	}
-	await(t, "the cluster", func(ctx context.Context) error { return blackbox.AwaitReady(ctx, c.urls...) })
-	commit(remove("c/a"))
-	commit(put("c/c", "3"))
-	_, err = c.Compact(t.Context(), commit(put("c/c", "4")))
-	must(t, err)
-	must(t, w.Signal(syscall.SIGCONT))
-	expect(`{"c/c": "4"}`)
-	w.stderr.await(t, "compacted; reading all keys again", 1)
-	commit(put("c/d", "5"))
-	expect(`{"c/c": "4", "c/d": "5"}`)
 }
 
 // patience bounds every wait. It only turns a hang into a failure.

@@ -112,9 +112,6 @@ func (s *Server) putBackup(_ context.Context, x *exchange) error {
 	if x.onceKey != "" {
 		return kv.Errorf(kv.CodeInvalidArgument, "a restore takes no Idempotency-Key: retry it if its response was lost; if nothing was written since, that changes nothing")
 	}
-	if err := x.rejectHeaders("If-Match", "If-None-Match", "Content-Range"); err != nil {
-		return err
-	}
 	// A deadline ends a Read that waits for the client. It does no harm to later requests, because the connection closes.
 	defer context.AfterFunc(s.gate.Draining, func() { _ = x.ctl.SetReadDeadline(time.Now()) })()
 	res, err := x.session.Restore(&x.body, x.params.flag("keep_revisions"))

@@ -41,7 +41,7 @@ func (s *Server) postBatch(byPath, byQuery route) handler {
 	byPath.listParams()
 	byQuery.listParams()
 	return func(_ context.Context, x *exchange) error {
-		if err := cmp.Or(x.rejectHeaders(headerIdempotencyKey, "If-Match", "If-None-Match"), x.rejectEncoding()); err != nil {
+		if err := cmp.Or(x.rejectHeaders(headerIdempotencyKey), x.rejectEncoding()); err != nil {
 			return err
 		}
 		b := &envelope{x: x}

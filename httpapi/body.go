@@ -5,6 +5,8 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"regexp"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -297,21 +299,46 @@ func errSlowBody(err error) error {
 	return e
 }
 
-// noBody rejects a request that has a body.
-func (x *exchange) noBody() error {
-	if !x.body.unread() {
+// emptyBody matches the bodies that HTTP libraries send for no data. noBody reads at most maxEmptyBytes of one.
+var emptyBody = regexp.MustCompile(`^\s*(\{\s*\}|null)?\s*$`)
+
+const maxEmptyBytes = 8
+
+// noBody rejects a request that has a body, unless that is an empty JSON object or null. A GET may have none at all,
+// because proxies disagree on where such a request ends.
+func (x *exchange) noBody() (err error) {
+	limit := int64(maxEmptyBytes)
+	if isRead(x.r) {
+		limit = 0
+	}
+	var body []byte
+	switch {
+	case !x.body.unread():
 		return nil
+	case x.r.ContentLength > limit:
+		return x.errUnusedBody()
+	case x.part != nil: // the batch has read it
+		body, err = x.readBody("body", maxEmptyBytes, 0)
+	default:
+		body, err = io.ReadAll(io.LimitReader(&x.body, limit+1))
 	}
-	if x.r.ContentLength < 0 {
-		// Without a Content-Length, only a read shows whether there is a body. An empty chunked body is allowed.
-		var b [1]byte
-		n, err := io.ReadFull(&x.body, b[:])
-		if n == 0 && errors.Is(err, io.EOF) {
-			return nil
-		}
-		if n == 0 {
-			return x.bodyError(err, "body", 0)
-		}
+	if err != nil {
+		return x.bodyError(err, "body", maxEmptyBytes)
 	}
-	return kv.Errorf(kv.CodeInvalidArgument, "this request takes no body")
+	if int64(len(body)) > limit || !emptyBody.Match(body) {
+		x.rejectBody()
+		return x.errUnusedBody()
+	}
+	return nil
+}
+
+// errUnusedBody rejects a body, and says where its content belongs.
+func (x *exchange) errUnusedBody() error {
+	e := kv.Errorf(kv.CodeInvalidArgument, "this request takes no body")
+	if x.call.Route == "snapshot" || x.call.Route == "backup" {
+		e.Msg += "; " + adviceRestore
+	} else if len(x.allowed) > 0 {
+		e.Msg += "; its parameters go in the query: " + strings.Join(x.allowed, ", ")
+	}
+	return e
 }

@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -30,12 +29,13 @@ const (
 func (s *Server) postBulk(_ context.Context, x *exchange) error {
 	kind, _, err := mime.ParseMediaType(x.r.Header.Get("Content-Type"))
 	if err != nil || kind != ndjson {
-		return kv.Errorf(kv.CodeInvalidArgument, "name a key (/v1/kv/{key}?op=… or /v1/kv?key=K&op=…), or load in bulk with Content-Type: %s", ndjson)
+		return kv.Errorf(kv.CodeInvalidArgument, "name a key (/v1/kv/{key}?op=… or /v1/kv?key=K&op=…), "+
+			"or load in bulk with Content-Type: %s; %s", ndjson, adviceStore)
 	}
 	if x.onceKey != "" {
 		return kv.Errorf(kv.CodeInvalidArgument, "a bulk load takes no Idempotency-Key: it retries its batches itself, and its error says how many lines were applied")
 	}
-	if err := cmp.Or(x.rejectHeaders("If-Match", "If-None-Match", "Content-Range"), x.rejectEncoding()); err != nil {
+	if err := x.rejectEncoding(); err != nil {
 		return err
 	}
 	// Two batches are in memory at once: one is read while the other is applied. Each counts twice, because parsing

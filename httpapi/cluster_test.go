@@ -79,7 +79,9 @@ func TestMembers(t *testing.T) {
 	} {
 		runSteps(t, f, []step{{req: req, status: 400, code: kv.CodeInvalidArgument}})
 	}
-	runSteps(t, f, []step{{req: "DELETE /v1/cluster/members/n4", body: "{}", status: 400, code: kv.CodeInvalidArgument}})
+	runSteps(t, f, []step{
+		{req: "DELETE /v1/cluster/members/n4", body: `{"force":true}`, status: 400, code: kv.CodeInvalidArgument},
+	})
 	if len(f.store.calls) != 0 {
 		t.Errorf("bad requests did %v", f.store.calls)
 	}

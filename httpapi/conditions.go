@@ -13,6 +13,30 @@ import (
 
 func etag(r kv.Revision) string { return `"` + strconv.FormatUint(uint64(r), 10) + `"` }
 
+// rejectUnusedConditions rejects the conditions that the request's handler does not evaluate, so that no route ignores
+// one. A read may have If-None-Match, because the full response is correct too.
+func (x *exchange) rejectUnusedConditions() error {
+	route, write := x.call.Route, x.call.Write
+	if write { // Sett stores no modification times, and replaces whole values
+		if err := x.rejectHeaders("If-Unmodified-Since", "Content-Range"); err != nil {
+			return err
+		}
+	}
+	ofKey := route == routeKey || route == routeKeyQuery && x.params.has("key")
+	if ofKey || write && (route == "policy" || route == "quotas") || !strings.HasPrefix(x.call.Path, "/v1/") {
+		return nil
+	}
+	err := x.rejectHeaders("If-Match")
+	if err == nil && write {
+		err = x.rejectHeaders("If-None-Match")
+	}
+	if err != nil {
+		return kv.Errorf(kv.CodeInvalidArgument, "%s; only a single key and a change of a policy or a quota take it, "+
+			`and a transaction has its conditions in "if"`, kv.AsError(err).Msg)
+	}
+	return nil
+}
+
 // parseIfMatch returns the If-Match header as conditions on key. It rejects a list, because a conditional write must
 // name the one revision that it replaces. Against RFC 9110, a weak tag matches: it names the same revision, and a
 // client behind nginx's gzip has no other.

@@ -38,7 +38,7 @@ func TestHistoryCursorContinuesOnlyItsOwnCluster(t *testing.T) {
 	if w := f.do(t, "GET", route+"&after="+next, ""); !strings.Contains(w.Body.String(), `"value":"old"`) {
 		t.Errorf("the second page: %s", w.Body)
 	}
-	for _, target := range []string{route + "&after=" + next + "x", route + "&after=", "/v1/history", "/v1/history?key="} {
+	for _, target := range []string{route + "&after=" + next + "x", "/v1/history", "/v1/history?key="} {
 		if w := f.do(t, "GET", target, ""); w.Code != http.StatusBadRequest {
 			t.Errorf("%s: %d %s", target, w.Code, w.Body)
 		}

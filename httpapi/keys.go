@@ -123,8 +123,10 @@ func (s *Server) postKey(ctx context.Context, x *exchange) (err error) {
 			return badParam("ttl", "op=touch needs it, for example ttl=30s")
 		}
 		err = cmp.Or(err, x.params.reject("op=touch does not take it", "by", "min", "max"))
+	case "":
+		err = badParam("op", "a POST needs op=incr, append or touch; %s", adviceStore)
 	default:
-		err = badParam("op", "%s is unknown; use incr, append or touch", quote(v))
+		err = badParam("op", "%s is unknown; use incr (by=-1 subtracts), append or touch", quote(v))
 	}
 	if err != nil {
 		return err
@@ -171,7 +173,7 @@ func (p params) integer(name string) (*int64, error) {
 func (x *exchange) writeKey(ctx context.Context, op kv.Op, respond func(kv.OpResult) error) error {
 	key, err := x.key()
 	conds, badCond := x.preconditions(key)
-	if err := cmp.Or(err, badCond, x.rejectHeaders("Content-Range"), x.rejectEncoding()); err != nil {
+	if err := cmp.Or(err, badCond, x.rejectEncoding()); err != nil {
 		return err
 	}
 	op.Key, op.Previous = key, x.params.flag("previous")

@@ -31,7 +31,7 @@ func (x *exchange) claim() (name string, c kv.Claim, err error) {
 		err = badParam("lease", `it is missing; POST {"ttl":"10s"} to /v1/leases, and give the id from its response`)
 	}
 	fence, badFence := x.params.revision("fence", "a fence is not 0")
-	err = cmp.Or(err, badFence, x.rejectHeaders("If-Match", "If-None-Match", "Content-Range"), x.rejectEncoding())
+	err = cmp.Or(err, badFence, x.rejectEncoding())
 	return name, kv.Claim{Key: locks.Key(name, lease), Lease: lease, Fence: fence}, err
 }
 

@@ -42,6 +42,9 @@ func parseParams(p params, raw string, allowed []string) (params, error) {
 		if repeats := name == "match" || name == "prefix" && slices.Contains(allowed, "match"); !repeats && p.has(name) {
 			return nil, kv.Errorf(kv.CodeInvalidArgument, "query parameter %s is given twice", quote(name))
 		}
+		if name == "after" && value == "" { // a loop has no cursor for its first page
+			continue
+		}
 		if name == "op" || name == "consistency" { // their values are words
 			value = input.Word(value)
 		}

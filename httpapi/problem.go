@@ -57,6 +57,7 @@ func (x *exchange) problemOf(err error) (*wire.Problem, *kv.Error) {
 	if hint, text, name := x.advice(e); hint != "" && x.status == 0 && !strings.Contains(e.Msg, name) {
 		e = e.Advise(hint, text)
 	}
+	x.nameRightRequest(e)
 	if x.loaded != nil && e.Outcome != kv.OutcomeUnknown {
 		e.Outcome = kv.OutcomeNone // some lines may have been applied
 	}

@@ -25,8 +25,7 @@ const (
 // queueRoute returns the route POST /v1/queues/{name}/ACTION. h gets a valid name.
 func queueRoute(action string, h handler, params ...string) route {
 	checked := func(ctx context.Context, x *exchange) error {
-		err := cmp.Or(kv.CheckQueue(x.pathName()), x.rejectHeaders("If-Match", "If-None-Match", "Content-Range"))
-		if err := cmp.Or(err, x.rejectEncoding()); err != nil {
+		if err := cmp.Or(kv.CheckQueue(x.pathName()), x.rejectEncoding()); err != nil {
 			return err
 		}
 		defer func() { x.call.Write = true }() // an error needs an outcome, also if a read has failed

@@ -156,9 +156,6 @@ func (s *Server) deleteRange(ctx context.Context, x *exchange) error {
 		// An empty prefix is more likely an unset variable than the wish to delete every key.
 		return kv.Errorf(kv.CodeInvalidArgument, "name what to delete: key=K, prefix=P, start=A and end=B, or all=true for every key there is")
 	}
-	if err := x.rejectHeaders("If-Match", "If-None-Match", "Content-Range"); err != nil {
-		return err
-	}
 	if err := x.call.Grow(gate.RequestBytes + int64(len(r.Start)+len(r.End))); err != nil {
 		return err
 	}

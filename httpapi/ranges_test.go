@@ -150,7 +150,8 @@ func TestBadListings(t *testing.T) {
 	next := f.list(t, "limit=1").Next
 	for _, query := range []string{
 		"prefix=a&start=a", "prefix=a&end=b", "start=b&end=a", "start=b&end=b", "limit=0", "limit=10001", "limit=-1", "limit=x", "limit=", "limit=0x10", "limit=1.0", "limit=99999999999999999999",
-		"delimiter=", "reverse=2", "keys_only=maybe", "count_only=x", "after=", "after=x", "after=" + next + "A", "after=" + next[:len(next)-1], "after=" + next + "&prefix=a", "after=" + next + "&reverse=1",
+		"delimiter=", "reverse=2", "keys_only=maybe", "count_only=x", "after=x", "after=" + next + "A",
+		"after=" + next[:len(next)-1], "after=" + next + "&prefix=a", "after=" + next + "&reverse=1",
 		"after=" + next + "&keys_only=1", "after=" + next + "&count_only=1", "after=" + next + "&delimiter=/", "after=" + next + "&start=a", "after=" + next + "&revision=2", "after=" + next + "%0A",
 		"revision=5", "revision=0", "key=a&prefix=a", "key=a&limit=1", "key=a&reverse=1", "ttl=1s", "all=true", "from=2", "previous=1", "max_staleness=1s", "prefix=a&prefix=b", "Prefix=a",
 	} {

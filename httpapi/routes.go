@@ -255,14 +255,13 @@ func (x *exchange) run(rt *route) (err error) {
 		if err := x.s.site.CheckOrigin(x.r); err != nil {
 			return err
 		}
-		// Sett stores no modification times and can't check If-Unmodified-Since. Ignoring it could overwrite a newer value.
-		if err := cmp.Or(x.parseOnce(), x.rejectHeaders("If-Unmodified-Since")); err != nil {
+		if err := x.parseOnce(); err != nil {
 			return err
 		}
 	}
 	x.params = p
-	if badParams != nil {
-		return badParams
+	if err := cmp.Or(badParams, x.rejectUnusedConditions()); err != nil {
+		return err
 	}
 	ctx := deadline.New(x.r.Context(), x.call.Start.Add(x.call.Timeout))
 	x.ctx = ctx

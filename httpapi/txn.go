@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"cmp"
 	"context"
 
 	"github.com/settkv/sett/internal/front/gate"
@@ -10,7 +9,7 @@ import (
 )
 
 func (s *Server) postTxn(ctx context.Context, x *exchange) error {
-	if err := cmp.Or(x.rejectHeaders("If-Match", "If-None-Match", "Content-Range"), x.rejectEncoding()); err != nil {
+	if err := x.rejectEncoding(); err != nil {
 		return err
 	}
 	limits := s.cfg.Store.Settings()

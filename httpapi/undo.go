@@ -60,7 +60,7 @@ func (s *Server) getChanges(ctx context.Context, x *exchange) error {
 // bounds the start, and each transaction.
 func (s *Server) serveUndo(ctx context.Context, x *exchange) error {
 	selection, err := x.selection(ctx)
-	if err := cmp.Or(err, x.noBody(), x.rejectHeaders("If-Match", "If-None-Match")); err != nil {
+	if err := cmp.Or(err, x.noBody()); err != nil {
 		return err
 	}
 	out := pieces{x: x, size: pieceBytes}

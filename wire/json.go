@@ -213,9 +213,14 @@ func (t text) MarshalJSONTo(enc *jsontext.Encoder) error {
 // blob holds bytes that are a base64 string in JSON. It is nil if the field is absent.
 type blob []byte
 
+var errBase64 = errors.New("it takes base64 of the standard alphabet, padded")
+
 // UnmarshalJSONFrom implements json.UnmarshalerFrom. The library's own decoder is less strict: it accepts
 // several encodings of the same bytes.
 func (b *blob) UnmarshalJSONFrom(dec *jsontext.Decoder) error {
+	if dec.PeekKind() == jsontext.KindNumber { // in quotes, its digits could pass for base64
+		return errBase64
+	}
 	var t text
 	if err := t.UnmarshalJSONFrom(dec); err != nil {
 		return err
@@ -223,7 +228,7 @@ func (b *blob) UnmarshalJSONFrom(dec *jsontext.Decoder) error {
 	*b = make(blob, base64.StdEncoding.DecodedLen(len(t)))
 	n, err := base64.StdEncoding.Strict().Decode(*b, t)
 	if err != nil || base64.StdEncoding.EncodedLen(n) != len(t) { // the decoder ignores line breaks
-		return errors.New("it takes base64 of the standard alphabet, padded")
+		return errBase64
 	}
 	*b = (*b)[:n]
 	return nil

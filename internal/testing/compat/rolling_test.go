@@ -180,6 +180,7 @@ func upgradeFrom(t *testing.T, from release) {
 		}
 		c.sharesLeases(upgraded, n3)
 		c.sharesLeases(n3, upgraded)
+		c.deletesByPattern(upgraded, n3)
 		must(t, blackbox.AwaitAcked(c.ctx, ledger, ledger.Counts().Acked+20))
 	}
 	c.sett("put", "brief", "v", "--ttl", "5s")

@@ -1,0 +1,21 @@
+package compat
+
+import "net/http"
+
+// deletesByPattern checks that an old node rejects a delete with a pattern, and that it applies that of an upgraded
+// node to the matching key only.
+func (c *cluster) deletesByPattern(upgraded, old *member) {
+	c.t.Helper()
+	const query = "/v1/kv?timeout=60s&prefix=pattern/"
+	c.sett("put", "pattern/kept", "v")
+	c.sett("put", "pattern/gone", "v")
+	if r := c.request(http.MethodDelete, old.URL+query+"&match=*gone", ""); r.Status != http.StatusBadRequest {
+		c.t.Errorf("a delete with a pattern at the old node %s: %+v", old.ID, r)
+	}
+	if r := c.request(http.MethodDelete, upgraded.URL+query+"&match=*gone", ""); !r.OK() {
+		c.t.Errorf("a delete with a pattern at %s: %+v", upgraded.ID, r)
+	}
+	if r := c.request(http.MethodGet, old.URL+query, ""); !r.Has("pattern/kept") || r.Has("pattern/gone") {
+		c.t.Errorf("the keys at %s after a delete with a pattern: %+v", old.ID, r)
+	}
+}

@@ -2,10 +2,11 @@ package faulttest
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"log"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -18,7 +19,6 @@ import (
 
 	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/long"
-	"github.com/settkv/sett/wire"
 )
 
 // copyPage keeps a copy with one EventSource, and reports each complete state with the number of resets so far.
@@ -60,7 +60,7 @@ func (c cutter) Write(p []byte) (int, error) {
 // cuttingProxy returns the URL of a cutter before n. While n is down, it closes connections without a response.
 func cuttingProxy(t *testing.T, n *node, before *atomic.Pointer[string]) string {
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: n.HTTPAddr})
-	proxy.ErrorLog = log.New(io.Discard, "", 0)
+	proxy.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
 	proxy.ErrorHandler = func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) }
 	proxy.ModifyResponse = func(r *http.Response) error { // Chromium's own delay is 3 s
 		r.Header.Del("Content-Length")
@@ -92,13 +92,18 @@ func TestBrowserKeepsATrueCopy(t *testing.T) {
 	// The next report must be the content of the store, so the page never shows a state that did not exist.
 	equal := func(resets int) {
 		t.Helper()
-		var page wire.Page
+		var page struct {
+			Items []struct {
+				Key, Value  string
+				ModRevision uint64 `json:"mod_revision"`
+			}
+		}
 		c.await(time.Minute, "a listing", func(ctx context.Context) error {
 			a, err := blackbox.Send(ctx, http.MethodGet, other.URL+"/v1/kv?prefix=a/", "")
 			if err != nil || !a.OK() {
 				return errors.Join(err, errors.New(a.String()))
 			}
-			return wire.Unmarshal(a.Body, &page)
+			return json.Unmarshal(a.Body, &page)
 		})
 		want := fmt.Sprint(resets)
 		for _, it := range page.Items {

@@ -37,6 +37,10 @@ func Inspect(out io.Writer, dir string, what Inspection) error {
 	if err != nil {
 		return err
 	}
+	_, overwritten := f.checkStamps()
+	if overwritten != nil && what.Recover { // a recovery would delete the newer tables
+		return overwritten
+	}
 	w := bufio.NewWriter(out)
 	if what.Recover {
 		if err := f.recover(what.EncryptionKeys); err != nil {
@@ -49,7 +53,7 @@ func Inspect(out io.Writer, dir string, what Inspection) error {
 	if target, linkErr := os.Readlink(f.path(stateName)); err != nil && linkErr == nil && !isLinkedDir(f.path(stateName)) {
 		err = fmt.Errorf("%w; %s is a link to %s (badger.path), which is missing: mount the data store there", err, f.path(stateName), target)
 	}
-	return errors.Join(err, w.Flush())
+	return errors.Join(overwritten, err, w.Flush())
 }
 
 // lockStopped checks the format of the data directory of a stopped node, and locks the directory.

@@ -133,7 +133,8 @@ func (n *Node) recoverySteps() ([]func() error, error) {
 	}, nil
 }
 
-// lockSurvivor locks the data directory of a stopped node. It rejects a node without Raft state, and a removed one.
+// lockSurvivor locks the data directory of a stopped node. It rejects a node without Raft state, a removed one, and a
+// directory that an older copy has overwritten.
 func lockSurvivor(dir string) (*dataDir, error) {
 	f, err := lockStopped(dir)
 	if err != nil {
@@ -146,6 +147,8 @@ func lockSurvivor(dir string) (*dataDir, error) {
 		err = fmt.Errorf("data directory %s holds no data of a cluster: use the directory of another node", dir)
 	case st.Removed(): // the log of a node that was down at its removal doesn't show it
 		err = consensus.ErrRemoved
+	default:
+		_, err = f.checkStamps()
 	}
 	if err != nil {
 		return nil, errors.Join(unusable(err), f.close())

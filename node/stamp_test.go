@@ -1,6 +1,9 @@
 package node
 
 import (
+	"errors"
+	"io"
+	"math"
 	"os"
 	"testing"
 
@@ -33,5 +36,25 @@ func TestOnlyAnOlderCopyFailsTheStamps(t *testing.T) {
 		if isCorruption(err) != tt.refused || !tt.refused && (len(named) != 1 || named[0] <= last) {
 			t.Errorf("%s: afterwards the stamps are %v: %v", tt.name, named, err)
 		}
+	}
+}
+
+// A recovery would delete the newer tables.
+func TestOfflineCommandsRefuseAnOverwrittenDirectory(t *testing.T) {
+	t.Parallel()
+	cfg := aloneConfig(t)
+	freeAddrs(&cfg)
+	n := openAlone(t, cfg)
+	check.Must(t, n.WaitReady(t.Context()))
+	stopNode(t, n)
+	f := &dataDir{root: cfg.DataDir}
+	check.Must(t, os.WriteFile(f.stampPath(math.MaxInt64), nil, 0o600), f.markRunning())
+	for _, what := range []Inspection{{}, {Recover: true}} {
+		if err := Inspect(io.Discard, f.root, what); !errors.Is(err, errLost) || !f.has(runningName) {
+			t.Errorf("%+v: recovered: %v, error: %v", what, !f.has(runningName), err)
+		}
+	}
+	if _, _, err := LastEntry(f.root, nil); !errors.Is(err, errLost) {
+		t.Errorf("the last entry: %v", err)
 	}
 }

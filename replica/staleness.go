@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/kv"
 )
 
 // noteCaughtUp records that this node has applied everything that was committed at the time asked.
@@ -36,6 +37,18 @@ func (r *Replica) checkAge(ctx context.Context, most time.Duration) error {
 		return e
 	}
 	return nil
+}
+
+// catchUpToTake waits if t takes a job and this node lags. The node reads the job from its own data afterwards. If that
+// fails, other workers have waited for the job in vain, and it has lost an attempt.
+func (r *Replica) catchUpToTake(ctx context.Context, t *kv.Txn) error {
+	if len(t.Then) == 0 || t.Then[0].Kind != kv.OpTake {
+		return nil
+	}
+	if at := r.caughtUp.Load(); at != nil && time.Since(*at) <= 2*freshPeriod {
+		return notApplied(r.serving())
+	}
+	return r.catchUpToWrite(ctx)
 }
 
 // freshPeriod is how often a node without linearizable reads checks how far it is behind the cluster.

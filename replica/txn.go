@@ -148,6 +148,11 @@ func (w *write) Result(ctx context.Context) (kv.TxnResult, error) {
 		return kv.TxnResult{}, err
 	}
 	r, t := w.s.r, &w.c.txn
+	if w.staged == nil {
+		if err := r.catchUpToTake(ctx, t); err != nil {
+			return kv.TxnResult{}, err
+		}
+	}
 	hold, returnsItems := w.call.Hold, readsValues(t)
 	if returnsItems {
 		expected, err := r.reserveResult(hold, t)

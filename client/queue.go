@@ -118,7 +118,7 @@ func (q Queue) takeWithin(caller context.Context, o TakeOptions, wait time.Durat
 		return job, nil
 	}
 	q.c.counter.Abandon(key)
-	if o.Lease != 0 && kv.AsError(err).Outcome == kv.OutcomeUnknown && q.withdraw(caller, r) {
+	if o.Lease != 0 && kv.AsError(err).Outcome == kv.OutcomeUnknown && q.withdraw(caller, r, key.String()) {
 		err = kv.NotApplied(kv.CodeTimeout, "the cluster did not respond in time, and no job is claimed: retry")
 	}
 	if caller.Err() != nil {
@@ -129,10 +129,17 @@ func (q Queue) takeWithin(caller context.Context, o TakeOptions, wait time.Durat
 	return job, err
 }
 
-// withdraw repeats a take whose response was lost, and releases its job. It reports whether no job is left claimed.
-func (q Queue) withdraw(caller context.Context, take request) bool {
+// withdraw ends a take whose response was lost, and reports whether no job is left claimed.
+//
+// The take may still wait or be on its way, so withdraw uses up its key with a write that changes nothing.
+// If the take has used the key first, withdraw repeats it and releases its job.
+func (q Queue) withdraw(caller context.Context, take request, key string) bool {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(caller), leaveWait)
 	defer cancel()
+	err := q.onJob(ctx, q.post("/release", key), kv.Job{ID: "none", Fence: 1}) // no key has revision 1
+	if unused := errors.Is(err, ErrNotHeld); unused || !errors.Is(err, kv.ErrConflict) {
+		return unused
+	}
 	take.query.Set("timeout", "0")
 	job, err := q.do(ctx, take)
 	if job.Fence != 0 {

@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"os"
+	"path"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -178,5 +180,78 @@ func TestCanceledTakeLeavesNoJobWithItsLease(t *testing.T) {
 		if job, err := cl.Queue("q").Take(t.Context(), client.TakeOptions{}); err != nil || job.ID != want.JobID() {
 			t.Errorf("took %+v, want %s: %v", job, want.JobID(), err)
 		}
+	}
+}
+
+// lateTake is a transport that keeps a copy of the first take, whose caller then gives up.
+type lateTake struct {
+	http.RoundTripper
+	cancel func()
+	held   *http.Request
+}
+
+func (l *lateTake) RoundTrip(req *http.Request) (*http.Response, error) {
+	if l.held != nil || path.Base(req.URL.Path) != "take" {
+		return l.RoundTripper.RoundTrip(req)
+	}
+	l.held = req.Clone(context.Background())
+	return (&lateCancel{l.RoundTripper, l.cancel}).RoundTrip(req)
+}
+
+func TestCanceledTakeThatArrivesLateGetsNoJob(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	c := startSteady(t, 1, seedOf(t))
+	ctx, cancel := context.WithCancel(t.Context())
+	transport := &lateTake{RoundTripper: c.http.Transport, cancel: cancel}
+	cl, err := client.New(client.Config{
+		Endpoints: []string{c.Nodes[0].url()}, HTTPClient: &http.Client{Transport: transport},
+	})
+	must(t, err)
+	defer cl.Close()
+	lease, err := cl.Grant(t.Context(), time.Hour, client.OnceOptions{})
+	must(t, err)
+	_, err = cl.Queue("q").Take(ctx, client.TakeOptions{Lease: lease.ID})
+	if !errors.Is(err, context.Canceled) || kv.AsError(err).Outcome != kv.OutcomeNotApplied {
+		t.Fatalf("the canceled take: %v", err)
+	}
+	_, err = c.Nodes[0].execute(t.Context(), kv.Op{Kind: kv.OpEnqueue, Key: "q"})
+	must(t, err)
+	resp, err := c.http.Do(transport.held)
+	must(t, err)
+	must(t, resp.Body.Close())
+	if job, err := cl.Queue("q").Take(t.Context(), client.TakeOptions{}); err != nil || job.Attempt != 1 {
+		t.Errorf("the late take got %s, and the next one %+v: %v", resp.Status, job, err)
+	}
+}
+
+func (n *Node) execute(ctx context.Context, op kv.Op) (kv.TxnResult, error) {
+	return n.Running().Replica().Own().Txn(ctx, kv.Txn{Then: []kv.Op{op}}, &kv.Trace{})
+}
+
+func TestLaggingNodeTakesNoJob(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	c := startSteady(t, 3, seedOf(t))
+	leader := c.Leader()
+	lagging := c.Nodes[(slices.Index(c.Nodes, leader)+1)%len(c.Nodes)]
+	stalled, resume := context.WithCancel(t.Context())
+	defer resume()
+	lagging.beforeAppend.Store(new(func() { <-stalled.Done() }))
+	_, err := leader.execute(t.Context(), kv.Op{Kind: kv.OpEnqueue, Key: "q"})
+	must(t, err)
+	c.until(time.Minute, "the node to lag", func() bool {
+		recent := kv.ReadOptions{Consistency: kv.Stale, MaxStaleness: 2 * time.Second}
+		_, _, err := lagging.Running().Replica().Own().Get(t.Context(), "k", recent, nil, &kv.Trace{})
+		return errors.Is(err, kv.ErrNotReady)
+	})
+	take := kv.Op{Kind: kv.OpTake, Key: "q", TTL: time.Hour}
+	_, err = lagging.execute(within(t, time.Second/2), take)
+	if err == nil || kv.AsError(err).Outcome != kv.OutcomeNotApplied {
+		t.Fatalf("a node that can't deliver the job has tried to take it: %v", err)
+	}
+	resume()
+	if res, err := lagging.execute(within(t, time.Minute), take); err != nil || res.Ops[0].Count != 1 {
+		t.Errorf("after it has caught up: %+v: %v", res, err)
 	}
 }

@@ -26,11 +26,14 @@ func (j Job) Key() string { return j.Queue + jobkey.Jobs + j.ID }
 // Claim returns the key and the fence by which the worker holds the job.
 func (j Job) Claim() Claim { return Claim{Key: j.Queue + jobkey.Held + j.ID, Fence: j.Fence} }
 
-// Finish returns the transaction that deletes the job and then executes results.
+// Finish returns the transaction that deletes the job and then executes results. If the job's key was written
+// after the take, the job stays for the next worker, because this one has not seen its value.
 //
 // Invariant (one holder): it succeeds only while the worker's claim exists, and it deletes that claim.
 func (j Job) Finish(results ...Op) Txn {
-	ops := []Op{{Kind: OpDelete, Key: j.Key()}, {Kind: OpDelete, Key: j.Claim().Key}}
+	asTaken := Cond{Key: j.Key(), Target: CondModRevision, Op: CmpEqual, Number: uint64(j.Fence)}
+	remove := &Txn{If: []Cond{asTaken}, Then: []Op{{Kind: OpDelete, Key: j.Key()}}}
+	ops := []Op{{Kind: OpTxn, Txn: remove}, {Kind: OpDelete, Key: j.Claim().Key}}
 	j.Fence = max(j.Fence, 1) // with 0, the condition would hold for a free job
 	return Txn{If: []Cond{j.Claim().Held()}, Then: append(ops, results...)}
 }

@@ -93,10 +93,18 @@ func (t *taker) claim(ctx context.Context) error {
 // takeOver writes the claim of an earlier copy again, with its full time.
 func (t *taker) takeOver(ctx context.Context) error {
 	res, err := t.write(ctx, onClaim(t.job, kv.Op{Kind: kv.OpPut, KeepValue: true, TTL: t.TTL, Lease: t.Lease}))
-	if err == nil && !res.Succeeded {
+	switch {
+	case err != nil: // the client may not know of the earlier copy, because the node retries too
+		return errUndelivered(err)
+	case !res.Succeeded:
 		return t.errLost()
 	}
-	return err
+	return nil
+}
+
+func errUndelivered(cause error) error {
+	return kv.Unknown(cause, "a job was taken but not delivered (%s); retry with the same idempotency key, "+
+		"or the job returns when its time or its lease ends", kv.AsError(cause).Code)
 }
 
 func (t *taker) errLost() error {
@@ -121,15 +129,13 @@ func (t *taker) deliver(ctx context.Context) (kv.Job, error) {
 // fail ends a request that has a claim. If the client can retry with its key, the claim stays for that copy.
 // Otherwise fail frees the job, unless a later copy has taken it over.
 func (t *taker) fail(ctx context.Context, cause error) error {
-	unknown := kv.Unknown(cause, "a job was taken but not delivered (%s); retry with the same idempotency key, "+
-		"or the job returns when its time or its lease ends", kv.AsError(cause).Code)
 	if t.Once.Key != "" && ctx.Err() == nil && isTransient(cause) {
-		return unknown
+		return errUndelivered(cause)
 	}
 	release := Release(t.job)
 	release.If = append(release.If, writtenAt(t.job.Claim().Key, t.rev))
 	if _, err := t.write(ctx, release); err != nil && isTransient(err) {
-		return unknown
+		return errUndelivered(cause)
 	}
 	return cause
 }

@@ -26,8 +26,8 @@ type rig struct {
 	takes   atomic.Int64
 	// afterClaim runs once, after the next take that finds a job.
 	afterClaim atomic.Pointer[func()]
-	// failedGets and compactedWatches are the numbers of the next such operations that fail.
-	failedGets, compactedWatches atomic.Int64
+	// These are the numbers of the next such operations that fail.
+	failedGets, failedWrites, compactedWatches atomic.Int64
 }
 
 func newRig(t *testing.T) *rig {
@@ -41,6 +41,9 @@ func newRig(t *testing.T) *rig {
 
 func (r *rig) Begin(_ *backend.Call, t kv.Txn, w *kv.Trace) backend.Write {
 	return backend.WriteFunc(func(ctx context.Context) (kv.TxnResult, error) {
+		if r.failedWrites.Add(-1) >= 0 {
+			return kv.TxnResult{}, kv.NotApplied(kv.CodeNoLeader, "no leader")
+		}
 		res, err := r.Txn(ctx, t, w)
 		if t.Then[0].Kind != kv.OpTake {
 			return res, err
@@ -249,4 +252,29 @@ func TestUndeliveredJobIsNotLost(t *testing.T) {
 		}
 		r.want(r.take(t.Context(), q), "a", attempt)
 	}
+}
+
+func TestFailedRetryDoesNotDenyItsClaim(t *testing.T) {
+	r := newRig(t)
+	keyed := queues.Request{Once: kv.Idempotency{Key: "k"}}
+	r.add("a")
+	r.want(r.take(t.Context(), keyed), "a", 1) // the node itself retries like this if it loses the leader's response
+	r.afterClaim.Store(new(func() { r.failedWrites.Store(1) }))
+	if got := r.take(t.Context(), keyed); !errors.Is(got.err, kv.ErrOutcomeUnknown) {
+		t.Errorf("the job is claimed, and the take has ended with %+v", got)
+	}
+	r.want(r.take(t.Context(), keyed), "a", 1)
+}
+
+func TestFinishKeepsAJobThatWasPutAgain(t *testing.T) {
+	r := newRig(t)
+	r.add("old")
+	job := r.want(r.take(t.Context(), queues.Request{}), "old", 1)
+	done := make(chan outcome, 1)
+	r.wait(t.Context(), queues.Request{}, done)
+	r.succeeds(kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: job.Key(), Value: []byte("new")}}})
+	if !r.succeeds(job.Finish()) {
+		t.Error("the worker has lost its claim")
+	}
+	r.want(<-done, "new", 3)
 }

@@ -14,12 +14,12 @@ import (
 	"github.com/settkv/sett/internal/testing/procs"
 )
 
-// recipeBlock matches a program of the page. Its first line is a comment with the name of its file.
-var recipeBlock = regexp.MustCompile("(?s)```(?:bash|python|js)\n(\\S+ (\\S+)\n.*?)```")
+// recipeBlock matches a program of the page, after the name of its file.
+var recipeBlock = regexp.MustCompile("(?s)`(\\S+)`:\n\n```(?:bash|python|js)\n(.*?)```")
 
 // saveRecipes writes the programs of the page to a new directory.
 func saveRecipes(t *testing.T) (dir string) {
-	const programs, maxLines = 18, 30
+	const programs, maxLines = 15, 30
 	page, err := os.ReadFile("../docs/use/recipes.md")
 	must(t, err)
 	blocks := recipeBlock.FindAllStringSubmatch(string(page), -1)
@@ -28,7 +28,7 @@ func saveRecipes(t *testing.T) (dir string) {
 	}
 	dir = t.TempDir()
 	for _, block := range blocks {
-		code, name := block[1], block[2]
+		name, code := block[1], block[2]
 		if n := strings.Count(code, "\n"); n > maxLines {
 			t.Errorf("%s has %d lines, want at most %d", name, n, maxLines)
 		}
@@ -50,7 +50,7 @@ const eslintConfig = `{
 	"extends": "eslint:recommended",
 	"env": {"node": true, "es2020": true},
 	"parserOptions": {"sourceType": "module"},
-	"globals": {"fetch": "readonly", "AbortController": "readonly", "AbortSignal": "readonly"}
+	"globals": {"crypto": "readonly", "fetch": "readonly", "AbortController": "readonly", "AbortSignal": "readonly"}
 }`
 
 func TestRecipesPassTheLinters(t *testing.T) {
@@ -58,7 +58,7 @@ func TestRecipesPassTheLinters(t *testing.T) {
 	dir := saveRecipes(t)
 	must(t, os.WriteFile(filepath.Join(dir, ".eslintrc.json"), []byte(eslintConfig), 0o600))
 	for linter, args := range map[string]string{
-		"shellcheck": "--shell bash --external-sources *.sh",
+		"shellcheck": "--shell bash *.sh",
 		"flake8":     "--max-line-length 120 *.py",
 		"mypy":       "--strict --python-version 3.9 --cache-dir /dev/null *.py",
 		"eslint":     "--format unix *.mjs",

@@ -50,7 +50,7 @@ func (c *cluster) testRecipes(t *testing.T) {
 // start runs a recipe until the test ends, at the latest.
 func (r *recipes) start(t *testing.T, endpoints, name string, args ...string) *process {
 	_, language, _ := strings.Cut(name, ".")
-	line := []string{"-C", r.dir, "SETT_ENDPOINTS=" + endpoints, r.interpreters[language], name}
+	line := []string{"-C", r.dir, "SETT_ENDPOINTS=" + endpoints, "NAME=" + language, r.interpreters[language], name}
 	return r.run(t, "/usr/bin/env", append(line, args...)...)
 }
 
@@ -95,6 +95,14 @@ func (r *recipes) commit(t *testing.T, ops ...kv.Op) kv.Revision {
 		t.Error(err)
 	}
 	return res.Revision
+}
+
+// post may be called by any goroutine.
+func (r *recipes) post(t *testing.T, path, body string) {
+	t.Helper()
+	if a, err := blackbox.Send(t.Context(), http.MethodPost, r.urls[0]+path, body); err != nil || !a.OK() {
+		t.Error(a, err)
+	}
 }
 
 func (r *recipes) items(t *testing.T, prefix string) []kv.Item {
@@ -165,12 +173,13 @@ func (r *recipes) works(t *testing.T, language string) {
 	r.commit(t, remove("results/"))
 	rival := r.lossyProxy(t, func(path, body string) {
 		if path == "/v1/txn" && strings.Contains(body, "SLOW") { // another worker finishes this job first
-			if a, err := blackbox.Send(t.Context(), http.MethodPost, r.urls[0]+path, body); err != nil || !a.OK() {
-				t.Error(a, err)
-			}
+			r.post(t, path, body)
 		}
 	})
-	a, b := r.start(t, rival, "worker."+language, `"a" $b`, "slow"), r.start(t, rival, "worker."+language, "@c", "")
+	a, b := r.start(t, rival, "worker."+language), r.start(t, rival, "worker."+language)
+	for _, text := range []string{`"a" $b`, "slow", "@c", ""} {
+		r.post(t, "/v1/queues/words/add", text)
+	}
 	both := output(func() string { return a.stdout() + b.stdout() })
 	both.await(t, "finished", 3)
 	both.await(t, "lost", 1)
@@ -190,7 +199,7 @@ func (r *recipes) elects(t *testing.T) {
 	proxy := r.lossyProxy(t, func(path, _ string) { requested.Store(path, true) })
 	candidates := map[string]*process{}
 	for language := range r.interpreters {
-		candidates[language] = r.start(t, proxy, "elect."+language, language)
+		candidates[language] = r.start(t, proxy, "elect."+language)
 	}
 	deposed := map[string]kv.Revision{}
 	for range candidates {

@@ -66,7 +66,7 @@ type LineParser struct {
 //   - A put: the JSON form of an item. Only the key and the value are required. A ttl may replace expires_at.
 //     Revisions and version are ignored, so that an export can be loaded.
 //   - A leased key of an export, which has a lease and a revision. op and m are zero then: the lease is of another time or
-//     cluster, and without it the key would never end.
+//     cluster, and without it the key would never end. So is the claim of a job, whose fence no worker would have.
 //   - A delete: {"delete": KEY} or {"delete_base64": KEY}.
 //   - A StreamMarker, which may contain unknown fields. op.Kind is 0 then.
 func (p *LineParser) Parse(line []byte) (op kv.Op, m StreamMarker, err error) {
@@ -84,7 +84,8 @@ func (p *LineParser) Parse(line []byte) (op kv.Op, m StreamMarker, err error) {
 		return op, f.StreamMarker, nil
 	}
 	if op, err = f.op(); err == nil {
-		if op.Lease != 0 && f.CreateRevision|f.ModRevision != 0 {
+		held := op.Lease != 0 || (&kv.Item{ContentType: op.ContentType}).IsClaim()
+		if held && f.CreateRevision|f.ModRevision != 0 {
 			return kv.Op{}, m, nil
 		}
 		err = needsPlace(p.Limits.CheckOp(&op))

@@ -141,8 +141,8 @@ func (c *connection) importJSON(in io.Reader, o dump.Options) (err error) {
 		done()
 		a.warnOf(lines.Warnings()...)
 		if res.SkippedLeased > 0 {
-			a.warnOf(fmt.Sprintf("skipped %d of %d lines, because their keys had a lease; "+
-				"sett snapshot save and sett restore keep such keys", res.SkippedLeased, res.Applied))
+			a.warnOf(fmt.Sprintf("skipped %d of %d lines, because their keys had a lease or were claims of jobs; "+
+				"sett snapshot save and sett restore keep leased keys", res.SkippedLeased, res.Applied))
 		}
 		loaded := res.Applied - res.SkippedLeased
 		return c.printResult(wire.Loaded(res), loaded,

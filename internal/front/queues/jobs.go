@@ -7,8 +7,10 @@
 package queues
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/settkv/sett/internal/base/jobkey"
@@ -54,7 +56,17 @@ func setAside(ctx context.Context, s gate.Session, j kv.Job) error {
 	if err != nil {
 		return err
 	}
-	t := j.Finish(copyTo(j.Queue+jobkey.Dead+j.ID, &it))
+	dead := j.Queue + jobkey.Dead
+	other, err := get(ctx, s, dead+j.ID)
+	if err != nil {
+		return err
+	}
+	id := j.ID
+	if other.ModRevision != 0 && !bytes.Equal(other.Value, it.Value) { // an id can repeat, as after an import
+		suffix := fmt.Sprintf("-%d", j.Fence)
+		id = id[:min(len(id), jobkey.MaxIDBytes-len(suffix))] + suffix
+	}
+	t := j.Finish(copyTo(dead+id, &it))
 	t.If = append(t.If, writtenAt(j.Key(), j.Fence))
 	t.Else = []kv.Op{{Kind: kv.OpTxn, Txn: new(Release(j))}}
 	_, err = s.Txn(ctx, t)

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/settkv/sett/internal/front/gate"
@@ -83,6 +84,8 @@ func (x *exchange) rightRequest(e *kv.Error) string {
 	switch {
 	case e.Hint == kv.HintUnknownRoute && route == gate.NoRoute:
 		return rightPath(x.call.Path)
+	case e.Code == kv.CodeMethodNotAllowed && route == "queue" && x.r.Method == http.MethodDelete:
+		return "DELETE /v1/kv/NAME/_jobs/ID deletes one job, and DELETE /v1/kv?prefix=NAME/_jobs/ all; " + adviceQueue
 	case e.Code == kv.CodeMethodNotAllowed:
 		return methodAdvice[route]
 	case x.call.Write && bodyShapes[route] != "" && misplacesFields(e):
@@ -93,6 +96,10 @@ func (x *exchange) rightRequest(e *kv.Error) string {
 		return ""
 	case route == "lock" && (e.Param == "ttl" || e.Param == "lease"):
 		return adviceLock
+	case (route == "lock" || route == "queue_take") && e.Param == "wait":
+		return "timeout=1m bounds the wait"
+	case route == "queue_add" && (e.Param == "ttl" || e.Param == "id"):
+		return "enqueue in a transaction takes a ttl, and PUT /v1/kv/NAME/_jobs/ID adds a job with your own id"
 	}
 	return rightParam(e.Param)
 }
@@ -141,7 +148,7 @@ func (x *exchange) rightKeyRequest(e *kv.Error) string {
 	case e.Hint == kv.HintUnknownParam:
 		return x.rightKeyParam(e.Param, key)
 	case e.Code == kv.CodeNotFound && (strings.HasSuffix(key, "/") || strings.HasSuffix(key, "*")):
-		return x.rangeRequest(strings.TrimSuffix(key, "*"))
+		return x.rangeRequest(key)
 	case e.Code == kv.CodeInvalidArgument && !inPath && x.r.Method == http.MethodPut && x.r.URL.RawQuery == "":
 		return adviceStore
 	}
@@ -152,6 +159,12 @@ func (x *exchange) rightKeyRequest(e *kv.Error) string {
 func (x *exchange) rightKeyParam(name, key string) string {
 	switch name {
 	case "recurse", "recursive":
+		if !asksForAllKeys(x.r.URL.Query(), name) {
+			return ""
+		}
+		if name == "recursive" && key != "" { // etcd's v2 API means a directory
+			key = strings.TrimSuffix(key, "/") + "/"
+		}
 		return x.rangeRequest(key)
 	case "prefix":
 		return x.rangeRequest("") // its value may narrow the key
@@ -168,6 +181,9 @@ func (x *exchange) rightKeyParam(name, key string) string {
 	case "op":
 		return "op needs the method POST"
 	case "value":
+		if x.r.URL.Query().Has("op") {
+			return "op=incr takes its amount as by=N, and op=append its text as the body"
+		}
 		return adviceStore
 	case "lease":
 		return "only a PUT, which replaces the value, takes a lease"
@@ -175,15 +191,26 @@ func (x *exchange) rightKeyParam(name, key string) string {
 	return rightParam(name)
 }
 
-// rangeRequest names the request with the same method for all keys with a prefix, if there is one.
-func (x *exchange) rangeRequest(prefix string) string {
-	switch x.r.Method {
-	case http.MethodGet:
-		return withKey("GET /v1/kv?prefix=KEY lists all keys with that prefix", prefix)
-	case http.MethodDelete:
-		return withKey("DELETE /v1/kv?prefix=KEY deletes all keys with that prefix", prefix)
+// asksForAllKeys reports whether the parameter flag is on, and no other one could narrow the request.
+func asksForAllKeys(query url.Values, flag string) bool {
+	on := slices.Contains([]string{"", "1", "true"}, strings.ToLower(query.Get(flag)))
+	for _, name := range []string{flag, "dc", "token", "stale", "consistent", "pretty", "keys", "index", "wait"} {
+		query.Del(name)
 	}
-	return ""
+	return on && len(query) == 0
+}
+
+// rangeRequest names the request with the same method for all keys with a prefix or a pattern, if there is one.
+func (x *exchange) rangeRequest(key string) string {
+	verb := map[string]string{http.MethodGet: "lists", http.MethodDelete: "deletes"}[x.r.Method]
+	prefix := strings.TrimSuffix(key, "*")
+	switch {
+	case verb == "":
+		return ""
+	case strings.Contains(prefix, "*"):
+		return withKey(x.r.Method+" /v1/kv?match=KEY "+verb+" all keys that match, where * includes slashes", prefix+"*")
+	}
+	return withKey(x.r.Method+" /v1/kv?prefix=KEY "+verb+" all keys with that prefix", prefix)
 }
 
 // withKey replaces the word KEY in a query. It keeps the word for a long key, because a part of it would select more.

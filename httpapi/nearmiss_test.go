@@ -75,6 +75,14 @@ func TestErrorsNameTheRightRequest(t *testing.T) {
 		{"POST /v1/leases//renew", "", "lacks a name"},
 		{"POST /v1/locks/l?ttl=10", "", "the lease has the ttl"},
 		{"POST /v1/queues/jobs", "job", "/NAME/add"},
+		{"GET /v1/queues/jobs/status", "", "without /status"},
+		{"DELETE /v1/queues/jobs", "", "prefix=NAME/_jobs/"},
+		{"POST /v1/queues/jobs/take?wait=1s", "", "timeout=1m"},
+		{"POST /v1/queues/jobs/add?ttl=1h", "", "enqueue"},
+		{"POST /v1/kv/a?op=incr&value=3", "", "by=N"},
+		{"DELETE /v1/kv/cfg?recursive=true", "", "prefix=cfg/ "},
+		{"GET /v1/kv/*/a*", "", "match=%2A/a%2A "},
+		{"GET /v1/watch?initial=1&since=1s", "", "one of the two"},
 		{"GET /v1/watch/cfg", "", "/v1/watch?key="},
 		{"GET /v1/cluster/members", "", "GET /v1/cluster "},
 		{"POST /v1/auth/tokens", "{}", "PUT /v1/auth/tokens/NAME"},
@@ -89,6 +97,17 @@ func TestErrorsNameTheRightRequest(t *testing.T) {
 		strictJSON(t, w.Body.Bytes(), &p)
 		if !strings.Contains(p.Detail, c.want) {
 			t.Errorf("%s with %q: %q lacks %q", c.request, c.body, p.Detail, c.want)
+		}
+	}
+}
+
+func TestAdviceNeverWidensADelete(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	for _, query := range []string{"recurse=False", "recursive=0", "recurse&cas=3", "recurse&match=*.tmp"} {
+		w := f.do(t, "DELETE", "/v1/kv/cfg?"+query, "")
+		if w.Code != http.StatusBadRequest || strings.Contains(w.Body.String(), "prefix=") {
+			t.Errorf("%s: %d %s", query, w.Code, w.Body)
 		}
 	}
 }

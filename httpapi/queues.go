@@ -5,6 +5,7 @@ import (
 	"context"
 	"math"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/settkv/sett/internal/front/gate"
@@ -36,6 +37,11 @@ func queueRoute(action string, h handler, params ...string) route {
 }
 
 func (s *Server) getQueue(ctx context.Context, x *exchange) error {
+	// The command line suggests this path. As the name of another queue, it would show no jobs.
+	if strings.HasSuffix(strings.TrimPrefix(x.call.Path, queuePrefix), "/status") {
+		return kv.Errorf(kv.CodeInvalidArgument,
+			"GET /v1/queues/NAME counts the jobs, without /status; if the name ends so, write that slash as %%2F")
+	}
 	limit, err := x.params.number("limit", 1, maxListedHolders, defaultListedHolders)
 	if err := cmp.Or(err, kv.CheckQueue(x.pathName())); err != nil {
 		return err

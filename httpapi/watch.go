@@ -51,6 +51,9 @@ func (x *exchange) parseWatch(ctx context.Context) (q kv.Watch, err error) {
 	p := x.params
 	q = kv.Watch{Previous: p.flag("previous"), Attributed: p.flag("attributed"), Progress: x.s.cfg.WatchProgress}
 	q.Initial = p.flag("initial")
+	if q.Initial && p.has("since") {
+		return q, badParam("since", "a watch begins at a time or with the initial keys; give one of the two")
+	}
 	err = x.parseWatched(&q)
 	from, badFrom := p.revision("from", "revisions begin at 1; leave it out to watch from now on")
 	last, _, badLast := singleHeader(x.r.Header, "Last-Event-ID")

@@ -31,6 +31,7 @@ func TestQueueCommands(t *testing.T) {
 		{"finish a/take " + id + " 9", 0, "finished job"},
 		{"finish a/take " + id + " 0", exitUsage, "FENCE"},
 		{"take a --ttl 1h --lease 1", exitUsage, "one of the two"},
+		{"status a/status", 0, "0 waiting"},
 		{"add a/ v", exitUsage, "ends in a slash"},
 	} {
 		cmd := program(t, strings.Fields("queue "+c.args+" --timeout 30s --endpoints http://"+addr)...)

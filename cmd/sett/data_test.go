@@ -86,7 +86,9 @@ func (f *ranges) serve(w http.ResponseWriter, r *http.Request) {
 		}
 		_, _ = io.WriteString(w, `{"succeeded":false,"revision":9,"results":[]}`+"\n")
 	case "GET /v1/watch":
-		if q.Has("initial") {
+		if strings.Contains(q.Encode(), "absent") {
+			_, _ = io.WriteString(w, `{"type":"reset","revision":9}`+"\n"+`{"type":"synced","revision":9}`+"\n")
+		} else if q.Has("initial") {
 			_, _ = io.WriteString(w, initialKeys)
 		}
 		_, _ = io.WriteString(w, `{"type":"put","revision":10,"key":"a","value":"one","create_revision":3,"mod_revision":10,"version":2}
@@ -273,6 +275,18 @@ func TestWatchShowsTheCurrentKeys(t *testing.T) {
 	} {
 		if r := sett(t, "", env, "watch", "--initial", flag); !strings.HasPrefix(r.out, want) {
 			t.Errorf("%s: %+v, want %q first", flag, r, want)
+		}
+	}
+}
+
+// A command such as cat >FILE must not get the empty input of a mark.
+func TestWatchOfOneKeyExecutesNoMarks(t *testing.T) {
+	t.Parallel()
+	env := []string{"SETT_ENDPOINTS=" + newRanges(t).URL, "PATH=" + os.Getenv("PATH")}
+	for key, want := range map[string]string{"a": "put a 1\nput a one\n", "absent": "delete absent\nput"} {
+		r := sett(t, "", env, "watch", key, "--initial", "--exec", "echo $SETT_EVENT_TYPE $SETT_EVENT_KEY $(cat)")
+		if !strings.HasPrefix(r.out, want) {
+			t.Errorf("%s: %+v, want %q first", key, r, want)
 		}
 	}
 }

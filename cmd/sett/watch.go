@@ -33,6 +33,7 @@ the revision, the type (put, delete or expire), the key and the shortened value.
 
 --initial begins with the current keys: a line "reset", a put for each key, and a line "synced".
 They come again if changes were lost, as after a restore. Forget all keys at each reset.
+With --from it continues an earlier watch, and sends the keys only if changes were lost.
 
 --exec CMD runs CMD in a shell for each change instead, one at a time and in order,
 with the value on its standard input and these variables:
@@ -41,6 +42,8 @@ with the value on its standard input and these variables:
   SETT_EVENT_KEY        the key; unset if it contains a NUL byte
   SETT_EVENT_KEY_BASE64 the key in base64
   SETT_EVENT_REVISION   the revision of the change
+
+For one KEY, CMD gets no reset or synced: only a put, or a delete if the key is absent.
 
 If CMD fails the watch ends, and prints the revision to resume from. sett serve ignores these
 variables. The shell is /bin/sh, and on Windows cmd.exe. There, write !SETT_EVENT_KEY!,
@@ -81,6 +84,9 @@ that it needs has been compacted.`,
 			if o.From != 0 {
 				return usagef("--since can't be combined with --from")
 			}
+			if o.Initial {
+				return usagef("--since can't be combined with --initial")
+			}
 			before, err := cl.RevisionAt(ctx, since.Add(-time.Millisecond), kv.ReadOptions{})
 			if err != nil {
 				return err
@@ -98,21 +104,33 @@ that it needs has been compacted.`,
 			return err
 		}
 		defer watcher.Close()
-		return conn.watch(ctx, watcher, o, command)
+		return conn.watch(ctx, watcher, o, command, r.Start)
 	})
 }
 
-func (c *connection) watch(ctx context.Context, watcher *client.Watcher, o client.WatchOptions, command string) error {
+// watch prints the changes, or runs command for them. key is empty unless w follows one key.
+func (c *connection) watch(ctx context.Context, w *client.Watcher, o client.WatchOptions, command, key string) error {
 	var err error
+	var state []*kv.Event
 	for err == nil {
 		var batch kv.WatchBatch
-		batch, err = watcher.Next(ctx)
+		batch, err = w.Next(ctx)
 		switch {
 		case err != nil:
 		case command == "":
 			err = c.printBatch(batch, o)
 		case batch.Restored:
 			err = fmt.Errorf("a restore replaced all data at revision %d: read it again, then continue with --from %d", batch.Revision, batch.Revision+1)
+		case batch.Initial && key != "": // a command such as cat >FILE would take a mark for an empty value
+			if batch.Reset {
+				state = []*kv.Event{{Type: kv.EventDelete, Revision: batch.Revision, Item: kv.Item{Key: key}}}
+			}
+			if len(batch.Events) > 0 {
+				state = batch.Events
+			}
+			if batch.Synced {
+				err = c.app.execInitial(ctx, command, kv.WatchBatch{Events: state})
+			}
 		case batch.Initial:
 			err = c.app.execInitial(ctx, command, batch)
 		default:
@@ -188,7 +206,7 @@ func (a *app) execAll(ctx context.Context, command string, events []*kv.Event) e
 // execInitial runs command for each of the current keys in b, and for its mark.
 func (a *app) execInitial(ctx context.Context, command string, b kv.WatchBatch) (err error) {
 	for i := 0; i < len(b.Events) && err == nil; i++ {
-		err = a.execOne(ctx, command, kv.EventPut.String(), b.Events[i])
+		err = a.execOne(ctx, command, b.Events[i].Type.String(), b.Events[i])
 	}
 	if mark := markOf(b); mark != "" && err == nil {
 		err = a.execOne(ctx, command, mark, &kv.Event{Revision: b.Revision})

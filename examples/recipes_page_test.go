@@ -50,7 +50,8 @@ const eslintConfig = `{
 	"extends": "eslint:recommended",
 	"env": {"node": true, "es2020": true},
 	"parserOptions": {"sourceType": "module"},
-	"globals": {"crypto": "readonly", "fetch": "readonly", "AbortController": "readonly", "AbortSignal": "readonly"}
+	"globals": {"crypto": "readonly", "fetch": "readonly", "AbortController": "readonly", "AbortSignal": "readonly",
+		"TextDecoderStream": "readonly"}
 }`
 
 func TestRecipesPassTheLinters(t *testing.T) {

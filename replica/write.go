@@ -233,8 +233,8 @@ func (r *Replica) reserveResult(h *budget.Hold, t *kv.Txn) (int64, error) {
 	switch {
 	case errors.Is(err, kv.ErrCorruption):
 		return 0, notApplied(err)
-	case err != nil: // a node that can't read its data at the moment can still pass a write on
-		return anySize, nil
+	case err != nil:
+		return anySize, nil //nolint:nilerr // a node that can't read its data at the moment can still pass a write on
 	case h == nil:
 		return expected, nil
 	}

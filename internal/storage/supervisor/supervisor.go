@@ -159,11 +159,18 @@ func (s *Supervisor) Full() bool {
 	return s.full.Load()
 }
 
+// plentyBytes is far more than a disk loses within fullPeriod. With so much space, Available saves its system call.
+const plentyBytes = 8 << 30
+
 // Available returns how many bytes may be written before less than StopBytes and ReserveBytes together is free. It is
 // negative if less is free already.
 func (s *Supervisor) Available() int64 {
 	s.Full() // updates ReserveBytes if it is older than fullPeriod
-	return int64(s.freeNow()) - int64(s.cfg.StopBytes+s.reserve.Load())
+	kept := int64(s.cfg.StopBytes + s.reserve.Load())
+	if recent := int64(s.FreeBytes()) - kept; recent > plentyBytes {
+		return recent
+	}
+	return int64(s.freeNow()) - kept
 }
 
 // Affords reports whether so many bytes can be written without making the disk nearly full.

@@ -132,6 +132,7 @@ func TestReserveIsEnoughForAnyMerge(t *testing.T) {
 	e.SetNeeded(needed)
 	must(t, e.supervisor.AwaitSpace(0)) // measures the reserve
 	disk.Add(-e.Available())
+	must(t, e.supervisor.AwaitSpace(0)) // measures the new free space
 	done, err := e.merge(t.Context(), e.hasSpace)
 	if left := e.tree.DataBytes(); !done || err != nil || left > needed+1<<20 {
 		t.Errorf("done %v, %v; the tables have %d MiB, and %d are needed", done, err, left>>20, needed>>20)

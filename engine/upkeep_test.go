@@ -337,6 +337,7 @@ func TestMergeGainsSpaceForDeletes(t *testing.T) {
 		t.Error("a merge pays that frees nothing")
 	}
 	free.Store(free.Load() - uint64(e.Room())*commitCost + 3<<20)
+	must(t, e.supervisor.AwaitSpace(0)) // measures the new free space
 	if space := e.Room(); space <= 0 || space >= mergeBelowBytes || !e.shouldMerge() {
 		t.Errorf("space for %d bytes, and no merge makes more", space)
 	}

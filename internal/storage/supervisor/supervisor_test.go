@@ -177,6 +177,7 @@ func TestSpaceIsLeftForCompactions(t *testing.T) {
 	var reserve atomic.Uint64
 	k := keep(t, func(c *Config, _ *DatabaseConfig) { c.ReserveBytes = reserve.Load })
 	k.free.Store(1500)
+	k.measured.Store(0) // a disk takes longer than fullPeriod to lose a terabyte
 	if left := k.Available(); left != 1400 || k.Full() {
 		t.Errorf("%d left, full is %v", left, k.Full())
 	}

@@ -148,7 +148,8 @@ func TestErrorsSayWhere(t *testing.T) {
 		`{"then":null}`:             `the JSON body has a bad value at "/then": it is null; leave the field out instead`,
 		`{"then":{}}`:               `the JSON body has a bad value at "/then": it takes an array`,
 		`{"then":[7]}`:              `the JSON body has a bad value at "/then/0": it takes an object`,
-		`{"then":[{}]}`:             `the JSON body has a bad value at "/then/0": an operation is one of put, get, range, delete, incr, append, touch and txn`,
+		`{"then":[{}]}`: `the JSON body has a bad value at "/then/0": ` +
+			`an operation is one of put, get, range, delete, incr, append, touch, enqueue and txn`,
 		`{"then":[{"put":{"key":"a","value":7}}]}`:                      `the JSON body has a bad value at "/then/0/put/value": it takes text`,
 		`{"then":[{"put":{"key":"a","value":"","by":7}}]}`:              `the JSON body has an unknown field "/then/0/put/by"; here it takes key, key_base64, value, value_base64, content_type, ttl`,
 		`{"then":[{"put":{"key":"a","key_base64":"YQ==","value":""}}]}`: `the JSON body has a bad value at "/then/0": it is given as text and as base64; give one of them`,

@@ -309,7 +309,10 @@ func TestDowngradeAfterAKill(t *testing.T) {
 		for _, m := range c.Nodes {
 			m.Kill()
 		}
-		if out := c.sett("node", "inspect", "--data-dir", n1.Dir, "--keys"); !strings.Contains(out, `key "last"`) {
+		copied := filepath.Join(t.TempDir(), "copy") // the oldest release inspects a killed node only by changing it
+		must(t, os.CopyFS(copied, os.DirFS(n1.Dir)))
+		out := c.sett("node", "inspect", "--data-dir", copied, "--keys", "--recover")
+		if !strings.Contains(out, `key "last"`) {
 			t.Errorf("%s does not see the last write:\n%s", r.name, out)
 		}
 		c.start(old, c.Nodes)

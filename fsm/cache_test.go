@@ -149,6 +149,7 @@ func TestErasedValuesLeaveTheCache(t *testing.T) {
 }
 
 func TestCachesHideNoRot(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	for name, check := range map[string]func(m *machine) error{
 		"scrub": func(m *machine) error { return m.Scrub(t.Context()) },

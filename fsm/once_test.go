@@ -10,6 +10,7 @@ import (
 
 	"github.com/settkv/sett/internal/base/numbered"
 	"github.com/settkv/sett/internal/state/results"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -211,6 +212,7 @@ func TestNumberedWriteIsAppliedOnce(t *testing.T) {
 
 // A sequence keeps all open results, also beyond the size of a piece and its own limit. It shrinks when the floor rises, and expires.
 func TestSequenceIsBounded(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	m := newMachine(t)
 	const clock = 1_000_000

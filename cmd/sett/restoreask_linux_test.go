@@ -71,6 +71,7 @@ func TestEmptyPolicyIsConfirmedOnATerminal(t *testing.T) {
 }
 
 func TestWrongRestoreOnATerminalCanBeUndone(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	staging := newSavingOperator(t, t.TempDir()).closed()
 	staging.do("settings set undo-window 0", "settings set max-value-bytes 1KiB", "quota set shop/ --keys 1",

@@ -12,6 +12,7 @@ import (
 
 	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // operator runs command lines against a node of its own. DIR and TARGET in a line stand for dir.
@@ -140,6 +141,7 @@ func TestRestoreOfARevision(t *testing.T) {
 }
 
 func TestRestoreChoosesAClusterOnlyIfThatIsPlain(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	lost := newSavingOperator(t, t.TempDir())
 	lost.do("put a 1", "put a 2", "put b 1", "put c 1", "del c")

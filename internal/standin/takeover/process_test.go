@@ -171,6 +171,7 @@ func (s *standIns) expectFailure(i int, path, reason string) {
 }
 
 func TestContinuesFromNewestMemberAndStaysClosed(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	s := newStandIns(t, 3)
 	s.user = "root"

@@ -131,6 +131,7 @@ func TestCorruptFollowerIsRebuiltOnlyFromAQuorum(t *testing.T) {
 
 // The tables are repaired before a quorum is healthy. The node must keep its identity.
 func TestTransientCorruptionKeepsIdentity(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c, victim, other, old := startWithoutQuorum(t)
 	repair := corruptTables(t, victim)

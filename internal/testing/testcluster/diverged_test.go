@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/replica"
 )
@@ -65,6 +66,7 @@ func TestNodeWithOtherDataIsRebuilt(t *testing.T) {
 // One node gets a wrong value and leads. Another node loses its disk and installs the leader's snapshot. The two agree with
 // each other, but the third node has the only correct data and must keep it.
 func TestCopiesDoNotOutvoteAnIntactNode(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := startSteady(t, 3, seedOf(t), func(n *Node) { n.cfg.TrailingLogs = 1 })
 	intact := c.Leader()
@@ -114,6 +116,7 @@ func TestCopiesDoNotOutvoteAnIntactNode(t *testing.T) {
 
 // A copy that agrees with the other nodes gets its vote, or no cluster with a rebuilt node could ever outvote a wrong one.
 func TestCopyIsConfirmedByTheOthers(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := startSteady(t, 3, seedOf(t), func(n *Node) { n.cfg.TrailingLogs = 1 })
 	leader := c.Leader()

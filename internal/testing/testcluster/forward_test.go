@@ -5,11 +5,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
 // Each write of Kubernetes may return a value. A follower forwards many of them before the first response arrives.
 func TestFollowerForwardsManyWritesThatReturnValues(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := startSteady(t, 3, seedOf(t))
 	leader := c.Leader()

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -34,6 +35,7 @@ func launchAndIsolate(t *testing.T, message string) (*Cluster, *Node) {
 // The first leader of a cluster is cut off as soon as it is ready for requests, and never returns. The feature level can't
 // rise without it, so the cluster must have it by then.
 func TestNewClusterKeepsItsFeaturesWithoutItsFirstLeader(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c, first := launchAndIsolate(t, "ready to lead")
 	must(t, first.Kill())

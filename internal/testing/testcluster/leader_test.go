@@ -21,6 +21,7 @@ import (
 // requests. A forwarded request must not be forwarded again, because two nodes with old information could send it back
 // and forth.
 func TestForwardedRequestsAreNotForwardedAgain(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := startSteady(t, 3, seedOf(t))
 	leader := c.Leader()

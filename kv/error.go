@@ -27,6 +27,7 @@ const (
 	CodeNoLeader           Code = "no-leader"
 	CodeNotReady           Code = "not-ready"
 	CodeDiskFull           Code = "disk-full"
+	CodeStandby            Code = "standby"
 	CodeQuotaExceeded      Code = "quota-exceeded"
 	CodeInternal           Code = "internal"
 	CodeCorruption         Code = "corruption"
@@ -150,6 +151,7 @@ var (
 	ErrNoLeader           = &Error{Code: CodeNoLeader}
 	ErrNotReady           = &Error{Code: CodeNotReady}
 	ErrDiskFull           = &Error{Code: CodeDiskFull}
+	ErrStandby            = &Error{Code: CodeStandby}
 	ErrQuotaExceeded      = &Error{Code: CodeQuotaExceeded}
 	ErrInternal           = &Error{Code: CodeInternal}
 	ErrCorruption         = &Error{Code: CodeCorruption}

@@ -8,15 +8,17 @@ const (
 // ours lists which packages of Sett each package may import. Packages are named by their directory. All other imports of
 // this module are forbidden.
 var ours = map[string][]string{
-	// The parsers for the values and files that people give, the time of day, the sign on each port of a node, and the
-	// keys of queues.
+	// The parsers for the values and files that people give, the time of day, the sign on each port of a node, the
+	// keys of queues, and the contract of a standby.
 	everywhere: {
 		"internal/base/input", "internal/base/daytime", "internal/base/signpost", "internal/base/jobkey",
+		"internal/base/pair",
 	},
 	"internal/base/jobkey":   {},
 	"internal/base/signpost": {},
 	"internal/base/input":    {},
 	"internal/base/daytime":  {"kv"},
+	"internal/base/pair":     {"kv"},
 
 	// The command line. It needs kv for the codes that determine exit codes.
 	"cmd/sett": {

@@ -1,0 +1,29 @@
+package pair
+
+import "github.com/settkv/sett/kv"
+
+// Record is the replicated role of a cluster. No backup has it.
+type Record struct {
+	// Version counts the changes of the record. A command that was made for another version is rejected.
+	Version uint64          `json:"version"`
+	Phase   kv.StandbyPhase `json:"phase,omitzero"`
+	// Source and SourceID describe the other cluster.
+	Source   kv.StandbySource `json:"source,omitzero"`
+	SourceID string           `json:"source_id,omitzero"`
+	// Copied is set while the data is the source's at the store's revision.
+	Copied bool `json:"copied,omitzero"`
+	// Fence is that of the current or the last switch.
+	Fence Fence `json:"fence,omitzero"`
+	// Final is the last revision of the fenced source, from the phase drained on.
+	Final      kv.Revision           `json:"final,omitzero"`
+	Comparison *kv.StandbyComparison `json:"comparison,omitzero"`
+}
+
+// Fence names one attempt to switch.
+type Fence struct {
+	// Standby is the id of the cluster that switches, and Number grows with each of its attempts.
+	Standby string `json:"standby"`
+	Number  uint64 `json:"number"`
+	// Back is kv.Switch.Back.
+	Back *kv.StandbySource `json:"back,omitzero"`
+}

@@ -1,0 +1,67 @@
+package pair
+
+import (
+	"context"
+	"errors"
+
+	"github.com/settkv/sett/kv"
+)
+
+// ErrGap means that a source can't supply a revision any more.
+var ErrGap = errors.New("the source no longer has the revision")
+
+// Revision has the changes of one revision of a source, one for each key. It may have none.
+type Revision struct {
+	Number kv.Revision
+	// By is zero if the source doesn't record it.
+	By kv.Attribution
+	// Expired marks the deletes as expiries.
+	Expired bool
+	// Changes may have a lease without a LeaseTTL, if that is unknown.
+	Changes []kv.BackupEntry
+}
+
+// Head is the result of a linearizable read of a source.
+type Head struct {
+	ClusterID string
+	Revision  kv.Revision
+}
+
+// Setup is the state of a source that has no revisions, except for its leases.
+type Setup struct {
+	// Access builds all policies and tokens from nothing, and then closes the cluster if the source is closed.
+	Access []kv.AccessChange
+	// NeedsCertificate is set if the source serves no client without a certificate.
+	NeedsCertificate bool
+	// Settings is nil if the source has neither settings nor quotas.
+	Settings *kv.ClusterSettings
+	Quotas   []kv.DirectoryQuota
+}
+
+// Source is a cluster that a standby follows. It is safe for concurrent use, bounds each wait for a response, and
+// rejects every response of a cluster other than the one that it was opened for.
+type Source interface {
+	Head(ctx context.Context) (Head, error)
+	// Setup returns the current setup. It is cheap while that does not change.
+	Setup(ctx context.Context) (Setup, error)
+	// Leases returns the ID, TTL and Owner of all current leases, by ID.
+	Leases(ctx context.Context) ([]kv.Lease, error)
+	// Keys returns all keys at rev in their order, for a comparison. It or the result may fail with ErrGap.
+	Keys(ctx context.Context, rev kv.Revision) (kv.Backup, error)
+	// Count returns the number of keys at rev.
+	Count(ctx context.Context, rev kv.Revision) (uint64, error)
+	// Copy returns the input of an exact restore at a recent revision.
+	Copy(ctx context.Context) (kv.BackupFiles, error)
+	// Follow passes each revision after the given one to do, which keeps it. It returns only with an error.
+	Follow(ctx context.Context, after kv.Revision, do func(Revision) error) error
+
+	// CheckFence returns an error if the switch f can't succeed. It changes nothing.
+	CheckFence(ctx context.Context, f Fence) error
+	// Fence stops the writes, and returns the last revision. Unfence takes f back, and no other fence.
+	Fence(ctx context.Context, f Fence) (kv.Revision, error)
+	Unfence(ctx context.Context, f Fence) error
+	// Retire returns nil once the source, which f has fenced at final, can neither write nor renew a lease any more.
+	Retire(ctx context.Context, f Fence, final kv.Revision) error
+
+	Close()
+}

@@ -1,0 +1,38 @@
+package pair
+
+import (
+	"context"
+
+	"github.com/settkv/sett/kv"
+)
+
+// Store is a follower's access to its own cluster. A method that takes a version fails with kv.ErrConflict unless the
+// Record has that version, so that a deposed follower changes nothing.
+type Store interface {
+	// Record returns this node's record and revision, and a channel that is closed when the record changes.
+	Record() (Record, kv.Revision, <-chan struct{})
+	// CatchUp makes the next calls of this node linearizable.
+	CatchUp(ctx context.Context) error
+	// Change replaces the record of r.Version by r, and returns the stored one. It rejects a phase that must not follow
+	// the current one, such as a promotion at a revision other than Final.
+	Change(ctx context.Context, r Record) (Record, error)
+	// Compared sets the record's Comparison, and keeps its version.
+	Compared(ctx context.Context, version uint64, c kv.StandbyComparison) error
+	// Force ends any phase. On a standby that is not drained, it raises the revision and ends all leases.
+	Force(ctx context.Context, version uint64) error
+
+	// Copy replaces all keys and leases at once, and sets Copied. It keeps the record's version.
+	Copy(ctx context.Context, version uint64, from kv.BackupFiles) error
+	// Replay applies consecutive revisions, and skips those that the store has. It fails with ErrGap if they don't
+	// continue the store's data, or if one is too big for the log.
+	Replay(ctx context.Context, version uint64, revisions []Revision) error
+	// SetLeases adds and corrects leases, and drops the others that have no keys.
+	SetLeases(ctx context.Context, version uint64, all []kv.Lease) error
+	// SetSetup makes the setup equal to s. The cluster's own tokens stay.
+	SetSetup(ctx context.Context, version uint64, s Setup) error
+
+	// Keys returns all keys at the newest revision in their order. Its header has their number.
+	Keys(ctx context.Context) (kv.Backup, error)
+	// Leases is like Source.Leases.
+	Leases(ctx context.Context) ([]kv.Lease, error)
+}

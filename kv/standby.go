@@ -1,0 +1,110 @@
+package kv
+
+import "time"
+
+// SourceKind names the store that a standby follows.
+type SourceKind string
+
+// The kinds of sources.
+const (
+	SourceEtcd SourceKind = "etcd"
+	SourceSett SourceKind = "sett"
+)
+
+// StandbySource says how the nodes of a standby reach their source. The standby stores it, and never returns its
+// secrets.
+type StandbySource struct {
+	Kind      SourceKind `json:"kind"`
+	Endpoints []string   `json:"endpoints"`
+	// CA, Cert and Key are in PEM.
+	CA   string `json:"ca,omitzero"`
+	Cert string `json:"cert,omitzero"`
+	Key  string `json:"key,omitzero"`
+	// User and Password log in to etcd, and Token to Sett.
+	User     string `json:"user,omitzero"`
+	Password string `json:"password,omitzero"`
+	Token    string `json:"token,omitzero"`
+}
+
+// StandbyPhase is the role of a cluster in a pair of a source and a standby. A cluster takes writes only in the phase
+// StandbyNone.
+type StandbyPhase string
+
+// The phases of a standby, in the order of a switch, and then that of its source.
+const (
+	// StandbyNone is the phase of an ordinary cluster.
+	StandbyNone StandbyPhase = ""
+	// StandbyFollowing copies the source, and replays its changes.
+	StandbyFollowing StandbyPhase = "following"
+	// StandbyDraining fences the source, and replays its last changes.
+	StandbyDraining StandbyPhase = "draining"
+	// StandbyDrained equals its fenced source.
+	StandbyDrained StandbyPhase = "drained"
+	// StandbyPromoting makes the source give up its role for good.
+	StandbyPromoting StandbyPhase = "promoting"
+	// StandbyAborting lifts the source's fence, and then follows again.
+	StandbyAborting StandbyPhase = "aborting"
+	// StandbyFenced is the phase of a source whose standby is switching.
+	StandbyFenced StandbyPhase = "fenced"
+)
+
+// StandbyStatus describes a standby, or a fenced source.
+type StandbyStatus struct {
+	Phase StandbyPhase
+	// Kind, SourceID and Endpoints name the other cluster. They stay after a switch.
+	Kind      SourceKind
+	SourceID  string
+	Endpoints []string
+	// Copied reports whether the standby has a whole copy. Copy is set while it makes one.
+	Copied bool
+	Copy   *StandbyCopy
+	// Revision is the standby's, and SourceRevision the newest one that it has seen at the source.
+	Revision, SourceRevision Revision
+	// Lag is the age of the oldest change that the standby may lack. It grows while the source does not respond.
+	Lag time.Duration
+	// Comparison is the last complete one, or nil.
+	Comparison *StandbyComparison
+	// Problem says why the standby does not advance, and what to do.
+	Problem string
+}
+
+// StandbyCopy is the progress of a copy.
+type StandbyCopy struct {
+	// Reason says why an earlier copy can't be continued. It is empty for the first one.
+	Reason           string
+	Keys, All, Bytes uint64
+}
+
+// StandbyComparison is the result of comparing a standby with its source at one revision.
+type StandbyComparison struct {
+	Time     time.Time `json:"time"`
+	Revision Revision  `json:"revision"`
+	Keys     uint64    `json:"keys"`
+	// Difference describes the first one. It is empty if both sides were equal.
+	Difference string `json:"difference,omitzero"`
+}
+
+// SwitchStep is a step of the switch from a source to its standby. Each can be repeated.
+type SwitchStep string
+
+// The steps of a switch in their order, and the two other ways to end one.
+const (
+	// SwitchCheck compares both sides, and fails if a switch would. It changes nothing at the source.
+	SwitchCheck SwitchStep = "check"
+	// SwitchDrain fences the source, and ends in the phase StandbyDrained.
+	SwitchDrain SwitchStep = "drain"
+	// SwitchPromote makes a drained standby take writes.
+	SwitchPromote SwitchStep = "promote"
+	// SwitchAbort gives the source its writes back.
+	SwitchAbort SwitchStep = "abort"
+	// SwitchForce makes a cluster take writes although the other one is lost.
+	SwitchForce SwitchStep = "force"
+)
+
+// Switch asks a standby for a step of its switch.
+type Switch struct {
+	Step SwitchStep `json:"step"`
+	// Back says how a source of the kind SourceSett reaches the standby, whose standby it becomes. The steps SwitchCheck
+	// and SwitchDrain need it.
+	Back *StandbySource `json:"back,omitzero"`
+}

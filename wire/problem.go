@@ -21,6 +21,7 @@ var codes = []struct {
 	{kv.CodeNotFound, http.StatusNotFound, "Not found"},
 	{kv.CodeMethodNotAllowed, http.StatusMethodNotAllowed, "Method not allowed"},
 	{kv.CodeConflict, http.StatusConflict, "Conflict"},
+	{kv.CodeStandby, http.StatusConflict, "Standby"},
 	{kv.CodeCompacted, http.StatusGone, "History compacted"},
 	{kv.CodePreconditionFailed, http.StatusPreconditionFailed, "Precondition failed"},
 	{kv.CodeTooLarge, http.StatusRequestEntityTooLarge, "Too large"},

@@ -1,0 +1,34 @@
+package client
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
+)
+
+const standbyPath = "/v1/standby"
+
+// Standby returns the role of the cluster as its leader sees it. An ordinary cluster has the phase kv.StandbyNone.
+func (c *Client) Standby(ctx context.Context) (kv.StandbyStatus, error) {
+	return c.callStandby(ctx, read(standbyPath))
+}
+
+// Follow makes an empty cluster a standby of source, and does not wait for the first copy. On a standby of that
+// source, it replaces the endpoints and the credentials.
+func (c *Client) Follow(ctx context.Context, source kv.StandbySource) (kv.StandbyStatus, error) {
+	return c.callStandby(ctx, change(http.MethodPut, standbyPath, source))
+}
+
+// Switch asks a standby for one step of its switch, and waits for the result. A step may go on after ctx has ended.
+// Each step can be repeated.
+func (c *Client) Switch(ctx context.Context, s kv.Switch) (kv.StandbyStatus, error) {
+	return c.callStandby(ctx, change(http.MethodPost, standbyPath+"/switch", s))
+}
+
+func (c *Client) callStandby(ctx context.Context, r request) (kv.StandbyStatus, error) {
+	var res wire.Standby
+	err := c.call(ctx, r, &res)
+	return res.Status(), needsUpgrade(err, "be a standby")
+}

@@ -26,4 +26,6 @@ type Fence struct {
 	Number  uint64 `json:"number"`
 	// Back is kv.Switch.Back.
 	Back *kv.StandbySource `json:"back,omitzero"`
+	// Members describes the members of an etcd, which can't list them once they have stopped. Only the Source reads it.
+	Members string `json:"members,omitzero"`
 }

@@ -55,8 +55,8 @@ type Source interface {
 	// Follow passes each revision after the given one to do, which keeps it. It returns only with an error.
 	Follow(ctx context.Context, after kv.Revision, do func(Revision) error) error
 
-	// CheckFence returns an error if the switch f can't succeed. It changes nothing.
-	CheckFence(ctx context.Context, f Fence) error
+	// CheckFence returns an error if the switch f can't succeed. It changes nothing. It returns f with its Members.
+	CheckFence(ctx context.Context, f Fence) (Fence, error)
 	// Fence stops the writes, and returns the last revision. Unfence takes f back, and no other fence.
 	Fence(ctx context.Context, f Fence) (kv.Revision, error)
 	Unfence(ctx context.Context, f Fence) error

@@ -53,6 +53,10 @@ type Status struct {
 	OldestTime time.Time `json:"oldest_time,omitzero"`
 	// Backup is zero if the cluster has no scheduled backups.
 	Backup BackupState `json:"backup,omitzero"`
+	// Standby is zero in a cluster that takes writes.
+	Standby StandbyState `json:"standby,omitzero"`
+	// NeedsCertificate is set if the node serves no client without a certificate.
+	NeedsCertificate bool `json:"needs_certificate,omitzero"`
 }
 
 // DatabaseStats has the sizes of a database's files in bytes, and its counters since it was opened. The data store is

@@ -24,6 +24,8 @@ type StandbySource struct {
 	User     string `json:"user,omitzero"`
 	Password string `json:"password,omitzero"`
 	Token    string `json:"token,omitzero"`
+	// Discard makes a standby replace its copy, even if the source went back in time and lacks some of its writes.
+	Discard bool `json:"discard,omitzero"`
 }
 
 // StandbyPhase is the role of a cluster in a pair of a source and a standby. A cluster takes writes only in the phase
@@ -66,6 +68,19 @@ type StandbyStatus struct {
 	Comparison *StandbyComparison
 	// Problem says why the standby does not advance, and what to do.
 	Problem string
+}
+
+// StandbyState is a node's summary of the StandbyStatus. Every token may read it.
+type StandbyState struct {
+	Phase    StandbyPhase `json:"phase"`
+	Kind     SourceKind   `json:"kind"`
+	SourceID string       `json:"source_id"`
+	// LagMS also grows while this node has no leader.
+	LagMS int64 `json:"lag_ms"`
+	// ComparedAt is the time of the last comparison, if both sides were equal.
+	ComparedAt time.Time `json:"compared_at,omitzero"`
+	// Warning describes a problem that needs an operator.
+	Warning string `json:"warning,omitzero"`
 }
 
 // StandbyCopy is the progress of a copy.

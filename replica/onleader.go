@@ -23,6 +23,7 @@ const (
 	askLeases      = 5 // body and response: see fsm.FSM.AnswerLeases; only at the feature level of leases
 	askBackup      = 6 // no body; response: a kv.SavedBackup as JSON
 	askFlush       = 7 // no body and no response; see saveChanges
+	askStandby     = 8 // body: a standbyRequest as JSON; response: a kv.StandbyStatus as JSON
 )
 
 // request is a request of this node to the leader.
@@ -72,6 +73,9 @@ func (r *Replica) serveRequest(ctx context.Context, b []byte) (a peer.Answer, er
 		return a, err
 	case askBackup, askFlush:
 		a.Result, err = r.serveBackups(ctx, kind, permit)
+		return a, err
+	case askStandby:
+		a.Result, err = r.serveStandby(ctx, permit, body)
 		return a, err
 	case askMembers:
 		var c change

@@ -17,6 +17,7 @@ import (
 	"github.com/settkv/sett/internal/base/backend"
 	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/internal/base/login"
+	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/state/maintenance"
 	"github.com/settkv/sett/kv"
@@ -63,6 +64,10 @@ type Config struct {
 	RecoveryTokens [][sha256.Size]byte
 	// Takeover, if not nil, returns why the cluster lacks the data of etcd so far, or "". The node serves no client until then.
 	Takeover func() string
+	// NeedsCertificate is set if this node serves no client without a certificate.
+	NeedsCertificate bool
+	// OpenSource returns the other cluster of a standby or a source, without contacting it.
+	OpenSource func(src kv.StandbySource, clusterID string) (pair.Source, error)
 	// Login configures the passwords and the logins of users.
 	Login login.Config
 	// OnFatal is called when this node's data is corrupt. The process must then exit.
@@ -89,6 +94,7 @@ type Replica struct {
 	ownWrites  ownWrites
 	freezes    freezes
 	backups    atomic.Pointer[Backups]
+	follower   atomic.Pointer[follower]
 	anonymous  atomic.Pointer[Session]         // the newest session without a token, which all such callers share
 	watches    atomic.Pointer[context.Context] // see watchLife
 	passwords  *login.Passwords

@@ -14,9 +14,17 @@ type Record struct {
 	Copied bool `json:"copied,omitzero"`
 	// Fence is that of the current or the last switch.
 	Fence Fence `json:"fence,omitzero"`
+	// Fences has the number of the newest fence that each standby has raised or ended at this cluster.
+	Fences map[string]uint64 `json:"fences,omitempty"`
 	// Final is the last revision of the fenced source, from the phase drained on.
 	Final      kv.Revision           `json:"final,omitzero"`
 	Comparison *kv.StandbyComparison `json:"comparison,omitzero"`
+	// Stopped says how the source went back in time. The standby then keeps its data until an operator decides.
+	Stopped string `json:"stopped,omitzero"`
+	// Recopy is set from an operator's request for a new copy until that is whole.
+	Recopy bool `json:"recopy,omitzero"`
+	// Failure says why the follower has aborted the last switch. The next check clears it.
+	Failure string `json:"failure,omitzero"`
 }
 
 // Fence names one attempt to switch.

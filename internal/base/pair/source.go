@@ -10,6 +10,12 @@ import (
 // ErrGap means that a source can't supply a revision any more.
 var ErrGap = errors.New("the source no longer has the revision")
 
+// ErrUnfenced means that a fence has ended without the standby's request, so that the source may take writes.
+var ErrUnfenced = errors.New("the source's fence was lifted")
+
+// ErrRetired means that a source can't be unfenced, because it has given up its role.
+var ErrRetired = errors.New("the source has become a standby")
+
 // Revision has the changes of one revision of a source, one for each key. It may have none.
 type Revision struct {
 	Number kv.Revision
@@ -17,6 +23,8 @@ type Revision struct {
 	By kv.Attribution
 	// Expired marks the deletes as expiries.
 	Expired bool
+	// NewSetup is set if the setup may have changed before this revision. It must be copied first.
+	NewSetup bool
 	// Changes may have a lease without a LeaseTTL, if that is unknown.
 	Changes []kv.BackupEntry
 }
@@ -46,18 +54,21 @@ type Source interface {
 	Setup(ctx context.Context) (Setup, error)
 	// Leases returns the ID, TTL and Owner of all current leases, by ID.
 	Leases(ctx context.Context) ([]kv.Lease, error)
-	// Keys returns all keys at rev in their order, for a comparison. It or the result may fail with ErrGap.
-	Keys(ctx context.Context, rev kv.Revision) (kv.Backup, error)
+	// Keys returns the keys at rev in their order, for a comparison. It may leave out those before start. It or the
+	// result may fail with ErrGap.
+	Keys(ctx context.Context, rev kv.Revision, start string) (kv.Backup, error)
 	// Count returns the number of keys at rev.
 	Count(ctx context.Context, rev kv.Revision) (uint64, error)
 	// Copy returns the input of an exact restore at a recent revision.
 	Copy(ctx context.Context) (kv.BackupFiles, error)
-	// Follow passes each revision after the given one to do, which keeps it. It returns only with an error.
+	// Follow passes each revision after the given one to do, which keeps it. It returns only with an error, and
+	// does not reconnect.
 	Follow(ctx context.Context, after kv.Revision, do func(Revision) error) error
 
 	// CheckFence returns an error if the switch f can't succeed. It changes nothing. It returns f with its Members.
 	CheckFence(ctx context.Context, f Fence) (Fence, error)
-	// Fence stops the writes, and returns the last revision. Unfence takes f back, and no other fence.
+	// Fence stops the writes, and returns the last revision. Unfence takes back f and the earlier fences of its
+	// standby, or fails with ErrRetired. Fence and Retire fail with ErrUnfenced if f has ended.
 	Fence(ctx context.Context, f Fence) (kv.Revision, error)
 	Unfence(ctx context.Context, f Fence) error
 	// Retire returns nil once the source, which f has fenced at final, can neither write nor renew a lease any more.

@@ -31,8 +31,11 @@ type Store interface {
 	// SetSetup makes the setup equal to s. The cluster's own tokens stay.
 	SetSetup(ctx context.Context, version uint64, s Setup) error
 
-	// Keys returns all keys at the newest revision in their order. Its header has their number.
-	Keys(ctx context.Context) (kv.Backup, error)
+	// Keys returns the keys at the newest revision in their order. It may leave out those before start. Its header has
+	// the revision and the number of all keys.
+	Keys(ctx context.Context, start string) (kv.Backup, error)
+	// Item returns one of these keys, or nil.
+	Item(key string) (*kv.Item, error)
 	// Leases is like Source.Leases.
 	Leases(ctx context.Context) ([]kv.Lease, error)
 }

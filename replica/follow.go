@@ -1,0 +1,144 @@
+package replica
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/kv"
+)
+
+// followLevel is the feature level at which every leader knows askStandby.
+const followLevel = 4
+
+// follower is a node's part in a standby. All methods but State are called only on the leader.
+type follower interface {
+	State() kv.StandbyState
+	Status() kv.StandbyStatus
+	Follow(ctx context.Context, src kv.StandbySource) error
+	Switch(ctx context.Context, s kv.Switch) error
+}
+
+// standbyRequest has at most one field set. Without one, it only asks for the status.
+type standbyRequest struct {
+	Follow *kv.StandbySource `json:"follow,omitzero"`
+	Switch *kv.Switch        `json:"switch,omitzero"`
+}
+
+// FollowWith connects the follower of a standby, which starts after the replica.
+func (r *Replica) FollowWith(f follower) { r.follower.Store(&f) }
+
+func (r *Replica) standbyState() kv.StandbyState {
+	if f := r.follower.Load(); f != nil {
+		return (*f).State()
+	}
+	return kv.StandbyState{}
+}
+
+// Standby returns the leader's view of the standby. Causes can name keys, so they need kv.PermissionSnapshots.
+func (s *Session) Standby(ctx context.Context, w *kv.Trace) (kv.StandbyStatus, error) {
+	if s.r.FeatureLevel() < followLevel {
+		if err := s.r.catchUpToWrite(ctx); err != nil || s.r.FeatureLevel() < followLevel {
+			return kv.StandbyStatus{Revision: s.r.Revision()}, err
+		}
+	}
+	st, err := s.askFollower(ctx, anyCaller, standbyRequest{}, w)
+	if err != nil || s.May(ctx, kv.PermissionSnapshots) == nil {
+		return st, err
+	}
+	hide := func(cause *string) {
+		if *cause != "" {
+			*cause = "a token with the permission snapshots can read the cause"
+		}
+	}
+	hide(&st.Problem)
+	if st.Comparison != nil {
+		hide(&st.Comparison.Difference)
+	}
+	if st.Copy != nil {
+		hide(&st.Copy.Reason)
+	}
+	return st, nil
+}
+
+// Follow makes an empty cluster a standby of src, or tells a standby how to reach its source from now on. It needs
+// kv.PermissionAuth, because the source's tokens come with its data.
+func (s *Session) Follow(ctx context.Context, src kv.StandbySource, w *kv.Trace) (kv.StandbyStatus, error) {
+	return s.changeStandby(ctx, standbyRequest{Follow: &src}, w)
+}
+
+// Switch takes a step of a switch, and waits for its result. After kv.CodeTimeout the step goes on, and the same call
+// waits for it again. It needs kv.PermissionAuth.
+func (s *Session) Switch(ctx context.Context, step kv.Switch, w *kv.Trace) (kv.StandbyStatus, error) {
+	return s.changeStandby(ctx, standbyRequest{Switch: &step}, w)
+}
+
+func (s *Session) changeStandby(ctx context.Context, q standbyRequest, w *kv.Trace) (kv.StandbyStatus, error) {
+	st, err := s.askFollower(ctx, has(kv.PermissionAuth), q, w)
+	if err == nil {
+		s.r.showChange(ctx)
+	}
+	return st, err
+}
+
+func (s *Session) askFollower(
+	ctx context.Context, allowed func(*Session) error, q standbyRequest, w *kv.Trace,
+) (st kv.StandbyStatus, err error) {
+	r := s.r
+	body, err := json.Marshal(q)
+	if err != nil {
+		return st, err
+	}
+	var result []byte
+	err = r.onLeader(ctx, idempotent, func(ctx context.Context, leader kv.LeaderInfo) error {
+		now, err := s.allow(ctx, allowed)
+		if err == nil {
+			err = r.requireLevel(followLevel)
+		}
+		if err != nil {
+			return err
+		}
+		w.By = leader.ID
+		if r.leads(leader) {
+			result, err = r.serveStandby(ctx, now.permit, body)
+			return err
+		}
+		a, err := r.ask(ctx, leader, request{kind: askStandby, permit: now.permit, body: body})
+		result = a.Result
+		return err
+	})
+	if err == nil {
+		err = json.Unmarshal(result, &st)
+	}
+	return st, err
+}
+
+func (r *Replica) serveStandby(ctx context.Context, permit fsm.Permit, body []byte) ([]byte, error) {
+	var q standbyRequest
+	if err := json.Unmarshal(body, &q); err != nil {
+		return nil, kv.NotApplied(kv.CodeInvalidArgument, "another node sent a malformed request about the standby")
+	}
+	f := r.follower.Load()
+	if f == nil {
+		return nil, retryLater(kv.CodeNotReady, "the leader is still starting; retry")
+	}
+	if err := r.checkPermit(ctx, permit); err != nil {
+		return nil, err
+	}
+	// A deposed leader must not report an old phase.
+	err := r.catchUpToWrite(ctx)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(r.patience, cancel)()
+	switch {
+	case err != nil:
+	case q.Follow != nil:
+		err = (*f).Follow(ctx, *q.Follow)
+	case q.Switch != nil:
+		err = (*f).Switch(ctx, *q.Switch)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal((*f).Status())
+}

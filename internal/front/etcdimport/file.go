@@ -59,7 +59,6 @@ func Open(ctx context.Context, path string, limits kv.ClusterSettings) (*Source,
 // OpenAt is like Open, but returns the file's data in a state that is the file's or a later one. It accepts all keys
 // and values that any cluster can hold. Its temporary directory lies in tempDir, unless that is "".
 func OpenAt(ctx context.Context, path, tempDir string, state State) (*Source, error) {
-	bounds := kv.ClusterSettings{MaxKeyBytes: kv.MaxKeyBytesBound, MaxValueBytes: kv.MaxValueBytesBound}
 	return (&file{path: path, tempDir: tempDir, state: state}).source(ctx, bounds)
 }
 
@@ -364,8 +363,8 @@ func (f *file) next() (*mvccpb.KeyValue, error) {
 	})
 }
 
-func (f *file) ttl(kv.LeaseID) (seconds int64, ok bool, err error) { return 0, false, nil }
-func (f *file) newest() (kv.Revision, error)                       { return f.state.Revision, nil }
+func (f *file) ttl(*mvccpb.KeyValue) (seconds int64, ok bool, err error) { return 0, false, nil }
+func (f *file) newest() (kv.Revision, error)                             { return f.state.Revision, nil }
 
 func (f *file) close() {
 	if f.sorted != nil {

@@ -67,6 +67,12 @@ func (f *fakeEtcd) Range(_ context.Context, r *pb.RangeRequest) (*pb.RangeRespon
 	if r.CountOnly {
 		return res, nil
 	}
+	if r.KeysOnly { // the later writes have deleted all keys
+		res.Kvs = slices.DeleteFunc(slices.Clone(f.items), func(it *mvccpb.KeyValue) bool {
+			return f.writes > 0 || string(it.Key) != string(r.Key)
+		})
+		return res, nil
+	}
 	if r.Revision != fakeRevision || r.Limit == 0 {
 		return nil, status.Errorf(codes.Internal, "a page of %d keys at revision %d", r.Limit, r.Revision)
 	}
@@ -157,7 +163,7 @@ func TestPagesSurviveBigResponsesAndAFailedMember(t *testing.T) {
 
 func TestLeasesAndLaterWrites(t *testing.T) {
 	t.Parallel()
-	// Without a later write, etcd has lost the lease 9 and keeps its key. With one, the lease may have ended.
+	// Without a later write, etcd has lost the lease 9 and keeps its key. With one, the lease has ended.
 	for writes, unknown := range []string{`"b"= 3 3 v1`, `"b"= 3 3 v1 lease 9 1s`} {
 		f := &fakeEtcd{items: []*mvccpb.KeyValue{leased("a", 2, -7), leased("b", 3, 9)}, leases: map[int64]int64{-7: 60, 8: 3600}}
 		s, err := dial(t, Config{}, f.serve(t))

@@ -1,6 +1,7 @@
 package etcdimport
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,10 +10,10 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/internal/base/files"
 	"github.com/settkv/sett/internal/front/etcdauth"
 )
@@ -20,31 +21,35 @@ import (
 // snapshotStall is how long etcd may send no part of a snapshot.
 const snapshotStall = 5 * time.Minute
 
-// readAuth reads users and roles. Only a snapshot has the password hashes, so it downloads one unless etcd has neither.
-func (l *live) readAuth() (auth etcdauth.State, err error) {
-	n, err := call(l, func(ctx context.Context, conn *grpc.ClientConn) (int, error) {
-		users, err := pb.NewAuthClient(conn).UserList(ctx, &pb.AuthUserListRequest{})
-		if err != nil {
-			return 0, err
-		}
-		roles, err := pb.NewAuthClient(conn).RoleList(ctx, &pb.AuthRoleListRequest{})
-		return len(users.GetUsers()) + len(roles.GetRoles()), err
-	})
-	if status.Code(err) == codes.Unimplemented && l.token == "" { // other servers of etcd's API have no users
-		return auth, nil
-	} else if err != nil || n == 0 {
+func listUsers(ctx context.Context, api pb.AuthClient) (users, roles []string, err error) {
+	u, err := api.UserList(ctx, &pb.AuthUserListRequest{})
+	if err != nil {
+		return nil, nil, err
+	}
+	r, err := api.RoleList(ctx, &pb.AuthRoleListRequest{})
+	return u.Users, r.GetRoles(), err
+}
+
+// Auth reads users and roles. Only a snapshot has the password hashes, so it downloads one unless etcd has neither.
+func (c *Conn) Auth(ctx context.Context) (auth etcdauth.State, err error) {
+	users, roles, err := listUsers(ctx, pb.NewAuthClient(c))
+	if token := c.token.Load(); status.Code(err) == codes.Unimplemented && (token == nil || *token == "") {
+		return auth, nil // other servers of etcd's API have no users
+	} else if err != nil || len(users)+len(roles) == 0 {
 		return auth, err
 	}
-	f := &file{path: "etcd's snapshot"}
-	if f.in, err = files.Unnamed(os.TempDir()); err != nil {
+	f := &file{path: "etcd's snapshot", tempDir: cmp.Or(c.client.cfg.TempDir, os.TempDir())}
+	f.in, err = files.Unnamed(f.tempDir)
+	if err != nil {
 		return auth, err
 	}
 	defer f.close()
-	if err := l.download(f.in); err != nil {
+	if err := c.download(ctx, f); err != nil {
 		return auth, err
 	}
 	err = f.guard(func() (err error) {
-		if err = f.open(l.ctx); err == nil {
+		err = f.open(ctx)
+		if err == nil {
 			auth, err = f.readAuth()
 		}
 		return err
@@ -52,26 +57,33 @@ func (l *live) readAuth() (auth etcdauth.State, err error) {
 	return auth, err
 }
 
-// download writes a snapshot of the endpoint in use.
-func (l *live) download(to io.Writer) error {
-	ctx, cancel := context.WithCancel(l.ctx)
+// download writes a snapshot of the member.
+func (c *Conn) download(ctx context.Context, to *file) error {
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stall := time.AfterFunc(snapshotStall, cancel)
 	defer stall.Stop()
-	ctx, err := l.login(ctx)
-	var stream pb.Maintenance_SnapshotClient
-	if err == nil {
-		stream, err = pb.NewMaintenanceClient(l.conns[l.at]).Snapshot(ctx, &pb.SnapshotRequest{})
-	}
+	stream, err := pb.NewMaintenanceClient(c).Snapshot(ctx, &pb.SnapshotRequest{})
 	for err == nil {
 		var part *pb.SnapshotResponse
 		if part, err = stream.Recv(); errors.Is(err, io.EOF) {
 			return nil
 		}
 		stall.Reset(snapshotStall)
-		if _, err := to.Write(part.GetBlob()); err != nil {
+		if err := to.store(part); err != nil && c.client.imports {
 			return fmt.Errorf("store etcd's snapshot (TMPDIR chooses another directory): %w", err)
+		} else if err != nil {
+			return fmt.Errorf("store etcd's snapshot: %w", err)
 		}
 	}
-	return &requestError{l.cfg.Endpoints[l.at], err}
+	return err
+}
+
+// store appends a part of a snapshot. It fails before the disk is full, because a node may have its data there.
+func (f *file) store(part *pb.SnapshotResponse) error {
+	if free, err := engine.FreeBytes(f.tempDir); err == nil && free < part.GetRemainingBytes() {
+		return fmt.Errorf("it needs %d more bytes, and %s has %d free", part.GetRemainingBytes(), f.tempDir, free)
+	}
+	_, err := f.in.Write(part.GetBlob())
+	return err
 }

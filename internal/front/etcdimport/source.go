@@ -1,5 +1,6 @@
 // Package etcdimport reads all keys and leases of etcd as a full backup, with their revisions and versions. [Dial] reads a running
 // cluster, and [Open] a snapshot or a member's db file. Both also read users and roles, but no history.
+// A [Client] reads a running cluster repeatedly, for a standby.
 //
 // Memory grows with the number of leases, but not with the keys or their values.
 package etcdimport
@@ -16,13 +17,16 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
+// bounds are the highest limits that a cluster can have.
+var bounds = kv.ClusterSettings{MaxKeyBytes: kv.MaxKeyBytesBound, MaxValueBytes: kv.MaxValueBytesBound}
+
 // store is the data of etcd at one revision.
 type store interface {
 	// next returns the next key in order, and nil at the end.
 	next() (*mvccpb.KeyValue, error)
 	// ttl returns the granted seconds of a key's lease that was not listed. ok is false if the key refers to a lease that
 	// etcd has lost. etcd keeps such a key forever.
-	ttl(id kv.LeaseID) (seconds int64, ok bool, err error)
+	ttl(item *mvccpb.KeyValue) (seconds int64, ok bool, err error)
 	// newest returns the revision that etcd has reached by now.
 	newest() (kv.Revision, error)
 	close()
@@ -109,15 +113,20 @@ func (s *Source) Next() bool {
 	return true
 }
 
+// Item converts a key of etcd, without its lease.
+func Item(item *mvccpb.KeyValue) kv.Item {
+	return kv.Item{
+		Key: string(item.Key), Value: item.Value, Version: uint64(item.Version),
+		CreateRevision: kv.Revision(item.CreateRevision), ModRevision: kv.Revision(item.ModRevision),
+	}
+}
+
 // take makes a key the current entry.
 func (s *Source) take(item *mvccpb.KeyValue) error {
 	if err := s.check(item); err != nil {
 		return err
 	}
-	s.entry = kv.BackupEntry{Item: kv.Item{
-		Key: string(item.Key), Value: item.Value, Version: uint64(item.Version),
-		CreateRevision: kv.Revision(item.CreateRevision), ModRevision: kv.Revision(item.ModRevision),
-	}}
+	s.entry = kv.BackupEntry{Item: Item(item)}
 	id := kv.LeaseID(item.Lease)
 	if id == 0 {
 		return nil
@@ -125,7 +134,8 @@ func (s *Source) take(item *mvccpb.KeyValue) error {
 	l, ok := s.leases[id]
 	if !ok {
 		var err error
-		if l.seconds, ok, err = s.store.ttl(id); err != nil || !ok {
+		l.seconds, ok, err = s.store.ttl(item)
+		if err != nil || !ok {
 			return err
 		}
 	}
@@ -135,8 +145,7 @@ func (s *Source) take(item *mvccpb.KeyValue) error {
 }
 
 func (s *Source) attach(id kv.LeaseID) {
-	seconds := min(s.leases[id].seconds, int64(kv.MaxLeaseTTL/time.Second))
-	s.entry.Item.Lease, s.entry.LeaseTTL = id, max(time.Duration(max(seconds, 0))*time.Second, kv.MinLeaseTTL)
+	s.entry.Item.Lease, s.entry.LeaseTTL = id, leaseTTL(s.leases[id].seconds)
 }
 
 // check returns an error if clients could not write the key to the cluster, or if it is not a valid next key.

@@ -1,0 +1,146 @@
+package etcdsource
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/settkv/sett/internal/base/pair"
+	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/front/etcdimport"
+	"github.com/settkv/sett/kv"
+)
+
+// Follow implements [pair.Source]. If its member fails, the next call uses the next endpoint. It holds one fragment of
+// a response and one revision in memory.
+func (s *Source) Follow(ctx context.Context, after kv.Revision, do func(pair.Revision) error) error {
+	var ended error
+	err := s.client.Do(ctx, func(conn *etcdimport.Conn) error {
+		if ended != nil {
+			return nil
+		}
+		newest, err := etcdimport.Newest(ctx, conn)
+		if err != nil {
+			return err
+		}
+		if newest < after {
+			return fmt.Errorf("etcd went back in time: it is at revision %d, and the standby at %d", newest, after)
+		}
+		w := watch{conn: conn, patience: s.patience, folder: folder{done: after, do: do}}
+		ended = w.run(ctx)
+		return ended
+	})
+	return cmp.Or(ended, err)
+}
+
+// watch follows one member.
+type watch struct {
+	conn     *etcdimport.Conn
+	patience patience
+	folder   folder
+	// awaited is the next revision while the watch waits for a response, and otherwise nil. Each wait has a new pointer.
+	awaited atomic.Pointer[kv.Revision]
+}
+
+func (w *watch) run(ctx context.Context) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	var guard sync.WaitGroup
+	guard.Go(func() { cancel(w.guard(ctx)) })
+	cancel(w.receive(ctx))
+	guard.Wait()
+	return context.Cause(ctx)
+}
+
+// receive returns only with an error.
+func (w *watch) receive(ctx context.Context) error {
+	w.awaited.Store(new(w.folder.done + 1))
+	stream, err := pb.NewWatchClient(w.conn).Watch(ctx)
+	if err != nil {
+		return err
+	}
+	// Older releases of etcd serve the compacted revision without its deletes. So the watch begins one revision early.
+	all := []byte(etcdimport.AllKeys)
+	create := &pb.WatchCreateRequest{Key: all, RangeEnd: all, StartRevision: int64(max(w.folder.done, 1)), Fragment: true}
+	// Recv returns the cause of a failure.
+	_ = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}})
+	for continued := false; ; {
+		w.awaited.Store(new(w.folder.done + 1))
+		res, err := stream.Recv()
+		w.awaited.Store(nil)
+		switch {
+		case res.GetCompactRevision() != 0:
+			return compacted(w.folder.done + 1)
+		case errors.Is(err, io.EOF) || res.GetCanceled():
+			return fmt.Errorf("etcd at %s ended the watch: %s", w.conn.Endpoint, cmp.Or(res.GetCancelReason(), "it stops"))
+		case err != nil:
+			return err
+		case len(res.Events) == 0:
+			continue
+		}
+		if first := res.Events[0].GetKv().GetModRevision(); !continued && first < res.GetHeader().GetRevision() {
+			if err := w.checkWhole(ctx, kv.Revision(first)); err != nil {
+				return err
+			}
+		}
+		if err := w.folder.take(res); err != nil {
+			return err
+		}
+		continued = res.Fragment
+	}
+}
+
+// checkWhole fails if rev, with which a response from etcd's history begins, is the compacted revision. A watch that
+// catches up reads the history in parts, and a compaction between two of them can remove the deletes of rev.
+func (w *watch) checkWhole(ctx context.Context, rev kv.Revision) error {
+	if rev <= w.folder.done {
+		return nil
+	}
+	if _, err := peek(ctx, w.conn, rev-1); !errors.Is(err, rpctypes.ErrGRPCCompacted) {
+		return err
+	}
+	if _, err := peek(ctx, w.conn, rev); !errors.Is(err, rpctypes.ErrGRPCCompacted) {
+		return cmp.Or(err, compacted(rev))
+	}
+	return nil // the compaction came after the response, or etcd would have ended the watch
+}
+
+// peek reads the revision rev of one member, which does not ask its leader. The revision 0 is its newest one.
+func peek(ctx context.Context, conn *etcdimport.Conn, rev kv.Revision) (*pb.ResponseHeader, error) {
+	res, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{
+		Key: []byte(etcdimport.AllKeys), Revision: int64(rev), CountOnly: true, Serializable: true,
+	})
+	return res.GetHeader(), err
+}
+
+// guard returns an error when the watch is silent because its member is, or although that has newer revisions.
+func (w *watch) guard(ctx context.Context) error {
+	var last *kv.Revision
+	var overdue time.Duration
+	for sleep.For(ctx, w.patience.idle) {
+		if awaited := w.awaited.Load(); awaited == nil || awaited != last {
+			last, overdue = awaited, 0
+			continue
+		}
+		newest, err := etcdimport.Newest(ctx, w.conn)
+		if err != nil {
+			return err
+		}
+		if newest >= *last {
+			overdue += w.patience.idle
+		}
+		if overdue > w.patience.scan {
+			return w.conn.Blame(status.Errorf(codes.DeadlineExceeded, "its watch does not send revision %d", *last))
+		}
+	}
+	return ctx.Err()
+}

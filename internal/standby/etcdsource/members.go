@@ -1,0 +1,188 @@
+package etcdsource
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/settkv/sett/internal/front/etcdimport"
+	"github.com/settkv/sett/kv"
+)
+
+// member is a member of etcd, as pair.Fence.Members stores it.
+type member struct {
+	ID   uint64 `json:"id"`
+	Name string `json:"name"`
+	// URLs are its own client URLs at which it has responded.
+	URLs []string `json:"urls"`
+	// Addresses has each IP:PORT of those and of its peer URLs that has accepted a connection. After SIGTERM, etcd
+	// closes its client port first, renews leases on open connections for seconds, and closes its peer port last.
+	Addresses []string `json:"addresses"`
+	// Machine is the name of the host that has reached it, if it has done so only on loopback.
+	Machine string `json:"machine,omitzero"`
+}
+
+// each calls do for all items at once, and returns the error of the first one that has any.
+func each[T any](items []T, do func(int, T) error) error {
+	errs := make([]error, len(items))
+	var calls sync.WaitGroup
+	for i, item := range items {
+		calls.Go(func() { errs[i] = do(i, item) })
+	}
+	calls.Wait()
+	return cmp.Or(errs...)
+}
+
+// listMembers returns the members and the revision. Both are linearizable.
+func (s *Source) listMembers(ctx context.Context) (listed []*pb.Member, rev kv.Revision, err error) {
+	err = s.client.Do(ctx, func(conn *etcdimport.Conn) (err error) {
+		rev, err = etcdimport.Newest(ctx, conn)
+		if err != nil {
+			return err
+		}
+		res, err := pb.NewClusterClient(conn).MemberList(ctx, &pb.MemberListRequest{})
+		listed = res.GetMembers()
+		return err
+	})
+	return listed, rev, err
+}
+
+// findMembers reaches each member on its own, and checks that each endpoint is one of them. A proxy may drop a fenced
+// etcd, and leads to the standby in the end, so neither a drain nor an abort could rely on it.
+func (s *Source) findMembers(ctx context.Context) ([]member, error) {
+	listed, _, err := s.listMembers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	members := make([]member, len(listed))
+	err = each(listed, func(i int, l *pb.Member) (err error) {
+		members[i], err = s.reach(ctx, l, listed)
+		if err != nil {
+			return fmt.Errorf("a switch must see that every member of etcd stops, but can't reach the member %q (%x) "+
+				"on a client URL of its own, so start it, remove it, or fix its --advertise-client-urls: %w", l.Name, l.ID, err)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	var urls, addresses []string
+	for _, m := range members {
+		urls, addresses = append(urls, m.URLs[0]), append(addresses, m.Addresses...)
+	}
+	return members, each(s.client.Conns(), func(_ int, conn *etcdimport.Conn) error {
+		if at, err := s.knock(ctx, conn.Address); err == nil && slices.Contains(addresses, at) {
+			return nil
+		}
+		return fmt.Errorf("the endpoint %s is not the client URL of a member of etcd, and a switch can't go through "+
+			"a proxy; run sett standby follow again with --from-etcd %s", conn.Endpoint, strings.Join(urls, ","))
+	})
+}
+
+// reach finds the addresses of l, which is one of all.
+func (s *Source) reach(ctx context.Context, l *pb.Member, all []*pb.Member) (m member, err error) {
+	m, err = member{ID: l.ID, Name: l.Name}, errors.New("it advertises none")
+	for _, u := range l.ClientURLs {
+		if slices.ContainsFunc(all, func(o *pb.Member) bool { return o != l && slices.Contains(o.ClientURLs, u) }) {
+			continue
+		}
+		var at string
+		at, err = s.identify(ctx, u, l.ID)
+		if err == nil {
+			m.URLs, m.Addresses = append(m.URLs, u), append(m.Addresses, at)
+		}
+	}
+	if m.URLs == nil {
+		return m, err
+	}
+	local := !slices.ContainsFunc(m.Addresses, isRemote)
+	for _, u := range l.PeerURLs { // a firewall may hide them, and a single member often names localhost
+		if at, err := s.knock(ctx, hostOf(u)); err == nil && (local || isRemote(at)) {
+			m.Addresses = append(m.Addresses, at)
+		}
+	}
+	if !local {
+		return m, nil
+	}
+	m.Machine, err = os.Hostname()
+	return m, err
+}
+
+// identify checks that the member id responds at a URL, and returns its IP:PORT.
+func (s *Source) identify(ctx context.Context, u string, id uint64) (string, error) {
+	conn, err := s.client.Connect(u)
+	if err != nil {
+		return "", err
+	}
+	defer conn.Close()
+	header, err := peek(ctx, conn, 0)
+	if err != nil {
+		return "", err
+	}
+	if header.GetMemberId() != id {
+		return "", fmt.Errorf("the member %x responds at %s", header.GetMemberId(), u)
+	}
+	return s.knock(ctx, conn.Address)
+}
+
+// knock opens and closes a connection, and returns the IP:PORT that has accepted it.
+func (s *Source) knock(ctx context.Context, address string) (string, error) {
+	conn, err := (&net.Dialer{Timeout: s.patience.request}).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return "", err
+	}
+	defer conn.Close()
+	return conn.RemoteAddr().String(), nil
+}
+
+// checkStopped returns nil if the machine of m refuses connections to all its ports. Silence proves nothing: a member
+// behind a partition still renews the leases of its clients.
+func (s *Source) checkStopped(ctx context.Context, m member) error {
+	unknown := func(cause error) error {
+		return fmt.Errorf("it is unknown whether etcd's member %q has stopped: %w; if all members have, and stay down, "+
+			"run sett standby switch --force", m.Name, cause)
+	}
+	if here, _ := os.Hostname(); m.Machine != "" && m.Machine != here {
+		return unknown(fmt.Errorf("only the machine %s can reach it", m.Machine))
+	}
+	addresses := slices.Clone(m.Addresses)
+	for _, u := range m.URLs { // it may have started again on another address
+		if !slices.Contains(addresses, hostOf(u)) {
+			addresses = append(addresses, hostOf(u))
+		}
+	}
+	return each(addresses, func(i int, address string) error {
+		switch _, err := s.knock(ctx, address); {
+		case err == nil || errors.Is(err, syscall.ECONNRESET):
+			return fmt.Errorf("etcd's member %q still accepts connections at %s, and could renew leases; "+
+				"kill all members, and keep them down", m.Name, address)
+		case i < len(m.Addresses) && !errors.Is(err, syscall.ECONNREFUSED):
+			return unknown(err)
+		}
+		return nil
+	})
+}
+
+// hostOf returns the HOST:PORT of a URL, or "".
+func hostOf(text string) string {
+	u, err := url.Parse(text)
+	if err != nil {
+		return ""
+	}
+	return u.Host
+}
+
+func isRemote(address string) bool {
+	host, _, _ := net.SplitHostPort(address) // it is that of a connection
+	return !net.ParseIP(host).IsLoopback()
+}

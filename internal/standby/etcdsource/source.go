@@ -1,0 +1,163 @@
+// Package etcdsource lets a standby follow etcd 3.4 to 3.7 through its client API (docs/adr/0069-standby.md).
+//
+// It changes nothing in etcd until a switch raises the alarm CORRUPT, which stops all writes of keys and leases. etcd
+// still renews leases then, so it is retired only when all its members have stopped.
+package etcdsource
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/base/pair"
+	"github.com/settkv/sett/internal/front/etcdimport"
+	"github.com/settkv/sett/kv"
+)
+
+// patience has the times that a Source waits for etcd.
+type patience struct {
+	// request bounds a small request, and scan one for which etcd reads many keys or revisions.
+	request, scan time.Duration
+	// idle is the silence of a watch after which its member is probed.
+	idle time.Duration
+}
+
+// Source implements [pair.Source].
+type Source struct {
+	client   *etcdimport.Client
+	patience patience
+	// askedForCertificate is set by a handshake in which etcd did so. etcd asks only if it requires one.
+	askedForCertificate atomic.Bool
+	// users is empty while a call reads them.
+	users chan users
+}
+
+var _ pair.Source = (*Source)(nil)
+
+// Open returns the source with the hexadecimal clusterID. If that is empty, the first response sets it. Open sends no
+// request. To read users, the source stores a snapshot of etcd as an unnamed file in tempDir.
+func Open(src kv.StandbySource, clusterID, tempDir string) (*Source, error) {
+	return open(src, clusterID, tempDir, patience{request: 5 * time.Second, scan: time.Minute, idle: time.Second})
+}
+
+func open(src kv.StandbySource, clusterID, tempDir string, p patience) (_ *Source, err error) {
+	s := &Source{patience: p, users: make(chan users, 1)}
+	s.users <- users{}
+	cfg := etcdimport.Config{
+		Endpoints: src.Endpoints, User: src.User, Password: src.Password,
+		Timeout: p.request, RangeTimeout: p.scan, TempDir: tempDir,
+	}
+	if src.Token != "" || (src.User == "") != (src.Password == "") {
+		return nil, kv.NotApplied(kv.CodeInvalidArgument, "a login to etcd needs a user and a password, and no token")
+	}
+	cfg.ClusterID, err = strconv.ParseUint(cmp.Or(clusterID, "0"), 16, 64)
+	if err != nil {
+		return nil, kv.NotApplied(kv.CodeInvalidArgument, "the source %s is not a cluster of etcd", clusterID)
+	}
+	cfg.TLS, err = s.trust(src)
+	if err != nil {
+		return nil, kv.NotApplied(kv.CodeInvalidArgument, "the certificates for etcd are not valid: %v", err)
+	}
+	s.client, err = etcdimport.NewClient(cfg)
+	if err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// trust returns nil if src has no certificates.
+func (s *Source) trust(src kv.StandbySource) (cfg *tls.Config, err error) {
+	if src.CA+src.Cert+src.Key == "" {
+		return nil, nil
+	}
+	texts := map[string]string{"ca": src.CA, "cert": src.Cert, "key": src.Key}
+	read := input.Source(func(name string) ([]byte, error) { return []byte(texts[name]), nil })
+	var own tls.Certificate
+	cfg = &tls.Config{MinVersion: tls.VersionTLS12}
+	cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		s.askedForCertificate.Store(src.Cert != "")
+		return &own, nil
+	}
+	if src.CA != "" {
+		cfg.RootCAs, err = read.CertPool("ca")
+	}
+	if err == nil && src.Cert+src.Key != "" {
+		own, err = read.KeyPair("cert", "key")
+	}
+	return cfg, err
+}
+
+// Close closes the connections.
+func (s *Source) Close() { s.client.Close() }
+
+// Head implements [pair.Source]. It fails with kv.ErrForbidden if etcd rejects the user.
+func (s *Source) Head(ctx context.Context) (pair.Head, error) {
+	rev, err := etcdimport.Newest(ctx, s.client)
+	if c := status.Code(err); c == codes.InvalidArgument || c == codes.Unauthenticated || c == codes.PermissionDenied {
+		err = kv.NotApplied(kv.CodeForbidden, "%v", err)
+	}
+	return pair.Head{ClusterID: strconv.FormatUint(s.client.ClusterID(), 16), Revision: rev}, err
+}
+
+// Leases implements [pair.Source]. etcd's leases have no owner.
+func (s *Source) Leases(ctx context.Context) ([]kv.Lease, error) { return s.client.Leases(ctx) }
+
+// Count implements [pair.Source].
+func (s *Source) Count(ctx context.Context, rev kv.Revision) (uint64, error) {
+	n, _, err := s.client.Count(ctx, rev)
+	return n, asGap(err, rev)
+}
+
+// Keys implements [pair.Source]. A lease that has ended since rev has the shortest TTL.
+func (s *Source) Keys(ctx context.Context, rev kv.Revision, start string) (kv.Backup, error) {
+	all, err := s.client.Read(ctx, rev, start)
+	if err != nil {
+		return nil, asGap(err, rev)
+	}
+	return keys{data{all}}, nil
+}
+
+// Copy implements [pair.Source].
+func (s *Source) Copy(ctx context.Context) (kv.BackupFiles, error) {
+	all, err := s.client.Read(ctx, 0, "")
+	if err != nil {
+		return nil, err
+	}
+	return data{all}, nil
+}
+
+// data has the keys of one revision, and then the leases without keys.
+type data struct{ *etcdimport.Source }
+
+func (d data) Err() error { return asGap(d.Source.Err(), d.Header().Revision) }
+
+// SHA256 differs for each copy, so that none counts as the retry of another.
+func (d data) SHA256() [sha256.Size]byte { return sha256.Sum256(fmt.Append(nil, d.Header())) }
+
+// keys ends before the leases.
+type keys struct{ data }
+
+func (k keys) Next() bool { return k.data.Next() && k.Entry().Item.Key != "" }
+
+// asGap converts etcd's error for a read of the compacted revision rev.
+func asGap(err error, rev kv.Revision) error {
+	if errors.Is(err, rpctypes.ErrGRPCCompacted) {
+		return compacted(rev)
+	}
+	return err
+}
+
+func compacted(rev kv.Revision) error {
+	return fmt.Errorf("%w %d: etcd has compacted it; if this repeats, let etcd keep more history", pair.ErrGap, rev)
+}

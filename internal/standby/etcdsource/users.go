@@ -1,0 +1,55 @@
+package etcdsource
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/settkv/sett/internal/base/pair"
+	"github.com/settkv/sett/internal/front/etcdauth"
+	"github.com/settkv/sett/internal/front/etcdimport"
+	"github.com/settkv/sett/kv"
+)
+
+// users are etcd's users and roles at mark, or later.
+type users struct {
+	known  bool
+	mark   etcdimport.AuthMark
+	access []kv.AccessChange
+	// unfit says why Sett can't hold them.
+	unfit error
+}
+
+// Setup implements [pair.Source]. It downloads a snapshot only if the users have changed, and otherwise returns the
+// same Access again, which the caller must not modify.
+func (s *Source) Setup(ctx context.Context) (pair.Setup, error) {
+	access, err := s.readUsers(ctx, func(etcdimport.AuthMark) bool { return true })
+	return pair.Setup{Access: access, NeedsCertificate: s.askedForCertificate.Load()}, err
+}
+
+// readUsers reads the users again, unless their mark is unchanged and trusted.
+func (s *Source) readUsers(ctx context.Context, trusted func(etcdimport.AuthMark) bool) ([]kv.AccessChange, error) {
+	var u users
+	select {
+	case u = <-s.users:
+		defer func() { s.users <- u }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	// One member serves both, so the snapshot is not older than the mark.
+	err := s.client.Do(ctx, func(conn *etcdimport.Conn) error {
+		mark, err := conn.AuthMark(ctx, u.mark)
+		if err != nil || u.known && mark == u.mark && trusted(mark) {
+			return err
+		}
+		state, err := conn.Auth(ctx)
+		if err == nil {
+			u = users{known: true, mark: mark}
+			u.access, u.unfit = etcdauth.ToSett(state)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("copy users and roles: %w", err)
+	}
+	return u.access, u.unfit
+}

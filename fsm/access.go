@@ -45,18 +45,15 @@ func newAccess() *access {
 
 // changeAccess applies c. A retried change without an Edit leaves the same tokens and policies.
 func (b *batch) changeAccess(c kv.AccessChange) Result {
-	old, third := b.f.metadata.access, b.f.state.Level >= command.ThirdLevel
+	old := b.f.metadata.access
 	if c.Enable && old.Enabled && (c.SetToken == nil || old.names[c.SetToken.Hash] != c.SetToken.Name) {
 		return rejected(kv.CodeConflict, "tokens are in use already; the first administrator's token was printed when they were enabled")
 	}
-	next := &access{old.accessJSON, maps.Clone(old.policies), maps.Clone(old.tokens), maps.Clone(old.names), maps.Clone(old.sums)}
-	if next.Enabled = old.Enabled || c.Enable; third {
-		next.Changes++
-	}
-	d := draft{access: next, writes: map[string][]byte{}}
+	d := b.beginAccess()
+	d.Enabled = old.Enabled || c.Enable
 	if b.f.state.Level >= command.FourthLevel {
-		d.since = next.bringSince(c)
-		next.NeverRevoked = old.NeverRevoked || len(old.tokens) == 0
+		d.since = d.bringSince(c)
+		d.NeverRevoked = old.NeverRevoked || len(old.tokens) == 0
 	}
 	r := d.apply(c)
 	if r.Err == nil && c.Edit != nil {
@@ -64,18 +61,41 @@ func (b *batch) changeAccess(c kv.AccessChange) Result {
 	}
 	switch {
 	case r.Err != nil:
-		return r
-	case next.Enabled && !(accessedit.State{Policies: next.policies, Tokens: next.tokens}).Administered():
-		return rejected(kv.CodeConflict, command.MsgLastAdministrator)
-	case next.Enabled && !old.Enabled && third:
-		next.EnabledAt = b.f.state.Clock
+	case d.locksOut():
+		r = rejected(kv.CodeConflict, command.MsgLastAdministrator)
+	case b.f.metadata.role.isStandby():
+		r.Err = b.claimAccess(d)
 	}
-	b.set(metaAccess, codec.EncodeJSON(next.accessJSON))
+	if r.Err == nil {
+		b.storeAccess(d)
+	}
+	return r
+}
+
+func (b *batch) beginAccess() draft {
+	old := b.f.metadata.access
+	next := &access{
+		old.accessJSON, maps.Clone(old.policies), maps.Clone(old.tokens), maps.Clone(old.names), maps.Clone(old.sums),
+	}
+	if b.f.state.Level >= command.ThirdLevel {
+		next.Changes++
+	}
+	return draft{access: next, writes: map[string][]byte{}}
+}
+
+func (a *access) locksOut() bool {
+	return a.Enabled && !(accessedit.State{Policies: a.policies, Tokens: a.tokens}).Administered()
+}
+
+func (b *batch) storeAccess(d draft) {
+	if d.Enabled && !b.f.metadata.access.Enabled && b.f.state.Level >= command.ThirdLevel {
+		d.EnabledAt = b.f.state.Clock
+	}
+	b.set(metaAccess, codec.EncodeJSON(d.accessJSON))
 	for name, v := range d.writes {
 		b.set(name, v)
 	}
-	b.f.metadata.access = next
-	return Result{}
+	b.f.metadata.access = d.access
 }
 
 // draft is an access that no reader has yet, with the entries of the metadata that have changed.
@@ -104,12 +124,10 @@ func (d draft) apply(c kv.AccessChange) Result {
 		if _, ok := d.policies[p.Name]; !ok && len(d.policies) >= kv.MaxAccessEntries {
 			return rejected(kv.CodeConflict, "there are %d policies already; delete some", kv.MaxAccessEntries)
 		}
-		d.policies[p.Name] = *p
+		d.setPolicy(p)
 		if d.memory() > maxRuleBytes {
 			return rejected(kv.CodeConflict, "the policies have too many prefixes together; delete policies, or give them fewer prefixes")
 		}
-		d.writes[metaPolicies+p.Name] = codec.EncodeJSON(p)
-		d.sums[p.Name] = policySum(d.writes[metaPolicies+p.Name])
 	}
 	if name := c.DropPolicy; name != "" {
 		for _, t := range sorted(d.tokens) {
@@ -117,24 +135,38 @@ func (d draft) apply(c kv.AccessChange) Result {
 				return rejected(kv.CodeConflict, "the token %s has the policy %s; give it another one, or revoke it", t.Name, name)
 			}
 		}
-		if _, ok := d.policies[name]; ok { // a name that no policy has may be too long for the database
-			delete(d.policies, name)
-			delete(d.sums, name)
-			d.writes[metaPolicies+name] = nil
-		}
+		d.dropPolicy(name)
 	}
 	if c.SetToken != nil {
 		if r := d.setToken(*c.SetToken, c.KeepSecret); r.Err != nil {
 			return r
 		}
 	}
-	if t, ok := d.tokens[c.DropToken]; ok {
+	d.dropToken(c.DropToken)
+	return Result{}
+}
+
+func (d draft) setPolicy(p *kv.Policy) {
+	d.policies[p.Name] = *p
+	d.writes[metaPolicies+p.Name] = codec.EncodeJSON(p)
+	d.sums[p.Name] = policySum(d.writes[metaPolicies+p.Name])
+}
+
+func (d draft) dropPolicy(name string) {
+	if _, ok := d.policies[name]; ok { // a name that no policy has may be too long for the database
+		delete(d.policies, name)
+		delete(d.sums, name)
+		d.writes[metaPolicies+name] = nil
+	}
+}
+
+func (d draft) dropToken(name string) {
+	if t, ok := d.tokens[name]; ok {
 		delete(d.names, t.Hash)
 		delete(d.tokens, t.Name)
 		d.writes[metaTokens+t.Name] = nil
 		d.NeverRevoked = false
 	}
-	return Result{}
 }
 
 func (d draft) setToken(t kv.Token, keepSecret bool) Result {

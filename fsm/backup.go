@@ -89,6 +89,10 @@ func (f *FSM) beginBackup(q kv.BackupQuery, node string, im *mvcc.Image) (*backu
 		return nil, im.State.Compacted(from)
 	}
 	b := &backup{f: f, want: f.newestTally(), release: release}
+	if p := f.pub.Load(); p.Set != im.State.Set && p.role.Recopied == im.Rev { // want may be of the other data
+		release()
+		return nil, errRecopied(im.Rev)
+	}
 	b.header = kv.BackupHeader{
 		ClusterID: f.Info().ClusterID, Node: node, CreatedAt: f.createdAt(), Base: q.Since, Revision: im.Rev,
 	}

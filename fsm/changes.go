@@ -117,6 +117,15 @@ func (f *FSM) OldestTime() (time.Time, error) {
 	})
 }
 
+// NewestTime returns the newest revision with its time, which is zero for the empty store.
+func (f *FSM) NewestTime() (rev kv.Revision, made time.Time, err error) {
+	a, err := readOne(f, func(im *mvcc.Image) (kv.Attribution, error) {
+		rev = im.Rev
+		return f.timelineOf(im).Of(rev)
+	})
+	return rev, a.Time, err
+}
+
 // Attribute replaces each event by a copy with its Attribution, if the history still has that. The copies have an Author only if
 // authors is set.
 func (f *FSM) Attribute(events []*kv.Event, authors bool) error {
@@ -141,6 +150,9 @@ func (f *FSM) Attribute(events []*kv.Event, authors bool) error {
 // Changes returns a page of the revisions that q selects, as far as they are kept. It leaves out the keys that visible rejects.
 // admit is called for each revision of the page.
 func (f *FSM) Changes(q kv.ChangesQuery, visible func(key string) bool, admit kv.Admit) (kv.Changes, error) {
+	if err := f.checkCopied(); err != nil {
+		return kv.Changes{}, err
+	}
 	return readOne(f, func(im *mvcc.Image) (page kv.Changes, err error) {
 		filter, sets, err := f.resolve(im, &q.Selection, visible)
 		if err != nil {

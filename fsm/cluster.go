@@ -45,7 +45,7 @@ const lostRevisions = 1_000_000_000
 // lostRevisions and compacts all history. Such a client must then read everything again, and no key can get a revision
 // that the client knows from a lost change.
 func (b *batch) recoverCluster(id string) Result {
-	m, s := b.f.metadata, &b.f.state
+	m := b.f.metadata
 	if m.clusterID != "" { // otherwise command.KindInit comes later and brings the new id
 		m.clusterID = id
 		b.storeCluster()
@@ -54,13 +54,25 @@ func (b *batch) recoverCluster(id string) Result {
 		b.set(metaMembers+id, nil)
 	}
 	m.records = map[string]kv.MemberRecord{} // readers hold the old map
+	if next := *m.role; next.isStandby() {   // its revisions are the source's, which supplies the lost ones again
+		next.Recovered = true
+		b.enterRole(next)
+		b.skipAccessRevisions(lostAccessChanges)
+	} else {
+		b.skipRevisions(b.f.state.Rev + lostRevisions)
+	}
+	return Result{}
+}
+
+// skipRevisions continues at the revision to, without history, after changes may have been lost.
+func (b *batch) skipRevisions(to kv.Revision) {
+	s := &b.f.state
 	b.dropPins(codec.Never)
 	b.skipAccessRevisions(lostAccessChanges)
 	from := s.Rev + 1
-	s.Rev += lostRevisions
+	s.Rev = to
 	s.Compact, b.changed = s.Rev, true
 	b.blocks.Skip(b.w, from, s)
-	return Result{}
 }
 
 // lead applies command.KindLead. It drops the pins that have expired at the new time at once, rather than at the next entry. A
@@ -83,8 +95,12 @@ func (b *batch) advance(ms uint64) {
 }
 
 func (b *batch) changeSettings(c kv.SettingsChange) Result {
+	return b.setSettings(c.Apply(b.f.metadata.settings))
+}
+
+func (b *batch) setSettings(s kv.ClusterSettings) Result {
 	m := b.f.metadata
-	m.settings = c.Apply(m.settings)
+	m.settings = s
 	b.set(metaSettings, codec.EncodeJSON(m.settings))
 	return Result{Settings: m.settings}
 }

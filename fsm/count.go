@@ -65,7 +65,7 @@ func (l *Listing) Count(ctx context.Context) (n uint64, err error) {
 	if l.whole.Empty() {
 		return 0, nil
 	}
-	from := l.f.marks.before(mark{base: l.im.State.Base, rev: l.im.Rev, keys: l.whole})
+	from := l.f.marks.before(mark{set: l.im.State.Set, rev: l.im.Rev, keys: l.whole})
 	if directory, ok := directoryAround(l.whole); ok && (from == nil || from.keys.Start < directory) {
 		whole, err := l.countDirectory(ctx, directory)
 		if err != nil {
@@ -77,7 +77,7 @@ func (l *Listing) Count(ctx context.Context) (n uint64, err error) {
 		return from.n, nil
 	}
 	if n, err = l.countFrom(ctx, from); err == nil && n > fewKeys {
-		l.f.marks.add(&mark{base: l.im.State.Base, rev: l.im.Rev, keys: l.whole, n: n})
+		l.f.marks.add(&mark{set: l.im.State.Set, rev: l.im.Rev, keys: l.whole, n: n})
 	}
 	return n, err
 }
@@ -171,11 +171,12 @@ func (c *counter) close() {
 	}
 }
 
-// mark is the number of keys in a range, at a revision of the data set that began at base. That number never changes.
+// mark is the number of keys in a range, at a revision of a data set. That number never changes.
 type mark struct {
-	base, rev kv.Revision
-	keys      kv.Range
-	n         uint64
+	set  mvcc.DataSet
+	rev  kv.Revision
+	keys kv.Range
+	n    uint64
 }
 
 // marks keeps the results of the last counts. It is safe for concurrent use.
@@ -196,8 +197,8 @@ func (ms *marks) before(want mark) (best *mark) {
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
 	for _, m := range &ms.last {
-		if m != nil && m.rev == want.rev && m.base == want.base && m.keys.End == want.keys.End && m.keys.Start <= want.keys.Start &&
-			(best == nil || m.keys.Start > best.keys.Start) {
+		if m != nil && m.rev == want.rev && m.set == want.set && m.keys.End == want.keys.End &&
+			m.keys.Start <= want.keys.Start && (best == nil || m.keys.Start > best.keys.Start) {
 			best = m
 		}
 	}

@@ -51,6 +51,9 @@ func (f *FSM) Digest() kv.Digest {
 func (f *FSM) Digests() map[kv.Revision]string {
 	p := f.pub.Load()
 	out := map[kv.Revision]string{p.Rev: p.digest.Report(p.Rev).Hash}
+	if p.Rev == p.role.Recopied { // a node that has yet to apply the copy has other data, and is not corrupt
+		clear(out)
+	}
 	for _, d := range p.passed {
 		out[d.Revision] = d.Hash
 	}

@@ -37,6 +37,7 @@ var appliers = [...]func(*batch, *codec.Decoder) (Result, error){
 	command.KindRevoke:      deciding((*codec.Decoder).Lease, (*batch).revoke),
 	command.KindEndLeases:   deciding(command.DecodeEndLeases, (*batch).expireLeases),
 	command.KindErase:       applying(command.NoBody, (*batch).erase),
+	command.KindStandby:     (*batch).applyStandby,
 }
 
 // applying returns an applier that calls apply only if the whole body can be decoded.
@@ -101,6 +102,10 @@ func (b *batch) applyCommand(cmd []byte, wanted bool) (Result, error) {
 
 // run applies c regardless of its permit and its idempotency key.
 func (b *batch) run(c *command.Parsed, wanted bool) (Result, error) {
+	if r := b.f.metadata.role; !r.takesWrites() && !r.allows(c) {
+		return Result{Err: r.rejection(), Txn: kv.TxnResult{Revision: b.f.state.Rev}}, nil
+	}
+	b.view.resumed = &b.f.metadata.role.Resumed
 	b.body.Buf, b.wanted, b.once, b.author = c.Body, wanted, c.Keyed, c.Author
 	b.view.caller = caller{Access{b.f.metadata.access}, PermitAlways, b.f.state.Level}
 	if c.Permitted {

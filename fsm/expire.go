@@ -29,7 +29,7 @@ func (b *batch) expire(d *codec.Decoder) (Result, error) {
 	s := &b.f.state
 	t := beginTxn(s, b.view, &kv.Txn{}, &b.f.metadata.settings)
 	n := 0
-	err := b.view.image.EachExpired(s.Clock, limit, func(key string, ms uint64) error {
+	err := b.view.image.EachExpired(b.f.metadata.role.expiryTime(s.Clock), limit, func(key string, ms uint64) error {
 		o, err := t.at(key)
 		if err != nil {
 			return err
@@ -57,6 +57,9 @@ func (b *batch) expire(d *codec.Decoder) (Result, error) {
 func (f *FSM) NextExpiry() (ms uint64, ok bool, err error) {
 	ms, err = readOne(f, func(im *mvcc.Image) (uint64, error) {
 		key, result, err := im.FirstTimes()
+		if !f.pub.Load().role.takesWrites() {
+			key = codec.Never
+		}
 		return min(key, result+results.Keep+forgetLate), err
 	})
 	if err != nil {
@@ -79,7 +82,7 @@ func (f *FSM) NextExpiry() (ms uint64, ok bool, err error) {
 // The caller uses it to estimate the cost of that command.
 func (f *FSM) Expiring(ms uint64, limit int) (tx kv.Txn, err error) {
 	err = f.reading(func(im *mvcc.Image) error {
-		return im.EachExpired(ms, limit, func(key string, _ uint64) error {
+		return im.EachExpired(f.pub.Load().role.expiryTime(ms), limit, func(key string, _ uint64) error {
 			tx.Then = append(tx.Then, kv.Op{Kind: kv.OpDelete, Key: key})
 			return nil
 		})

@@ -134,6 +134,8 @@ type published struct {
 	switching  bool
 	hidden     hidden
 	changed    chan struct{}
+	// roleChanged is closed when a state with another role is published.
+	roleChanged chan struct{}
 }
 
 // Close ends all watches. It does not close the store, which the caller owns.
@@ -227,13 +229,26 @@ func (f *FSM) publish() {
 		State: f.state, metadata: *f.metadata, digest: *f.digest, passed: f.passed,
 		generation: f.generation, switching: f.switching, hidden: f.hiddenLocked(), changed: make(chan struct{}),
 	}
+	last := f.pub.Load()
+	if last != nil && last.role == p.role {
+		p.roleChanged = last.roleChanged
+	} else {
+		p.roleChanged = make(chan struct{})
+		f.timer.SetPause(!p.role.takesWrites(), p.role.Resumed)
+	}
 	if old := f.pub.Swap(p); old != nil {
 		close(old.changed)
+	}
+	if last != nil && last.role != p.role {
+		close(last.roleChanged)
 	}
 	if !f.trimming {
 		f.store.Engine().SetNeeded(f.needed())
 	}
 	f.hub.Publish(f.state.Rev, f.state.Base)
+	if last != nil && last.Set != p.Set && last.Rev == p.role.Recopied {
+		f.hub.Replace(p.Base)
+	}
 }
 
 // fatal records the first failure and ends all reads and watches. Invariant (errors destroy nothing): an error in Apply

@@ -71,6 +71,8 @@ func describe(k, v []byte) (string, error) {
 		c, err := integrity.DecodeCheckpoint(v)
 		d := c.Digest.Report(c.Rev)
 		return fmt.Sprintf("digest: revision %d, hash %s, content hash %s", d.Revision, d.Hash, d.ContentHash), err
+	case k[0] == mvcc.SpaceMetadata && name == metaStandby:
+		return describeRole(v)
 	case k[0] == mvcc.SpaceMetadata:
 		return name + ": " + codec.PlainJSON(v), nil
 	}

@@ -62,7 +62,7 @@ func (f *FSM) manifestOf(im *mvcc.Image) (manifest.Manifest, error) {
 	if next == nil {
 		return m, cmp.Or(err, mvcc.ErrMissing(im.Rev+1))
 	}
-	m.Time = next.Attribution(im.Rev + 1).Time
+	m.Time = next.Arrival(im.Rev + 1).Time
 	return withCorrections(m, p.corrections), nil
 }
 
@@ -113,7 +113,9 @@ func (f *FSM) advance(im *mvcc.Image) (ticks []manifest.Tick, err error) {
 		}
 	}
 	since := im.Rev
-	base, err := f.timelineOf(im).Attributions.Of(since)
+	times := f.timelineOf(im).Attributions
+	times.Arrivals = true
+	base, err := times.Of(since)
 	if err != nil {
 		return nil, err
 	}
@@ -127,9 +129,12 @@ func (f *FSM) advance(im *mvcc.Image) (ticks []manifest.Tick, err error) {
 		if last, err = blocks.Next(); last == nil {
 			return nil, cmp.Or(err, mvcc.ErrMissing(im.Rev+1))
 		}
+		if len(last.Changes) == 0 {
+			add(max(last.From, since+1), last.Arrival(last.Last))
+		}
 		for i := range last.Changes {
 			if rev := last.Changes[i].Rev; rev > since {
-				add(rev, last.Attribution(rev))
+				add(rev, last.Arrival(rev))
 			}
 		}
 		first, im.Rev = cmp.Or(first, last), last.Last

@@ -126,7 +126,7 @@ func (b *batch) expireLeases(x command.EndLeases) (kv.TxnResult, error) {
 	}
 	for _, due := range x.Leases {
 		s, err := b.view.leases.Slot(due.ID)
-		if err == nil && s.Cur != nil && s.Cur.Since == due.Since {
+		if err == nil && s.Cur != nil && b.view.resumed.Of(s.Cur).Since == due.Since {
 			err = b.endLease(due.ID, s, true)
 			b.f.expiredLeases.Add(1)
 		}
@@ -188,7 +188,7 @@ func (v *view) ownLease(id kv.LeaseID) (*mvcc.LeaseSlot, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case s.Cur == nil:
+	case s.Cur == nil || v.resumed != nil && v.resumed.Voids(s.Cur):
 		return nil, kv.NoLease(id)
 	case !v.caller.owns(s.Cur.Owner):
 		return nil, ForeignLease(id)

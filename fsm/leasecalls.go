@@ -22,6 +22,9 @@ func (f *FSM) LeaseKeys(id kv.LeaseID, fn func(key string) error) (rev kv.Revisi
 // Leases returns the ids of up to limit leases that the bearer of p may use. The ids are greater than after, in
 // unsigned order. The caller must have checked p.
 func (f *FSM) Leases(ctx context.Context, p Permit, after kv.LeaseID, limit int) (ids []kv.LeaseID, rev kv.Revision, err error) {
+	if err := f.checkCopied(); err != nil {
+		return nil, 0, err
+	}
 	c := caller{f.Access(), p, f.pub.Load().Level}
 	err = f.reading(func(im *mvcc.Image) error {
 		rev = im.Rev
@@ -174,6 +177,13 @@ func (f *FSM) AnswerLeases(request []byte) ([]byte, error) {
 				e.Byte(leasetimer.Denied)
 				continue
 			}
+			// Invariant (one writer): a fence is published before it is acknowledged. A blank standby can't tell that a lease
+			// is absent.
+			if renew && !p.role.takesWrites() || p.role.Blank {
+				e.Byte(leasetimer.Standby)
+				e.Text(p.role.rejection().Msg)
+				continue
+			}
 			state, l, err := ask(id, renew, c.owns)
 			if err != nil {
 				return err
@@ -212,6 +222,8 @@ func DecodeLeaseAnswers(response []byte, questions []LeaseQuestion) ([]LeaseAnsw
 			a.Err = errFinalLease(q.ID)
 		case leasetimer.Ending:
 			a.Err = kv.NotApplied(kv.CodeNotReady, "the time of the lease %s has run out, and its end is not committed yet; try again", q.ID)
+		case leasetimer.Standby:
+			a.Err = kv.NotApplied(kv.CodeStandby, "%s", d.Text())
 		case leasetimer.Denied:
 			a.Err = errPermit()
 		default:

@@ -53,6 +53,10 @@ type metadata struct {
 	hasFloor    bool                  // there was one; its revision can be 0
 	erased      kv.Revision           // revision of the last command.KindErase that no pin has held back
 	terms       []integrity.TermStart // the last ones, in their order; replaced, never changed
+
+	role     *role
+	own      map[string]bool // see metaOwn; replaced, never changed
+	replayed uint64          // see metaReplayed
 }
 
 // appendLast returns list with v added, cut to its last n elements. It makes a copy, because readers hold the old list.
@@ -71,6 +75,7 @@ type clusterJSON struct {
 // loadMetadata reads the metadata, and the digest's newest checkpoint if there is one.
 func loadMetadata(r *engine.Reader) (*metadata, *integrity.Checkpoint, error) {
 	s, cp := &metadata{records: map[string]kv.MemberRecord{}, access: newAccess(), quotas: map[string]kv.Quota{}}, &integrity.Checkpoint{Rev: mvcc.FirstRevision}
+	s.role, s.own = &role{}, map[string]bool{}
 	it := r.Scan(engine.ScanOptions{Start: mvcc.MetadataKey(""), End: []byte{mvcc.SpaceMetadata + 1}})
 	defer it.Close()
 	for it.Next() {
@@ -114,6 +119,12 @@ func loadMetadata(r *engine.Reader) (*metadata, *integrity.Checkpoint, error) {
 			s.erased = codec.FromJSON[kv.Revision](d)
 		case name == metaTerms:
 			s.terms = codec.FromJSON[[]integrity.TermStart](d)
+		case name == metaStandby:
+			s.role = new(codec.FromJSON[role](d))
+		case strings.HasPrefix(name, metaOwn):
+			s.own[strings.TrimPrefix(name, metaOwn)] = true
+		case name == metaReplayed:
+			s.replayed = codec.FromJSON[uint64](d)
 		case name == metaDigest:
 			cp, d.Err = integrity.DecodeCheckpoint(v)
 		default:

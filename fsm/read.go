@@ -55,6 +55,9 @@ func readOne[T any](f *FSM, fn func(*mvcc.Image) (T, error)) (v T, err error) {
 // imageAt opens the data at rev; 0 means the newest revision. It returns compacted if the history of rev is gone, and
 // invalid-argument if rev is in the future.
 func (f *FSM) imageAt(rev kv.Revision) (*mvcc.Image, error) {
+	if err := f.checkCopied(); err != nil {
+		return nil, err
+	}
 	im, err := f.read()
 	if err != nil {
 		return nil, err
@@ -170,6 +173,9 @@ func (f *FSM) History(q kv.HistoryQuery, admit kv.Admit) (kv.History, error) {
 // Usage returns what the directories of q hold. next is the first directory that the limit has left out, or "". rev is the
 // revision of the result.
 func (f *FSM) Usage(q kv.UsageQuery) (list []kv.Usage, next string, rev kv.Revision, err error) {
+	if err := f.checkCopied(); err != nil {
+		return nil, "", 0, err
+	}
 	err = f.reading(func(im *mvcc.Image) (err error) {
 		rev = im.Rev
 		list, next, err = im.Usage(q, f.pub.Load().quotas)

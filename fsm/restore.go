@@ -80,6 +80,10 @@ func (b *batch) applyRestore(d *codec.Decoder) (res Result, err error) {
 	}
 	f, s := b.f, &b.f.state
 	c, r := command.DecodeRestore(d), f.metadata.restore
+	if r != nil && r.id != c.ID && c.Step == command.RestoreBegin && f.metadata.role.isStandby() {
+		b.endRestore() // the copy of an earlier leader
+		r = nil
+	}
 	done := slices.IndexFunc(f.metadata.restored, func(r restored) bool { return r.ID == c.ID })
 	switch {
 	case d.Err != nil:
@@ -142,9 +146,9 @@ func (r *restoring) ends() uint64 { return r.touched + restoreIdle }
 func (b *batch) switchTo(r *restoring, c command.Restore) (kv.Restored, *kv.Error) {
 	f, s := b.f, &b.f.state
 	next := restored{ID: c.ID, Keys: r.keys, SHA256: c.SHA256}
-	exact := c.Step == command.RestoreExact
+	exact, copies := c.Step == command.RestoreExact, f.metadata.role.isStandby()
 	b.endRestore()
-	if n := len(f.metadata.restored); n > 0 {
+	if n := len(f.metadata.restored); n > 0 && !copies {
 		if last := f.metadata.restored[n-1]; last.SHA256 == next.SHA256 && last.Revision == s.Rev && (!exact || c.Rev == s.Rev) {
 			last.ID, last.Repeated = next.ID, true
 			return b.remember(last), nil
@@ -152,7 +156,9 @@ func (b *batch) switchTo(r *restoring, c command.Restore) (kv.Restored, *kv.Erro
 	}
 	next.Revision = s.Rev + 1
 	switch rev := min(c.Rev, kv.MaxRestoredCount); {
-	case exact:
+	case copies && rev == s.Rev: // the source is empty, or a difference is repaired
+		next.Revision = rev
+	case exact || copies:
 		if err := kv.CheckKeptRevision(c.Rev, s.Rev); err != nil {
 			return kv.Restored{}, err
 		}
@@ -165,7 +171,11 @@ func (b *batch) switchTo(r *restoring, c command.Restore) (kv.Restored, *kv.Erro
 	if s.Level >= command.ThirdLevel {
 		next.Clock, next.Author = s.Clock, strings.Clone(b.author.Name)
 	}
-	b.keepReplaced(next.Revision)
+	if copies {
+		b.noteCopy(next.Revision)
+	} else {
+		b.keepReplaced(next.Revision)
+	}
 	s.Rev, s.Set, s.Base, s.Compact, s.Trimmed = next.Revision, r.set, next.Revision, next.Revision, next.Revision
 	s.Keys, s.Live, s.History = r.keys, r.live, 0
 	b.dropPins(codec.Never) // their revisions can't be read any more
@@ -262,7 +272,7 @@ func (b *batch) load(was *restoring, d *codec.Decoder) (rejection *kv.Error, err
 			return nil, err
 		}
 		rec := entries[key]
-		if rec != nil && rec.Expires != 0 && rec.Expires < b.f.state.Clock {
+		if rec != nil && rec.Expires != 0 && rec.Expires < b.f.metadata.role.expiryTime(b.f.state.Clock) {
 			rec = nil // the key has expired since the backup
 		}
 		b.loadRecord(&r, key, old, rec)

@@ -105,6 +105,13 @@ func (s *Scanner) Next() bool {
 	return true
 }
 
+// errRecopied ends a read of the revision rev, whose data a standby has replaced.
+func errRecopied(rev kv.Revision) error {
+	e := kv.Errorf(kv.CodeCompacted, "this standby has copied revision %d again during the read; repeat it", rev)
+	e.OldestRevision, e.RestoredAt = rev, rev
+	return e
+}
+
 func (s *Scanner) next() (bool, error) {
 	old, rolled := time.Since(s.opened) > mvcc.RefreshAfter, s.begun && s.entry.CommonPrefix != ""
 	if s.begun && (old || rolled) {
@@ -118,6 +125,10 @@ func (s *Scanner) next() (bool, error) {
 		im, err := s.f.reopen(s.im.Rev, s.im.Rev)
 		if err != nil {
 			return false, err
+		}
+		if im.State.Set != s.im.State.Set {
+			im.Close()
+			return false, errRecopied(im.Rev)
 		}
 		im.Cached, im.Uncopied = s.im.Cached, s.im.Uncopied
 		s.scan.Close()

@@ -20,7 +20,8 @@ type view struct {
 	// deleted counts the keys that were deleted since the image was opened.
 	deleted int
 	leases  mvcc.LeaseTable
-	caller  caller // of the current command
+	caller  caller           // of the current command
+	resumed *mvcc.Resumption // as of the current command
 	// prepared is the current command, or nil. stepped has the keys that were committed since the last flush.
 	prepared *prepared
 	stepped  map[string]struct{}

@@ -20,6 +20,9 @@ type Watcher struct{ *watch.Watcher }
 // Watch starts to follow changes. It returns invalid-argument if q.From is later than the revision after the newest
 // one without q.Future, and compacted if it is older than the oldest revision that is kept. The caller must close the watcher.
 func (f *FSM) Watch(q kv.Watch) (*Watcher, error) {
+	if err := f.checkCopied(); err != nil {
+		return nil, err
+	}
 	f.hub.Await(f.pub.Load().Rev) // readers see a revision a moment before the hub does
 	w, err := f.hub.Watch(q)
 	if err != nil {

@@ -104,7 +104,7 @@ func (s backupStore) Now() time.Time {
 }
 
 func (s backupStore) OnDuty(ctx context.Context, number uint64) bool {
-	return s.keysKnown() && s.n.replica.Load().OnDuty(ctx, number)
+	return s.keysKnown() && !s.n.fsm.AwaitsCopy() && s.n.replica.Load().OnDuty(ctx, number)
 }
 
 func (s backupStore) Backup(ctx context.Context) (kv.Backup, error) {
@@ -116,7 +116,7 @@ func (s backupStore) Manifest(b kv.Backup) (manifest.Manifest, error) { return s
 
 func (s backupStore) Leads() (kv.Revision, bool) {
 	_, ready := s.n.consensus.Ready()
-	ready = ready && s.n.fsm.RecordsAuthors() && s.keysKnown()
+	ready = ready && s.n.fsm.RecordsAuthors() && s.keysKnown() && !s.n.fsm.AwaitsCopy()
 	info := s.n.fsm.Info()
 	return info.Revision, ready && info.ClusterID != ""
 }

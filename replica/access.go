@@ -10,6 +10,7 @@ import (
 
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/base/jobkey"
+	format "github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/kv"
 )
 
@@ -31,6 +32,8 @@ type Session struct {
 	access fsm.Access // by which the fields above were decided
 	// certified is the name in the caller's verified certificate, if no token has that name.
 	certified string
+	// copying, if not nil, makes the commands of a restore those of a standby's copy.
+	copying *format.Standby
 }
 
 // everything is the policy while requests need no token, that of the recovery token, and that of this node.

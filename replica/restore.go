@@ -13,6 +13,7 @@ import (
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/base/backend"
 	"github.com/settkv/sett/internal/base/sleep"
+	format "github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/kv"
 )
 
@@ -95,7 +96,7 @@ func (s *Session) restore(ctx context.Context, b kv.BackupFiles, exact bool, w *
 func (s *Session) restoreBegin(ctx context.Context, cmd []byte, w *kv.Trace) (kv.Revision, error) {
 	for end := time.Now().Add(fsm.RestoreIdle + time.Second); ; {
 		res, err := s.restoreStep(ctx, cmd, w)
-		if !errors.Is(err, kv.ErrConflict) || time.Now().After(end) || !sleep.For(ctx, time.Second) {
+		if s.copying != nil || !errors.Is(err, kv.ErrConflict) || time.Now().After(end) || !sleep.For(ctx, time.Second) {
 			return res.Txn.Revision, err
 		}
 	}
@@ -158,6 +159,9 @@ func withoutClaim(e *kv.BackupEntry) *kv.BackupEntry {
 func (s *Session) restoreStep(ctx context.Context, cmd []byte, w *kv.Trace) (fsm.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, restoreStep)
 	defer cancel()
+	if s.copying != nil {
+		cmd = s.copying.Encode(format.BodyOf(cmd))
+	}
 	return s.command(ctx, has(kv.PermissionSnapshots), command{body: cmd}, patient, w)
 }
 

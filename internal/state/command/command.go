@@ -50,6 +50,8 @@ const (
 
 	KindPolicyIf = 29 // a KindAccess with a condition on its policy
 	KindQuotaIf  = 30 // a KindQuota with a condition
+
+	KindStandby = 31 // a step of a standby or of its source; see standby.go
 )
 
 // MaxBytes bounds one command, staged or not. Invariant (bounded apply): it is a constant of the format, equal
@@ -102,6 +104,8 @@ var kinds = [...]kindInfo{
 
 	KindPolicyIf: conditionalKind("policy if", checkAccess, describeAccess),
 	KindQuotaIf:  conditionalKind("quota if", checkQuota, describeQuota),
+
+	KindStandby: {Name: "standby", level: FourthLevel, check: checkStandby, describe: describeStandby, keyless: true},
 }
 
 // checking returns a kindInfo.check that accepts a body if decode reads all of it without a failure.
@@ -161,7 +165,16 @@ func Parse(cmd []byte) (c Parsed, err error) {
 
 // Check validates a command that another node has sent. It returns an error if clients may not request such a command, or if
 // it cannot be applied and so would stop every node. If it is a transaction, Check returns that too.
-func Check(cmd []byte) (t kv.Txn, err error) {
+func Check(cmd []byte) (kv.Txn, error) {
+	t, err := Validate(cmd)
+	if err != nil {
+		return kv.Txn{}, kv.NotApplied(kv.CodeInvalidArgument, "another node has forwarded a malformed command: %v; run the same version of sett on all nodes", err)
+	}
+	return t, nil
+}
+
+// Validate is like Check, but returns the bare cause.
+func Validate(cmd []byte) (t kv.Txn, err error) {
 	c, err := Parse(cmd)
 	if err == nil && (c.check == nil || c.Permitted || c.Keyed && c.keyless) {
 		err = codec.ErrMalformed
@@ -169,10 +182,13 @@ func Check(cmd []byte) (t kv.Txn, err error) {
 	if err == nil {
 		t, err = c.check(c.Body)
 	}
-	if err != nil {
-		return kv.Txn{}, kv.NotApplied(kv.CodeInvalidArgument, "another node has forwarded a malformed command: %v; run the same version of sett on all nodes", err)
-	}
-	return t, nil
+	return t, err
+}
+
+// BodyOf returns the body of a valid command.
+func BodyOf(cmd []byte) []byte {
+	c, _ := Parse(cmd) // an encoder has made it
+	return c.Body
 }
 
 // OfNumbers encodes a command whose body consists of unsigned varints.

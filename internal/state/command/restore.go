@@ -77,7 +77,7 @@ func DecodeRestore(d *codec.Decoder) Restore {
 // bytes of the restore. ok is false for other commands.
 func RestoredBytes(cmd []byte) (n uint64, ok bool) {
 	d := codec.Decoder{Buf: cmd}
-	if d.Byte() != KindRestore {
+	if kind := d.Byte(); kind != KindRestore && (kind != KindStandby || DecodeStandby(&d).Step != StandbyCopy) {
 		return 0, false
 	}
 	c := DecodeRestore(&d)

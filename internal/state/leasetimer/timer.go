@@ -40,6 +40,7 @@ type timedLease struct {
 	since           codec.Position
 	owner           unique.Handle[string]
 	final           bool
+	void            bool // see mvcc.Resumption.Forced
 	// ending is set once an expiry command for the lease may be in flight. The lease can then no longer be renewed in
 	// memory.
 	ending bool
@@ -68,6 +69,20 @@ type Timer struct {
 	// overdue is a stack of the leases that were due at the time swept. See sweep for its order.
 	overdue []overdueLease
 	swept   uint64
+
+	// paused and resumed are the arguments of SetPause.
+	paused  bool
+	resumed mvcc.Resumption
+}
+
+// SetPause stops the time of all leases, or lets it run as of the last resumption.
+func (t *Timer) SetPause(paused bool, resumed mvcc.Resumption) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if paused != t.paused || resumed != t.resumed {
+		t.paused, t.resumed = paused, resumed
+		t.restart(t.set)
+	}
 }
 
 // Lead starts the timer for the leader of term, whose clients use the data set. Term 0 stops it.
@@ -91,14 +106,20 @@ func (t *Timer) use(set mvcc.DataSet) {
 }
 
 // enter returns the entry for a row of the lease table, which it creates or updates.
-func (t *Timer) enter(id kv.LeaseID, l *mvcc.Lease) *timedLease {
-	e := t.leases[id]
+func (t *Timer) enter(id kv.LeaseID, row *mvcc.Lease) *timedLease {
+	e, l := t.leases[id], t.resumed.Of(row)
 	if e == nil || e.since != l.Since {
 		grace := uint64(longGrace)
 		if l.Short() {
 			grace = l.TTL
 		}
 		e = &timedLease{ttl: l.TTL, ends: max(l.Ends, t.start+grace), since: l.Since, owner: unique.Make(l.Owner), final: l.Final}
+		e.void = t.resumed.Voids(row)
+		if t.paused {
+			e.ends = codec.Never
+		} else if e.void {
+			e.ends = 0
+		}
 		t.remove(id)
 		t.leases[id], t.next = e, min(t.next, e.ends)
 		t.owned[e.owner]++
@@ -146,7 +167,7 @@ func (t *Timer) Committed(table *mvcc.LeaseTable, set mvcc.DataSet) {
 			t.remove(id)
 		default:
 			e := t.enter(id, s.Cur)
-			if s.Started { // the time of a slow commit doesn't count
+			if s.Started && !e.void { // the time of a slow commit doesn't count
 				e.ends = max(e.ends, now+e.ttl)
 			}
 		}
@@ -259,12 +280,13 @@ func (t *Timer) Serve(fn func(now uint64, ask Asker) error) error {
 	now := t.Now()
 	return fn(now, func(id kv.LeaseID, renew bool, owns func(string) bool) (byte, kv.Lease, error) {
 		l, err := t.timed(id)
-		if l == nil {
+		if l == nil || l.void {
 			return Absent, kv.Lease{}, err
 		}
 		state := t.answer(l, renew, owns, now)
-		ttl, left := time.Duration(l.ttl)*time.Millisecond, time.Duration(l.ends-min(now, l.ends))*time.Millisecond
-		return state, kv.Lease{ID: id, TTL: ttl, Remaining: min(ttl, left), KeyCount: l.keys, Owner: l.owner.Value()}, nil
+		ttl := time.Duration(l.ttl) * time.Millisecond
+		left := time.Duration(min(l.ttl, l.ends-min(now, l.ends))) * time.Millisecond
+		return state, kv.Lease{ID: id, TTL: ttl, Remaining: left, KeyCount: l.keys, Owner: l.owner.Value()}, nil
 	})
 }
 
@@ -297,6 +319,7 @@ const (
 	Final   = 4
 	Ending  = 5
 	Denied  = 6 // the permit does not hold
+	Standby = 7 // the cluster takes no writes; the message follows
 )
 
 // Asker returns the state of a lease for a caller who may use the leases of some owners, and renews it if renew is set.

@@ -30,6 +30,15 @@ func windowRoom(servers []cluster.ServerStatus) uint64 {
 	return uint64(max(room, 0))
 }
 
+// retentionIn returns the retention that holds in a phase. An endless one leaves compaction to a client such as
+// Kubernetes, which reaches only the source. So a standby uses the default instead.
+func retentionIn(phase kv.StandbyPhase, set time.Duration) time.Duration {
+	if set >= kv.HistoryRetentionBound && phase != kv.StandbyNone && phase != kv.StandbyFenced {
+		return time.Hour
+	}
+	return set
+}
+
 // compact removes the history that neither the retention nor the undo window keeps. full counts the calls for which no quorum of
 // voters has had free space.
 func (j *Jobs) compact(ctx context.Context, full *int) error {
@@ -42,6 +51,7 @@ func (j *Jobs) compact(ctx context.Context, full *int) error {
 	}
 	*full = 0
 	info, s := j.cfg.FSM.Info(), j.store.Settings()
+	s.HistoryRetention = retentionIn(j.cfg.FSM.StandbyPhase(), s.HistoryRetention)
 	now := j.cfg.FSM.Stamp()
 	ago := func(d time.Duration) uint64 { return now - min(now, uint64(d/time.Millisecond)) }
 	retained, err := j.cfg.FSM.Retained(ago(s.HistoryRetention), s.HistoryRetentionBytes)

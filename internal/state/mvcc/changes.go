@@ -82,6 +82,8 @@ func (d DataSet) BlockKey(last kv.Revision, part uint32) []byte {
 type BlockWriter struct {
 	// Author makes the changes that are added next. It is nil below the third feature level.
 	Author *author.Author
+	// Delay is the time in milliseconds by which the source of a standby made them earlier.
+	Delay uint64
 
 	signer     signer
 	body       codec.Encoder
@@ -103,9 +105,9 @@ func (bw *BlockWriter) Add(w *engine.Writer, c *Change, s *State) {
 	if bw.n == 0 {
 		bw.from, bw.began, bw.signer.names = c.Rev, s.Clock, bw.signer.names[:0]
 	}
-	signed := bw.signer.differs(bw.Author, s.Clock)
+	signed := bw.signer.differs(bw.Author, s.Clock, bw.Delay)
 	if encodeChange(&bw.body, c, bw.from, signed); signed {
-		bw.signer.encode(&bw.body, bw.Author, s.Clock)
+		bw.signer.encode(&bw.body, bw.Author, s.Clock, bw.Delay)
 	}
 	bw.last, bw.clock, bw.written = c.Rev, s.Clock, s.Written
 	bw.n++

@@ -3,6 +3,7 @@
 //
 // It makes only ordinary requests of an administrator, so the cluster checks the caller's permissions for each of them.
 // Each can be repeated. It never deletes a token or a policy, and never opens a closed cluster.
+// The exception is Mirror, which plans one command for a standby that follows deletions too.
 //
 // Invariant (closed before readable): the caller applies its Plan before clients can read the keys.
 package setup

@@ -97,6 +97,7 @@ type Hub struct {
 	ring   ring
 	newest kv.Revision // published
 	base   kv.Revision // first revision of the data set
+	copies uint32      // counts the calls of Replace
 	seen   kv.Revision // newest revision that the dispatcher has checked
 	// Idle watchers, indexed by their range. An idle watcher has received every event that concerns it. It is removed
 	// when a new one concerns it, and added again when it has caught up.
@@ -218,6 +219,19 @@ func (h *Hub) Publish(rev, base kv.Revision) {
 		return
 	}
 	signal(h.wake)
+}
+
+// Replace tells the watchers that a standby has copied the revision base again. Call it after Publish.
+func (h *Hub) Replace(base kv.Revision) {
+	h.mu.Lock()
+	defer h.unlock()
+	h.base = base
+	h.copies++
+	for _, set := range h.idle {
+		for w := range set {
+			h.wakeLocked(w, w.next)
+		}
+	}
 }
 
 // Await blocks until rev is published. Call it only for a revision whose Publish is certain to come.

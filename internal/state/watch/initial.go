@@ -47,7 +47,7 @@ func (w *Watcher) restart() kv.WatchBatch {
 	defer h.mu.Unlock()
 	w.releaseLocked()
 	w.listing = listing{h.newest, slices.Clone(w.watch.Ranges())}
-	w.base = h.base
+	w.base, w.copies = h.base, h.copies
 	w.next, w.within = h.newest+1, 0
 	w.stale, w.watch.From = false, 0
 	if !w.closed {

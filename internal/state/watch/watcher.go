@@ -40,9 +40,10 @@ type Watcher struct {
 	// base is the first revision of the data set that the watcher follows. It is 0 until the watcher has reported the
 	// restore with which it begins.
 	base    kv.Revision
-	prepaid bool // it has waited for the memory of its next event from the History
-	dozes   bool // its caller waits with DozeAtMost instead of Next
-	stored  bool // it reads revision watch.From from the History
+	copies  uint32 // of the hub, when base was set
+	prepaid bool   // it has waited for the memory of its next event from the History
+	dozes   bool   // its caller waits with DozeAtMost instead of Next
+	stored  bool   // it reads revision watch.From from the History
 	// stale is set if the next batch is a reset. listing is the rest of the keys that follow a reset.
 	stale   bool
 	listing listing
@@ -69,6 +70,7 @@ func (h *Hub) Watch(watch kv.Watch) (*Watcher, error) {
 		return nil, err
 	}
 	w.begun, w.base, w.next = h.newest, h.base, max(watch.From, h.base+1) // the first revision has no changes
+	w.copies = h.copies
 	switch {
 	case watch.Initial && (watch.From <= 1 || watch.From > h.newest+1):
 		w.Reset()
@@ -224,7 +226,7 @@ func (w *Watcher) DozeAtMost(resume func(), limit time.Duration, contexts ...con
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	ended := slices.ContainsFunc(contexts, func(ctx context.Context) bool { return ctx.Err() != nil })
-	if ended || h.life.Err() != nil || w.closed || w.base != h.base || !w.idle && w.next <= h.newest {
+	if ended || h.life.Err() != nil || w.closed || w.replacedLocked() || !w.idle && w.next <= h.newest {
 		return false
 	}
 	h.restLocked(w)
@@ -256,8 +258,9 @@ func (w *Watcher) look() (revs []*Revision, at kv.Revision, idle bool, err error
 	case w.closed:
 		// A closed watcher must not become idle, because nothing would remove it from the hub.
 		return nil, 0, false, kv.Errorf(kv.CodeNotReady, "the watch was closed")
-	case w.base != h.base:
+	case w.replacedLocked():
 		h.leaveLocked(w)
+		w.copies = h.copies
 		w.base, w.next, w.within = h.base, max(h.base+1, w.watch.From), 0
 		return nil, h.base, false, errRestored
 	case w.idle:
@@ -351,3 +354,6 @@ func eventBytes(e *kv.Event) int {
 	}
 	return n
 }
+
+// replacedLocked reports whether w has yet to report a restore.
+func (w *Watcher) replacedLocked() bool { return w.base != w.hub.base || w.copies != w.hub.copies }

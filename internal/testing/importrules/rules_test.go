@@ -105,6 +105,7 @@ var ours = map[string][]string{
 		"cluster", "consensus", "fsm", "internal/base/author", "internal/base/budget",
 		"internal/base/login", "internal/base/numbered", "internal/base/sleep", "internal/base/backend",
 		"internal/base/undo", "internal/state/maintenance", "kv", "peer",
+		"internal/state/codec", "internal/state/command", "internal/state/setup",
 	},
 
 	// The API, its client and the configuration. None of them imports another.

@@ -1,0 +1,147 @@
+package fsm
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/base/pair"
+	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/kv"
+)
+
+// metaStandby names the metadata with the role. It needs the fourth feature level.
+const metaStandby = "standby"
+
+// maxRecordBytes keeps the role within one value of the data store.
+const maxRecordBytes = engine.MaxValueBytes - 1<<10
+
+// role is the cluster's part in a pair of a source and a standby (docs/adr/0069-standby.md). It is replaced, never
+// changed.
+type role struct {
+	pair.Record `json:"record"`
+	// Blank is set until a standby has its first copy.
+	Blank bool `json:"blank,omitzero"`
+	// Recopied is the last revision that a copy has replaced by other data of the same revision.
+	Recopied kv.Revision `json:"recopied,omitzero"`
+	// Recovered is set if the quorum was lost since the last switch began. The lost nodes may have completed it.
+	Recovered bool            `json:"recovered,omitzero"`
+	Resumed   mvcc.Resumption `json:"resumed,omitzero"`
+}
+
+func (r *role) takesWrites() bool { return r.Phase == kv.StandbyNone }
+func (r *role) isStandby() bool   { return !r.takesWrites() && r.Phase != kv.StandbyFenced }
+func (r *role) isDrained() bool {
+	return r.Phase == kv.StandbyDrained || r.Phase == kv.StandbyPromoting
+}
+func (r *role) takesRevisions() bool { return r.isStandby() && !r.isDrained() }
+
+func always(*role) bool { return true }
+
+// standbySteps has the roles that accept each step of command.KindStandby, and its applier.
+var standbySteps = [...]struct {
+	accepts func(*role) bool
+	apply   func(*batch, *codec.Decoder) (Result, error)
+}{
+	command.StandbyChange:   {always, deciding(codec.FromJSON[pair.Record], (*batch).changeRole)},
+	command.StandbyCompared: {(*role).isStandby, deciding(codec.FromJSON[kv.StandbyComparison], (*batch).compared)},
+	command.StandbyForce:    {always, applying((*codec.Decoder).Revision, (*batch).force)},
+	command.StandbyCopy:     {(*role).takesRevisions, (*batch).applyRestore},
+	command.StandbyReplay:   {(*role).takesRevisions, deciding(command.DecodeRevisions, (*batch).replay)},
+	command.StandbyLeases:   {(*role).isStandby, deciding(command.DecodeLeases, (*batch).mirrorLeases)},
+	command.StandbyAccess:   {(*role).isStandby, applying(codec.FromJSON[command.Mirror], (*batch).mirrorAccess)},
+	command.StandbySettings: {(*role).isStandby, applying(codec.FromJSON[kv.ClusterSettings], (*batch).setSettings)},
+	command.StandbyQuota:    {(*role).isStandby, deciding(command.DecodeQuota, (*batch).setQuota)},
+}
+
+func (b *batch) applyStandby(d *codec.Decoder) (Result, error) {
+	c, r := command.DecodeStandby(d), b.f.metadata.role
+	switch {
+	case d.Err != nil:
+		return Result{}, d.Err
+	case c.Version != r.Version:
+		return rejected(kv.CodeConflict, "the state of the standby has changed meanwhile; see sett standby status"), nil
+	case !standbySteps[c.Step].accepts(r):
+		return rejected(kv.CodeConflict, "this step of a standby is not possible in the phase %q", r.Phase), nil
+	}
+	return standbySteps[c.Step].apply(b, d)
+}
+
+// allows reports whether a cluster that takes no writes applies c.
+//
+// Invariant (one writer): a kind of command that is not listed here is rejected.
+func (r *role) allows(c *command.Parsed) bool {
+	switch c.Kind {
+	case command.KindStandby, command.KindInit, command.KindMember, command.KindLevel, command.KindRecover,
+		command.KindLead, command.KindClock, command.KindBackups,
+		command.KindCompact, command.KindCompactOnce, command.KindPin, command.KindUnpin:
+		return true
+	case command.KindExpire: // it removes only stored results; see expiryTime
+		return true
+	case command.KindAccess, command.KindPolicyIf: // see claimAccess
+		return r.isStandby()
+	case command.KindSettings, command.KindQuota, command.KindQuotaIf: // etcd has none to copy
+		return r.isStandby() && r.Source.Kind == kv.SourceEtcd
+	case command.KindRestore: // an abort tells a client whether its restore came before the fence
+		step := command.DecodeRestore(&codec.Decoder{Buf: c.Body}).Step
+		return step == command.RestoreAbort || step == command.RestoreForget
+	}
+	return false
+}
+
+// expiryTime returns the time before which keys are due at the cluster time now.
+func (r *role) expiryTime(now uint64) uint64 {
+	if !r.takesWrites() {
+		return 0
+	}
+	return now
+}
+
+// rejection returns the error for a client's write.
+func (r *role) rejection() *kv.Error {
+	if r.Phase == kv.StandbyFenced {
+		return kv.NotApplied(kv.CodeStandby, "this cluster takes no writes while it switches to its standby, %s; "+
+			"write there once the switch has ended", r.other())
+	}
+	return kv.NotApplied(kv.CodeStandby, "this cluster is a standby of %s, and takes no writes; "+
+		"write to the source, or run sett standby switch", r.other())
+}
+
+func (r *role) other() string {
+	return fmt.Sprintf("%s %s at %.500s", r.Source.Kind, r.SourceID, strings.Join(r.Source.Endpoints, ","))
+}
+
+// Standby returns the cluster's record and revision, and a channel that is closed when the record changes. It is for
+// this module, which must not modify the record's maps and slices.
+func (f *FSM) Standby() (pair.Record, kv.Revision, <-chan struct{}) {
+	p := f.pub.Load()
+	return p.role.Record, p.Rev, p.roleChanged
+}
+
+// StandbyPhase returns the phase of the cluster's record.
+func (f *FSM) StandbyPhase() kv.StandbyPhase { return f.pub.Load().role.Phase }
+
+// AwaitsCopy reports whether the cluster is a standby without its first copy. Reads of keys and leases fail then.
+func (f *FSM) AwaitsCopy() bool { return f.pub.Load().role.Blank }
+
+// checkCopied returns the error of a read while AwaitsCopy. Call it before the data is opened.
+func (f *FSM) checkCopied() error {
+	r := f.pub.Load().role
+	if !r.Blank {
+		return nil
+	}
+	e := kv.Errorf(kv.CodeNotReady, "this standby has no whole copy of %s yet; see sett standby status", r.other())
+	e.RetryAfter = time.Second
+	return e
+}
+
+// describeRole returns the stored role without its secrets.
+func describeRole(stored []byte) (string, error) {
+	var r role
+	err := codec.DecodeJSON(stored, &r)
+	r.Record = command.WithoutSecrets(r.Record)
+	return metaStandby + ": " + codec.PlainJSON(codec.EncodeJSON(r)), err
+}

@@ -1,0 +1,154 @@
+package fsm
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/settkv/sett/internal/base/pair"
+	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/kv"
+)
+
+// nextPhases lists the other phases that may follow each one.
+var nextPhases = map[kv.StandbyPhase][]kv.StandbyPhase{
+	kv.StandbyNone:      {kv.StandbyFollowing, kv.StandbyFenced},
+	kv.StandbyFollowing: {kv.StandbyDraining},
+	kv.StandbyDraining:  {kv.StandbyDrained, kv.StandbyAborting},
+	kv.StandbyDrained:   {kv.StandbyPromoting, kv.StandbyAborting, kv.StandbyDraining},
+	kv.StandbyPromoting: {kv.StandbyNone, kv.StandbyAborting},
+	kv.StandbyAborting:  {kv.StandbyFollowing, kv.StandbyPromoting}, // the source may have retired already
+	kv.StandbyFenced:    {kv.StandbyNone, kv.StandbyFollowing},
+}
+
+// changeRole applies command.StandbyChange.
+func (b *batch) changeRole(to pair.Record) (kv.TxnResult, error) {
+	old := b.f.metadata.role
+	next := *old
+	next.Record = to
+	switch {
+	case to.Phase == kv.StandbyDraining:
+		next.Final, next.Recovered = 0, old.Recovered && old.Phase != kv.StandbyFollowing
+	case to.Phase == kv.StandbyAborting || to.Phase == kv.StandbyPromoting:
+		next.Final = old.Final // only the end of a drain sets it
+	}
+	if err := cmp.Or(checkRecordSize(&to), old.checkChange(&next, b.f.state.Rev)); err != nil {
+		return kv.TxnResult{}, err
+	}
+	switch {
+	case old.takesWrites() && next.isStandby():
+		if err := b.checkEmpty(); err != nil {
+			return kv.TxnResult{}, err
+		}
+		next.Blank = true
+		b.ownAllAccess()
+	case old.Phase == kv.StandbyFenced && next.isStandby():
+		b.setReplayed(b.f.state.Clock)
+	case old.Recovered && next.takesWrites():
+		return b.force(0).Txn, nil
+	}
+	b.enterRole(next)
+	return kv.TxnResult{}, nil
+}
+
+// checkChange returns an error unless next may follow r at the revision rev.
+//
+// Invariant (drained before promoted): only force makes a standby take writes without its source's last revision.
+func (r *role) checkChange(next *role, rev kv.Revision) error {
+	retires := r.Phase == kv.StandbyFenced && next.isStandby()
+	var problem string
+	switch {
+	case next.Phase != r.Phase && !slices.Contains(nextPhases[r.Phase], next.Phase):
+		problem = "no step leads there"
+	case r.isStandby() && !r.Blank && (next.SourceID != r.SourceID || next.Source.Kind != r.Source.Kind):
+		problem = "its data is that of " + r.other()
+	case next.isStandby() && next.Copied && !retires && !(r.isStandby() && r.Copied),
+		!next.Copied && (next.isDrained() || r.Phase == kv.StandbyFollowing && next.Phase == kv.StandbyDraining):
+		problem = "it has no whole copy of its source"
+	case (retires || next.isDrained()) && next.Final != rev:
+		problem = fmt.Sprintf("it is at revision %d, and the last one before the fence is %d", rev, next.Final)
+	default:
+		return nil
+	}
+	return kv.NotApplied(kv.CodeConflict, "this cluster can't go from the phase %s to %s: %s",
+		cmp.Or(r.Phase, "none"), cmp.Or(next.Phase, "none"), problem)
+}
+
+func checkRecordSize(r *pair.Record) error {
+	if n := len(codec.EncodeJSON(r)); n > maxRecordBytes {
+		return kv.NotApplied(kv.CodeTooLarge, "the endpoints and credentials take %d bytes, more than %d; "+
+			"give only the certificates that the other cluster needs", n, maxRecordBytes)
+	}
+	return nil
+}
+
+// checkEmpty rejects a cluster that a copy would take something from. Deleted keys count, because of their history.
+func (b *batch) checkEmpty() error {
+	leases, err := b.view.leases.Size()
+	if s := &b.f.state; err == nil && (s.Rev != mvcc.FirstRevision || s.Keys > 0 || leases > 0) {
+		return kv.NotApplied(kv.CodeConflict, "only an empty cluster can become a standby, and this one is at "+
+			"revision %d with %d keys and %d leases; start a new cluster", s.Rev, s.Keys, leases)
+	}
+	return err
+}
+
+// enterRole stores next with the next version.
+func (b *batch) enterRole(next role) {
+	m := b.f.metadata
+	next.Version = m.role.Version + 1
+	if next.Phase != m.role.Phase && m.restore != nil {
+		b.endRestore()
+	}
+	if next.takesWrites() {
+		next.Record = command.WithoutSecrets(next.Record)
+		next.Blank, next.Recovered = false, false
+	}
+	if next.takesWrites() && !m.role.takesWrites() {
+		next.Resumed.At, next.Resumed.Clock = [2]uint64{b.at.Index, b.at.Sub}, b.f.state.Clock
+		b.setOwn(nil)
+	}
+	b.setRole(next)
+}
+
+func (b *batch) setRole(r role) {
+	b.f.metadata.role = &r
+	b.set(metaStandby, codec.EncodeJSON(r))
+}
+
+func (b *batch) compared(c kv.StandbyComparison) (kv.TxnResult, error) {
+	next := *b.f.metadata.role
+	next.Comparison = &c
+	err := checkRecordSize(&next.Record)
+	if err == nil {
+		b.setRole(next)
+	}
+	return kv.TxnResult{}, err
+}
+
+// force ends any phase. If clients may have seen changes that this cluster lacks, it continues at the revision above or
+// a higher one, and voids all leases.
+func (b *batch) force(above kv.Revision) Result {
+	next := *b.f.metadata.role
+	if !next.Blank && (next.takesRevisions() || next.Recovered) {
+		b.skipRevisions(max(min(above, kv.MaxRestoredCount), b.f.state.Rev+lostRevisions))
+		next.Resumed.Forced = [2]uint64{b.at.Index, b.at.Sub}
+	}
+	next.Phase = kv.StandbyNone
+	b.enterRole(next)
+	return Result{}
+}
+
+// noteCopy is called before a standby's copy at the revision rev replaces its data. The source has the way back from
+// its own restores, so a standby keeps no replaced data. Repeated copies would fill its disks.
+func (b *batch) noteCopy(rev kv.Revision) {
+	next := *b.f.metadata.role
+	if rev == b.f.state.Rev && rev != mvcc.FirstRevision {
+		next.Recopied = rev
+	}
+	next.Copied, next.Blank = true, false
+	b.setRole(next)
+	b.setReplaced(nil)
+	b.setReplayed(b.f.state.Clock)
+}

@@ -1,0 +1,199 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/base/pair"
+	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/state/codec"
+	format "github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/internal/state/setup"
+	"github.com/settkv/sett/kv"
+)
+
+// StandbyPhase returns the cluster's phase, as far as this node has applied it. It never waits.
+func (r *Replica) StandbyPhase() kv.StandbyPhase { return r.fsm.StandbyPhase() }
+
+// StandbyStore returns the cluster's side of a pair, for this module. It works on any node, and checks no permission.
+func (r *Replica) StandbyStore() pair.Store { return standbyStore{r} }
+
+// standbyStore implements pair.Store.
+type standbyStore struct{ r *Replica }
+
+func (s standbyStore) Record() (pair.Record, kv.Revision, <-chan struct{}) { return s.r.fsm.Standby() }
+func (s standbyStore) CatchUp(ctx context.Context) error                   { return s.r.catchUpToWrite(ctx) }
+
+// execute executes a step, and waits until this node has applied it.
+func (s standbyStore) execute(ctx context.Context, step byte, version uint64, body []byte) error {
+	cmd := format.Standby{Step: step, Version: version}.Encode(body)
+	cost, err := format.Validate(cmd) // a malformed command would stop all nodes
+	if err != nil {
+		return kv.NotApplied(kv.CodeInvalidArgument, "the standby can't store what its source has sent: %v", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, restoreStep)
+	defer cancel()
+	var w kv.Trace
+	_, err = s.r.Own().command(ctx, anyCaller, command{body: cmd, txn: cost}, idempotent, &w)
+	if w.By != s.r.cfg.ID {
+		s.r.showChange(ctx)
+	}
+	return err
+}
+
+// checkVersion is for calls that may have nothing to propose.
+func (s standbyStore) checkVersion(version uint64) error {
+	if r, _, _ := s.Record(); r.Version != version {
+		return kv.NotApplied(kv.CodeConflict, "the state of the standby has changed meanwhile; see sett standby status")
+	}
+	return nil
+}
+
+func (s standbyStore) Change(ctx context.Context, r pair.Record) (pair.Record, error) {
+	if err := s.execute(ctx, format.StandbyChange, r.Version, codec.EncodeJSON(r)); err != nil {
+		return pair.Record{}, err
+	}
+	r.Version++
+	if stored, _, _ := s.Record(); stored.Version == r.Version {
+		return stored, nil
+	}
+	return r, nil
+}
+
+func (s standbyStore) Compared(ctx context.Context, version uint64, c kv.StandbyComparison) error {
+	return s.execute(ctx, format.StandbyCompared, version, codec.EncodeJSON(c))
+}
+
+// Force also waits until the leader has deleted the keys of the ended leases, or ctx ends.
+func (s standbyStore) Force(ctx context.Context, version uint64) error {
+	now, ok := s.r.fsm.TimeOfDay()
+	if !ok {
+		now = time.Now()
+	}
+	// The source may have gone on writing since the standby's newest revision.
+	rev, made, err := s.r.fsm.NewestTime()
+	if err != nil {
+		return notApplied(err)
+	}
+	var e codec.Encoder
+	e.Uvarint(uint64(foreignRevision(kv.BackupHeader{Revision: rev, CreatedAt: cmp.Or(made, now)}, now)))
+	s.r.saveChanges(ctx) // the history ends
+	if err := s.execute(ctx, format.StandbyForce, version, e.Buf); err != nil {
+		return err
+	}
+	for {
+		left := false
+		err := s.r.fsm.EachLease(func(_ kv.Lease, void bool) bool {
+			left = void
+			return !left
+		})
+		if err != nil || !left || !sleep.For(ctx, spacePoll) {
+			return err
+		}
+	}
+}
+
+func (s standbyStore) Keys(ctx context.Context, _ string) (kv.Backup, error) {
+	return s.r.Own().Backup(ctx, kv.BackupQuery{}, &kv.Trace{})
+}
+
+func (s standbyStore) Item(key string) (*kv.Item, error) {
+	it, _, err := s.r.fsm.Get(key, 0, nil)
+	if errors.Is(err, kv.ErrNotFound) {
+		return nil, nil
+	}
+	s.r.skew().show(&it.ExpiresAt)
+	return &it, err
+}
+
+func (s standbyStore) Leases(ctx context.Context) (all []kv.Lease, err error) {
+	err = s.r.fsm.EachLease(func(l kv.Lease, void bool) bool {
+		if !void {
+			all = append(all, kv.Lease{ID: l.ID, TTL: l.TTL, Owner: l.Owner})
+		}
+		return ctx.Err() == nil
+	})
+	slices.SortFunc(all, func(a, b kv.Lease) int { return cmp.Compare(a.ID, b.ID) })
+	return all, cmp.Or(err, ctx.Err())
+}
+
+func (s standbyStore) SetLeases(ctx context.Context, version uint64, all []kv.Lease) error {
+	missing := make(map[kv.LeaseID]*kv.Lease, len(all))
+	for i := range all {
+		if err := kv.CheckLeaseTTL(all[i].TTL); err != nil {
+			return fmt.Errorf("copy the lease %s: %w", all[i].ID, err)
+		}
+		missing[all[i].ID] = &all[i]
+	}
+	var changes []*kv.Lease // the drops come first, because the number of leases is limited
+	err := s.r.fsm.EachLease(func(l kv.Lease, void bool) bool {
+		switch want := missing[l.ID]; {
+		case want == nil && l.KeyCount == 0:
+			changes = append(changes, &kv.Lease{ID: l.ID})
+		case want != nil && want.TTL == l.TTL && want.Owner == l.Owner && !void:
+			delete(missing, l.ID)
+		}
+		return true
+	})
+	if err := cmp.Or(err, s.checkVersion(version)); err != nil {
+		return err
+	}
+	for _, id := range slices.Sorted(maps.Keys(missing)) {
+		changes = append(changes, missing[id])
+	}
+	for part := range slices.Chunk(changes, restoreLoadEntries) {
+		var body []byte
+		for _, l := range part {
+			body = format.AppendLease(body, *l)
+		}
+		if err := s.execute(ctx, format.StandbyLeases, version, body); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s standbyStore) SetSetup(ctx context.Context, version uint64, to pair.Setup) error {
+	if err := s.checkVersion(version); err != nil {
+		return err
+	}
+	if err := s.setAccess(ctx, version, &to); err != nil || to.Settings == nil {
+		return err
+	}
+	if *to.Settings != s.r.fsm.Info().Settings {
+		if err := s.execute(ctx, format.StandbySettings, version, codec.EncodeJSON(to.Settings)); err != nil {
+			return err
+		}
+	}
+	for _, q := range setup.QuotaChanges(s.r.fsm.Quotas(), to.Quotas) {
+		if err := s.execute(ctx, format.StandbyQuota, version, format.BodyOf(fsm.EncodeQuota(q))); err != nil {
+			return fmt.Errorf("copy the quota of %q: %w", q.Directory, err)
+		}
+	}
+	return nil
+}
+
+func (s standbyStore) setAccess(ctx context.Context, version uint64, to *pair.Setup) error {
+	for {
+		have, ownClosed := s.r.fsm.StandbyAccess()
+		m, err := setup.NewMirror(have, to.Access, ownClosed || have.Closed && to.NeedsCertificate)
+		if err != nil || m.Change == nil {
+			return err
+		}
+		err = s.execute(ctx, format.StandbyAccess, version, codec.EncodeJSON(m.Change))
+		if err == nil && len(m.Renamed) > 0 {
+			s.r.log.Warn("the source uses names of this standby's own tokens or policies, which got other names",
+				"renamed", strings.Join(m.Renamed, ", "))
+		}
+		if !errors.Is(err, kv.ErrPreconditionFailed) { // otherwise a client has changed an own token meanwhile
+			return err
+		}
+	}
+}

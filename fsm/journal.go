@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"time"
 
+	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/internal/base/daytime"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/mvcc"
@@ -52,7 +53,12 @@ func (f *FSM) manifestOf(im *mvcc.Image) (manifest.Manifest, error) {
 	for _, q := range p.sortedQuotas() {
 		setup.Quotas = append(setup.Quotas, manifest.Quota{Directory: []byte(q.Directory), Quota: q.Quota})
 	}
-	m := manifest.Manifest{Time: codec.TimeOf(im.State.Clock), Setup: setup, SetupSum: setup.Sum(), Applied: p.Whole()}
+	return dated(manifest.Manifest{Setup: setup, SetupSum: setup.Sum()}, im, p)
+}
+
+// dated adds the time of im's revision to m, and the log index of p.
+func dated(m manifest.Manifest, im *mvcc.Image, p *published) (manifest.Manifest, error) {
+	m.Time, m.Applied = codec.TimeOf(im.State.Clock), p.Whole()
 	if im.Newest() {
 		return withCorrections(m, p.corrections), nil
 	}
@@ -78,16 +84,27 @@ func withCorrections(m manifest.Manifest, all daytime.Corrections) manifest.Mani
 // this module. more reports whether it ends before the newest revision. Journal reads compacted history that is still on this node,
 // and returns compacted if that is gone or since is in the future.
 func (f *FSM) Journal(since kv.Revision, node string) (b manifest.Backup, more bool, err error) {
+	return f.openJournal(since, node, journalOptions{maxBytes: journalBytes, describe: f.manifestOf})
+}
+
+type journalOptions struct {
+	maxBytes uint64
+	describe func(*mvcc.Image) (manifest.Manifest, error)
+	hold     *budget.Hold
+}
+
+func (f *FSM) openJournal(since kv.Revision, node string, o journalOptions) (b manifest.Backup, more bool, err error) {
 	j := &journal{backup: &backup{f: f, release: f.Hold(since, maxBackup)}}
+	j.Admit(o.hold)
 	im, err := f.reopen(since, since)
 	if err != nil {
 		j.close()
 		return b, false, err
 	}
 	defer im.Close()
-	ticks, err := f.advance(im)
+	ticks, err := f.advance(im, o.maxBytes)
 	if err == nil {
-		b.Manifest, err = f.manifestOf(im)
+		b.Manifest, err = o.describe(im)
 	}
 	if err == nil {
 		b.Manifest.Authors, err = authorsAfter(im, since)
@@ -106,7 +123,7 @@ func (f *FSM) Journal(since kv.Revision, node string) (b manifest.Backup, more b
 }
 
 // advance moves im to the last revision of the journal that begins after im's revision. It returns the journal's ticks.
-func (f *FSM) advance(im *mvcc.Image) (ticks []manifest.Tick, err error) {
+func (f *FSM) advance(im *mvcc.Image, maxBytes uint64) (ticks []manifest.Tick, err error) {
 	add := func(rev kv.Revision, a kv.Attribution) {
 		if ms := codec.Millis(a.Time); ms != 0 && (ticks == nil || ms > ticks[len(ticks)-1].Millis) {
 			ticks = append(ticks, manifest.Tick{From: rev, Millis: ms})
@@ -125,7 +142,7 @@ func (f *FSM) advance(im *mvcc.Image) (ticks []manifest.Tick, err error) {
 	blocks := im.ReadBlocks(since + 1)
 	defer blocks.Close()
 	var first, last *mvcc.Block
-	for !im.Newest() && im.Rev-since < journalRevisions && (first == nil || last.Written-first.Written < journalBytes) {
+	for !im.Newest() && im.Rev-since < journalRevisions && (first == nil || last.Written-first.Written < maxBytes) {
 		if last, err = blocks.Next(); last == nil {
 			return nil, cmp.Or(err, mvcc.ErrMissing(im.Rev+1))
 		}
@@ -164,6 +181,7 @@ func authorsAfter(im *mvcc.Image, since kv.Revision) (authors manifest.Authors, 
 
 // journal has an entry for each change of a walk.
 type journal struct {
+	admitted
 	*backup
 	walk *mvcc.Walk
 }
@@ -196,6 +214,9 @@ func (j *journal) take(c *mvcc.Change) error {
 		return nil
 	}
 	rec, err := j.walk.Image.Changed(&c.KeyChange, c.Rev)
+	if err == nil {
+		err = j.admit(rec)
+	}
 	if err != nil {
 		return err
 	}

@@ -55,6 +55,7 @@ var standbySteps = [...]struct {
 	command.StandbyAccess:   {(*role).isStandby, applying(codec.FromJSON[command.Mirror], (*batch).mirrorAccess)},
 	command.StandbySettings: {(*role).isStandby, applying(codec.FromJSON[kv.ClusterSettings], (*batch).setSettings)},
 	command.StandbyQuota:    {(*role).isStandby, deciding(command.DecodeQuota, (*batch).setQuota)},
+	command.StandbyResults:  {(*role).isStandby, deciding(command.DecodeStoredResults, (*batch).adoptResults)},
 }
 
 func (b *batch) applyStandby(d *codec.Decoder) (Result, error) {

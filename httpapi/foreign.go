@@ -6,6 +6,7 @@ import (
 
 	"github.com/settkv/sett/internal/base/backend"
 	"github.com/settkv/sett/internal/base/expect"
+	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/internal/base/undo"
 	"github.com/settkv/sett/kv"
 )
@@ -177,6 +178,14 @@ func (unsupported) CompactAll(context.Context, *kv.Trace) (kv.Compaction, error)
 
 func (unsupported) BackupNow(context.Context, time.Time, *kv.Trace) (kv.SavedBackup, error) {
 	return kv.SavedBackup{}, errUnsupported()
+}
+
+func (unsupported) Supply(context.Context, pair.Query, *kv.Trace) (pair.Feed, error) {
+	return nil, errUnsupported()
+}
+
+func (unsupported) Obey(context.Context, pair.Order, *kv.Trace) (pair.Receipt, error) {
+	return pair.Receipt{}, errUnsupported()
 }
 
 func (unsupported) RevisionAt(context.Context, time.Time, kv.ReadOptions, *kv.Trace) (kv.Revision, error) {

@@ -1945,6 +1945,98 @@ paths:
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/OutcomeUnknown"}
 
+  /v1/standby/source/data:
+    parameters: *common
+    get:
+      tags: [cluster]
+      operationId: sourceData
+      summary: A part of the state, for a standby
+      description: >-
+        The nodes of a standby call it. The body has backup files with manifests, each in chunks of its own as in
+        HTTP/1.1. With the parts keys, copy and changes, it is compressed with zstd. The part changes never ends, and
+        has a journal at least every second. It needs the permission auth and feature level 4.
+      parameters:
+        - name: part
+          in: query
+          required: true
+          schema: {type: string, enum: [head, setup, leases, keys, copy, changes, results]}
+        - name: revision
+          in: query
+          description: That of head and keys, where 0 means the newest. The changes begin after it.
+          schema: {type: integer, format: int64, minimum: 0}
+        - name: known
+          in: query
+          description: The sum of the setup that the standby has, or the cluster time up to which it has the results.
+          schema: {type: string, pattern: "^[0-9]+$"}
+      responses:
+        "200":
+          description: The files
+          content:
+            application/octet-stream: {schema: {}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "410": {$ref: "#/components/responses/Compacted"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/Timeout"}
+
+  /v1/standby/source/fence:
+    parameters: *common
+    post:
+      tags: [cluster]
+      operationId: sourceFence
+      summary: The source's part in a step of a switch
+      description: >-
+        The nodes of a standby call it. With check the source logs in to the standby, with drain it stops its writes,
+        with abort it takes them again, and with promote it becomes the standby. A late or repeated request changes
+        nothing. It needs the permission auth and feature level 4.
+      parameters:
+        - {$ref: "#/components/parameters/ignored-key"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [source, step, fence]
+              additionalProperties: false
+              properties:
+                source: {type: string, description: The id of this cluster}
+                step: {type: string, enum: [check, drain, abort, promote]}
+                final: {type: integer, format: int64, description: The revision of the drained standby}
+                fence:
+                  type: object
+                  required: [standby, number]
+                  properties:
+                    standby: {type: string, description: The id of the standby's cluster}
+                    number: {type: integer, format: int64, description: It rises with each attempt to switch}
+                    back: {type: object, description: As in POST /v1/standby/switch}
+      responses:
+        "200":
+          description: The state after the step
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [revision, retired, unfenced]
+                additionalProperties: false
+                properties:
+                  revision: {type: integer, format: int64}
+                  retired: {type: boolean, description: The fence has made the source a standby}
+                  unfenced: {type: boolean, description: The step had no effect because the fence has ended}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+
   /v1/snapshot/etcd:
     parameters: *common
     get:

@@ -263,6 +263,8 @@ func (d *description) seeSuccess(t *testing.T) {
 		{req: "GET /v1/snapshot?since=3&revision=4&consistency=stale", status: 200}, {req: "GET /v1/snapshot/etcd", status: 200},
 		{req: "GET /v1/snapshot?format=badger", status: 200}, {req: "GET /v1/snapshot?format=sett", status: 200},
 		{req: "POST /v1/backup", status: 200},
+		{req: "GET /v1/standby/source/data?part=setup&known=7", status: 200},
+		{req: "POST /v1/standby/source/fence", body: anOrder, headers: []string{orderType}, status: 200},
 		{req: "POST /v1/cluster/members", headers: []string{"Content-Type: application/json"}, body: `{"id":"n4","raft_addr":"h:1","http_addr":"h:2","voter":false}`, status: 201},
 		{req: "POST /v1/cluster/members", headers: []string{"Content-Type: application/json"}, body: `{"id":"n4","raft_addr":"h:1","http_addr":"h:2"}`, status: 200},
 		{req: "POST /v1/cluster/members", headers: []string{"Content-Type: application/json", "Idempotency-Key: m"}, body: `{"id":"n4","raft_addr":"h:1","http_addr":"h:2"}`, status: 200},
@@ -417,6 +419,7 @@ func theRequests(backupFile string) []step {
 		{req: "PUT /v1/cluster/settings?", body: `{}`, headers: js}, {req: "GET /v1/status?"}, {req: "GET /badger/stats?"}, {req: "POST /v1/snapshot?"}, {req: "GET /v1/snapshot?"},
 		{req: "GET /v1/snapshot/etcd?"},
 		{req: "POST /v1/backup?"},
+		{req: "GET /v1/standby/source/data?part=head&"}, {req: "POST /v1/standby/source/fence?", body: anOrder, headers: js},
 		{req: "PUT /v1/snapshot?", body: backupFile, headers: []string{"Content-Type: application/octet-stream"}},
 		{req: "GET /v1/revision?at=now&"}, {req: "GET /v1/changes?"}, {req: "GET /v1/undo?from=2&"}, {req: "POST /v1/undo?from=2&"},
 		{req: "GET /v1/history?key=k&"}, {req: "GET /v1/auth/whoami?"},
@@ -579,6 +582,10 @@ func (d *description) seeFailures(t *testing.T) {
 			return all + "overloaded disk-full quota-exceeded"
 		case s.req == "POST /v1/leases?", strings.HasSuffix(s.req, "/l?lease=a&") && !strings.HasPrefix(s.req, "DELETE "):
 			return all + "disk-full"
+		case strings.HasPrefix(s.req, "GET /v1/standby/source/"):
+			return all + "conflict compacted"
+		case s.req == "POST /v1/standby/source/fence?":
+			return all + "conflict too-large"
 		case s.req == "GET /v1/snapshot/etcd?":
 			return all + "disk-full"
 		case s.req == "POST /v1/backup?":

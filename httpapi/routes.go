@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/settkv/sett/internal/base/deadline"
+	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/internal/front/httprules"
 	"github.com/settkv/sett/kv"
@@ -167,6 +168,8 @@ func (s *Server) routeTable() []route {
 			http.MethodPost: {handle: s.postSnapshot},
 			http.MethodPut:  {handle: s.putBackup, leader: true, params: []string{"keep_revisions"}},
 		}},
+		{name: "source_data", path: pair.DataPath, methods: follow(s.getSourceData, "part", "revision", "known")},
+		{name: "source_fence", path: pair.FencePath, reserved: true, methods: only(http.MethodPost, s.postSourceFence)},
 		{name: "livez", path: "/livez", probe: true, methods: only(http.MethodGet, s.getProbe, "verbose")},
 		{name: "readyz", path: "/readyz", probe: true, methods: only(http.MethodGet, s.getProbe, "verbose")},
 		{name: "healthz", path: "/healthz", probe: true, methods: only(http.MethodGet, s.getProbe, "verbose")},

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/base/expect"
+	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/internal/base/undo"
 	"github.com/settkv/sett/kv"
 )
@@ -50,6 +51,10 @@ type Extensions interface {
 	// Changes returns a page of the revisions that q selects, and PlanUndo plans to take such revisions back.
 	Changes(ctx context.Context, q kv.ChangesQuery, admit kv.Admit, w *kv.Trace) (kv.Changes, error)
 	PlanUndo(ctx context.Context, q kv.Undo, w *kv.Trace) (undo.Plan, error)
+
+	// Supply returns a part of the state to a standby, and Obey carries out the order of one that switches.
+	Supply(ctx context.Context, q pair.Query, w *kv.Trace) (pair.Feed, error)
+	Obey(ctx context.Context, o pair.Order, w *kv.Trace) (pair.Receipt, error)
 
 	// Roster returns the members with their numbers. ChangeRoster changes one member, and returns all.
 	Roster(ctx context.Context, level kv.Consistency) ([]kv.RosterEntry, error)

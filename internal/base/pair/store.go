@@ -28,6 +28,8 @@ type Store interface {
 	Replay(ctx context.Context, version uint64, revisions []Revision) error
 	// SetLeases adds and corrects leases, and drops the others that have no keys.
 	SetLeases(ctx context.Context, version uint64, all []kv.Lease) error
+	// AddResults stores results of the source's idempotency keys.
+	AddResults(ctx context.Context, version uint64, some []Result) error
 	// SetSetup makes the setup equal to s. The cluster's own tokens stay.
 	SetSetup(ctx context.Context, version uint64, s Setup) error
 

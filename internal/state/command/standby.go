@@ -11,15 +11,16 @@ import (
 // The steps of KindStandby (docs/adr/0069-standby.md). A command has its step, the version of the pair.Record for which
 // it was made, and the step's body.
 const (
-	StandbyChange   = 1 // body: a pair.Record as JSON
-	StandbyCompared = 2 // body: a kv.StandbyComparison as JSON
-	StandbyForce    = 3 // body: the lowest revision at which the cluster continues if it may lack changes
-	StandbyCopy     = 4 // body: that of KindRestore
-	StandbyReplay   = 5 // body: revisions up to the end of the command
-	StandbyLeases   = 6 // body: leases up to the end of the command
-	StandbyAccess   = 7 // body: a Mirror as JSON
-	StandbySettings = 8 // body: kv.ClusterSettings as JSON
-	StandbyQuota    = 9 // body: that of KindQuota
+	StandbyChange   = 1  // body: a pair.Record as JSON
+	StandbyCompared = 2  // body: a kv.StandbyComparison as JSON
+	StandbyForce    = 3  // body: the lowest revision at which the cluster continues if it may lack changes
+	StandbyCopy     = 4  // body: that of KindRestore
+	StandbyReplay   = 5  // body: revisions up to the end of the command
+	StandbyLeases   = 6  // body: leases up to the end of the command
+	StandbyAccess   = 7  // body: a Mirror as JSON
+	StandbySettings = 8  // body: kv.ClusterSettings as JSON
+	StandbyQuota    = 9  // body: that of KindQuota
+	StandbyResults  = 10 // body: stored results up to the end of the command, each with its length
 )
 
 // standbySteps is to the steps what kinds is to commands. No description shows a secret.
@@ -33,6 +34,7 @@ var standbySteps = [...]kindInfo{
 	StandbyAccess:   {Name: "access", check: checking(checkMirror), describe: describeSize},
 	StandbySettings: {Name: "settings", check: checking(codec.FromJSON[kv.ClusterSettings]), describe: codec.DescribeJSON},
 	StandbyQuota:    {Name: "quota", check: checking(checkQuota), describe: describeQuota},
+	StandbyResults:  {Name: "results", check: checking(DecodeStoredResults), describe: describeSize},
 }
 
 // Standby is the head of a KindStandby.
@@ -104,6 +106,14 @@ func DecodeLeases(d *codec.Decoder) (leases []Grant) {
 		leases = append(leases, g)
 	}
 	return leases
+}
+
+// DecodeStoredResults reads the body of StandbyResults. Package results checks their content.
+func DecodeStoredResults(d *codec.Decoder) (list []pair.Result) {
+	for len(d.Buf) > 0 {
+		list = append(list, d.Bytes())
+	}
+	return list
 }
 
 // Mirror changes the tokens and policies of a standby in one step. The drops come first.

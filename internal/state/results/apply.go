@@ -122,14 +122,9 @@ func (t *Table) lookUpNumber(c *Command) (f found, err error) {
 		return found{old: o, open: &sequence{}, openBytes: floorBytes}, err
 	case !o.Sequence || c.Owner != "" && o.Owner != "" && c.Owner != o.Owner:
 		return found{rejection: kv.NotApplied(kv.CodeForbidden, "the idempotency key belongs to another token; choose a new one")}, nil
-	case o.open == nil:
-		body, err := t.body(c.Once.Hash, o)
-		if err != nil {
-			return f, err
-		}
-		if o.open, err = decodeSequence(body); err != nil {
-			return f, unreadable(err)
-		}
+	}
+	if err := t.openSequence(c.Once.Hash, f.old); err != nil {
+		return f, err
 	}
 	f.open, f.openBytes = f.old.open, f.old.Size
 	i, known := f.open.find(c.Number)

@@ -102,6 +102,19 @@ func (t *Table) body(h command.Hash, o *Record) ([]byte, error) {
 	return body, nil
 }
 
+// openSequence decodes the body of the sequence o under h, unless it is open.
+func (t *Table) openSequence(h command.Hash, o *Record) error {
+	if o.open != nil {
+		return nil
+	}
+	body, err := t.body(h, o)
+	if err != nil {
+		return err
+	}
+	o.open, err = decodeSequence(body)
+	return unreadable(err)
+}
+
 func (t *Table) total() Usage {
 	return Usage{t.state.Results, t.state.ResultBytes - t.state.Results*overheadBytes}
 }
@@ -235,11 +248,10 @@ func (t *Table) loadAging() error {
 	it := t.reader.Scan(engine.ScanOptions{Start: []byte{mvcc.SpaceResultTimes}, End: mvcc.ResultTimeKey(t.since, ""), KeysOnly: true})
 	defer it.Close()
 	for len(t.aging) < agingWindow && it.Next() {
-		ms, hash, err := mvcc.SplitTime(it.Key()[1:])
-		if err != nil || len(hash) != command.HashBytes {
-			return kv.Errorf(kv.CodeCorruption, "the index of stored results has a malformed key")
+		ms, h, err := splitIndexKey(it.Key())
+		if err != nil {
+			return err
 		}
-		h := command.Hash([]byte(hash))
 		if c, changed := t.changes[h]; changed && (c.next == nil || c.next.Decided != ms) {
 			continue // this commit has removed or replaced it
 		}
@@ -249,4 +261,13 @@ func (t *Table) loadAging() error {
 		t.noneBefore = t.since + Keep
 	}
 	return it.Err()
+}
+
+// splitIndexKey parses a key of the index by time.
+func splitIndexKey(key []byte) (ms uint64, h command.Hash, err error) {
+	ms, hash, err := mvcc.SplitTime(key[1:])
+	if err != nil || len(hash) != command.HashBytes {
+		return 0, h, kv.Errorf(kv.CodeCorruption, "the index of stored results has a malformed key")
+	}
+	return ms, command.Hash([]byte(hash)), nil
 }

@@ -101,12 +101,16 @@ var ours = map[string][]string{
 	// Offers the whole store on every node.
 	"internal/state/maintenance": {"kv", "fsm", "cluster", "internal/base/sleep"},
 	"replica": {
+		"backup", "internal/storage/manifest",
 		"internal/base/expect",
 		"cluster", "consensus", "fsm", "internal/base/author", "internal/base/budget",
 		"internal/base/login", "internal/base/numbered", "internal/base/sleep", "internal/base/backend",
 		"internal/base/undo", "internal/state/maintenance", "kv", "peer",
 		"internal/state/codec", "internal/state/command", "internal/state/setup",
 	},
+
+	// Reads another cluster of Sett for a standby.
+	"internal/standby/settsource": {"backup", "internal/state/setup", "internal/storage/manifest", "kv", "wire"},
 
 	// The API, its client and the configuration. None of them imports another.
 	"httpapi": {
@@ -369,6 +373,9 @@ var oursInTests = map[string][]string{
 		"internal/front/etcdfile", "internal/testing/blackbox", "internal/testing/faultdisk",
 		"config", "internal/testing/testnode",
 		"internal/standin/handback",
+	},
+	"internal/standby/settsource": {
+		"client", "config", "internal/base/numbered", "internal/base/sleep", "internal/testing/testnode", "node",
 	},
 	"internal/standin/datadir": {"internal/testing/faultdisk"},
 	"internal/cli/daemon":      {"internal/testing/testnode"},

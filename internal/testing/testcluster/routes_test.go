@@ -108,6 +108,8 @@ func routeCases(backup string) map[string]routeCase {
 		"POST /v1/backup":                       {need: need(kv.PermissionSnapshots)},
 		"POST /v1/snapshot":                     {need: members},
 		"PUT /v1/snapshot":                      {need: need(kv.PermissionSnapshots), body: backup},
+		"GET /v1/standby/source/data":           {need: auth, query: "part=setup"},
+		"POST /v1/standby/source/fence":         {need: auth, body: anOrder},
 		"GET /livez":                            {anybody: true},
 		"GET /readyz":                           {anybody: true},
 		"GET /healthz":                          {anybody: true},

@@ -1,0 +1,85 @@
+package pair
+
+import (
+	"context"
+	"io"
+
+	"github.com/settkv/sett/kv"
+)
+
+// The routes that a source of the kind kv.SourceSett serves to its standby.
+const (
+	DataPath  = "/v1/standby/source/data"
+	FencePath = "/v1/standby/source/fence"
+)
+
+// Part names a part of a source's state. Each is sent as backup files with manifests.
+type Part string
+
+// The parts.
+const (
+	// PartHead has no entries. Its header has the exact number of keys.
+	PartHead Part = "head"
+	// PartSetup has no entries. Its manifest has the setup, unless Query.Known is the sum of that.
+	PartSetup  Part = "setup"
+	PartLeases Part = "leases"
+	// PartKeys is a full backup. PartCopy is one of the newest revision that begins with all leases.
+	PartKeys Part = "keys"
+	PartCopy Part = "copy"
+	// PartChanges is an endless series of journals. Their SetupSum counts the changes of the tokens, policies and
+	// settings since the start of the series, from 1.
+	PartChanges Part = "changes"
+	// PartResults is a series of files whose values are a Result each. It has those that were stored from the cluster
+	// time Query.Known on, in milliseconds.
+	PartResults Part = "results"
+)
+
+// Long reports whether the part has the values of keys.
+func (p Part) Long() bool { return p == PartKeys || p == PartCopy || p == PartChanges }
+
+// Query asks a source for a part.
+type Query struct {
+	Part Part
+	// Revision is that of PartHead and PartKeys, where 0 means the newest one. PartChanges begins after it.
+	Revision kv.Revision
+	Known    uint64
+}
+
+// Feed is the response to a Query. Only one goroutine may use it.
+type Feed interface {
+	// Write waits for the next file, and writes it to w. more reports whether another one follows.
+	Write(ctx context.Context, w io.Writer) (more bool, err error)
+	// HasSetup reports whether the first file has the hashes of tokens.
+	HasSetup() bool
+	Close()
+}
+
+// Order asks a source for its part in a step of a switch.
+type Order struct {
+	// Source is the id of the cluster that the order is for.
+	Source string `json:"source"`
+	// Step is kv.SwitchCheck, kv.SwitchDrain to fence, kv.SwitchAbort to unfence, or kv.SwitchPromote to retire at Final.
+	Step  kv.SwitchStep `json:"step"`
+	Fence Fence         `json:"fence"`
+	Final kv.Revision   `json:"final,omitzero"`
+}
+
+// Receipt is the state of a source after an Order.
+type Receipt struct {
+	Revision kv.Revision `json:"revision"`
+	// Retired is set if the order's fence has made the source a standby.
+	Retired bool `json:"retired"`
+	// Unfenced stands for ErrUnfenced.
+	Unfenced bool `json:"unfenced"`
+}
+
+// Result is the stored result of an idempotency key, in the encoding of package results.
+type Result []byte
+
+// ResultSource is a Source that has idempotency keys. A standby copies their results, because a client may retry a
+// write of the source after the switch.
+type ResultSource interface {
+	// Results passes the results that were stored since its last successful call to do, some at a time. They describe
+	// no revision after rev.
+	Results(ctx context.Context, do func(rev kv.Revision, some []Result) error) error
+}

@@ -1,0 +1,5 @@
+package settsource
+
+import "time"
+
+func (s *Source) SetSilence(d time.Duration) { s.link.silence = d }

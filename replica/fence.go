@@ -1,0 +1,135 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"maps"
+
+	"github.com/settkv/sett/internal/base/pair"
+	"github.com/settkv/sett/kv"
+)
+
+// maxStandbys bounds the standbys whose fences a record remembers.
+const maxStandbys = 1000
+
+// Obey carries out the order of a standby that switches, for this module. It is idempotent.
+func (s *Session) Obey(ctx context.Context, o pair.Order, w *kv.Trace) (pair.Receipt, error) {
+	if err := s.prepareAsSource(ctx, w); err != nil {
+		return pair.Receipt{}, notApplied(err)
+	}
+	if id := s.r.ClusterID(); id != o.Source || id == o.Fence.Standby {
+		return pair.Receipt{}, kv.NotApplied(kv.CodeConflict, "the standby %q wants the source %q, but this is the "+
+			"cluster %s; check the endpoints", o.Fence.Standby, o.Source, id)
+	}
+	if err := s.r.checkWayBack(ctx, o); err != nil {
+		return pair.Receipt{}, err
+	}
+	store := s.r.StandbyStore()
+	for record, rev, _ := store.Record(); ; {
+		next, err := obey(record, rev, o)
+		if errors.Is(err, pair.ErrUnfenced) {
+			return pair.Receipt{Revision: rev, Unfenced: true}, nil
+		}
+		if next == nil {
+			return pair.Receipt{Revision: rev, Retired: retiredBy(record, o.Fence)}, err
+		}
+		_, err = store.Change(ctx, *next)
+		if err != nil && !errors.Is(err, kv.ErrConflict) {
+			return pair.Receipt{}, err
+		}
+		if err := store.CatchUp(ctx); err != nil {
+			return pair.Receipt{}, kv.Unknown(err, "the source has lost its leader during the step %s; retry", o.Step)
+		}
+		record, rev, _ = store.Record()
+		if err != nil && record.Version == next.Version { // no other change is the cause
+			return pair.Receipt{}, err
+		}
+	}
+}
+
+// checkWayBack returns an error if this cluster could not follow the standby after the switch. Only the step check
+// sends a request, because writes pause during the other steps.
+func (r *Replica) checkWayBack(ctx context.Context, o pair.Order) error {
+	if o.Step != kv.SwitchCheck && o.Step != kv.SwitchDrain {
+		return nil
+	}
+	back, err := r.cfg.OpenSource(*o.Fence.Back, o.Fence.Standby)
+	if err == nil {
+		defer back.Close()
+		if o.Step == kv.SwitchCheck {
+			_, err = back.Head(ctx)
+		}
+	}
+	if err != nil {
+		return kv.NotApplied(kv.CodeConflict, "the source must follow the standby after the switch, but its node %s "+
+			"can't: %s; check the endpoints and the credentials of the way back", r.cfg.ID, kv.AsError(err).Msg)
+	}
+	return nil
+}
+
+// followsAnother reports whether r is the record of a standby.
+func followsAnother(r pair.Record) bool {
+	return r.Phase != kv.StandbyNone && r.Phase != kv.StandbyFenced
+}
+
+func retiredBy(r pair.Record, f pair.Fence) bool {
+	return followsAnother(r) && r.SourceID == f.Standby && r.Fences[f.Standby] == f.Number
+}
+
+// obey returns the record that must replace r, which is that of revision rev. It returns nil if o changes nothing.
+//
+// Invariant (one writer): each fence is raised at most once, and never after its abort. So a late or repeated order
+// changes nothing, however often the direction has turned since.
+func obey(r pair.Record, rev kv.Revision, o pair.Order) (*pair.Record, error) {
+	f := o.Fence
+	own := r.Phase == kv.StandbyFenced && r.Fence.Standby == f.Standby
+	raised := own && r.Fence.Number == f.Number
+	newest, known := r.Fences[f.Standby]
+	seen, full := known && f.Number <= newest, !known && len(r.Fences) >= maxStandbys
+	reject := func(format string, args ...any) (*pair.Record, error) {
+		return nil, kv.NotApplied(kv.CodeConflict, format, args...)
+	}
+	switch o.Step {
+	case kv.SwitchAbort:
+		if own && r.Fence.Number <= f.Number {
+			r = pair.Record{Version: r.Version, Fences: r.Fences}
+		} else if seen || full {
+			return nil, nil
+		}
+	case kv.SwitchPromote:
+		switch {
+		case retiredBy(r, f):
+			return nil, nil
+		case !raised:
+			return nil, pair.ErrUnfenced
+		case rev != o.Final:
+			return reject("the source is at revision %d, but the standby at %d; abort the switch", rev, o.Final)
+		}
+		r.Phase = kv.StandbyFollowing
+		r.Copied, r.Final = true, rev
+	default:
+		switch {
+		case raised || own && o.Step == kv.SwitchCheck:
+			return nil, nil
+		case r.Phase == kv.StandbyFenced:
+			return reject("the source is fenced for a switch to the cluster %s; finish or abort that one", r.Fence.Standby)
+		case followsAnother(r):
+			return reject("the source is itself a standby of the cluster %s, so it has no writes to hand over", r.SourceID)
+		case full:
+			return reject("%d other standbys have tried to switch with the source, which remembers no more", maxStandbys)
+		case o.Step == kv.SwitchCheck:
+			return nil, nil
+		case seen:
+			return nil, pair.ErrUnfenced
+		}
+		r = pair.Record{
+			Version: r.Version, Phase: kv.StandbyFenced, Source: *f.Back, SourceID: f.Standby,
+			Fence: pair.Fence{Standby: f.Standby, Number: f.Number}, Fences: r.Fences,
+		}
+	}
+	fences := map[string]uint64{} // readers share the old map
+	maps.Copy(fences, r.Fences)
+	fences[f.Standby] = max(newest, f.Number)
+	r.Fences = fences
+	return &r, nil
+}

@@ -1,0 +1,158 @@
+package replica
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"github.com/settkv/sett/backup"
+	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/base/backend"
+	"github.com/settkv/sett/internal/base/pair"
+	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/storage/manifest"
+	"github.com/settkv/sett/kv"
+)
+
+const (
+	// sourceLevel is the feature level from which a cluster can be fenced.
+	sourceLevel = 4
+	// journalPause lets the changes of a busy source share a journal.
+	journalPause = 5 * time.Millisecond
+	// journalBeat is the longest time between two journals, and between two confirmations that this node is up to date.
+	// confirmTimeout bounds the wait for a confirmation.
+	journalBeat    = time.Second
+	confirmTimeout = 3 * time.Second
+	// standbyGrace is how long a node keeps the history for a standby after its copy or its connection has ended.
+	standbyGrace = 5 * time.Minute
+	// unreadJournals is how long a journal may be on its way after it was written.
+	unreadJournals = 30 * time.Second
+)
+
+// actsAsStandby accepts a caller who may manage tokens, because a standby gets their hashes.
+func actsAsStandby(s *Session) error { return has(kv.PermissionAuth)(s) }
+
+// prepareAsSource prepares a linearizable read for a standby.
+func (s *Session) prepareAsSource(ctx context.Context, w *kv.Trace) error {
+	if err := s.prepare(ctx, actsAsStandby, kv.ReadOptions{}, w); err != nil {
+		return err
+	}
+	if level := s.r.FeatureLevel(); level < sourceLevel {
+		return kv.NotApplied(kv.CodeConflict, "the cluster has feature level %d, and the source of a standby needs level "+
+			"%d; upgrade all its nodes", level, sourceLevel)
+	}
+	if record, _, _ := s.r.StandbyStore().Record(); followsAnother(record) && !record.Copied {
+		return retryLater(kv.CodeNotReady, "the cluster is a standby without a whole copy; wait until it has one")
+	}
+	return nil
+}
+
+// Supply returns a part of the cluster's state to a standby, for this module. ctx bounds only the start. The caller
+// must close the feed.
+func (s *Session) Supply(ctx context.Context, q pair.Query, w *kv.Trace) (pair.Feed, error) {
+	if err := s.prepareAsSource(ctx, w); err != nil {
+		return nil, err
+	}
+	if rev := s.r.Revision(); q.Revision > rev {
+		return nil, kv.Errorf(kv.CodeConflict, "the source is at revision %d and the standby at %d, so the source went "+
+			"back in time; find out which of them has the right data", rev, q.Revision)
+	}
+	f := &feed{
+		guard: guard{session: s, allowed: actsAsStandby}, part: q.Part, confirmed: time.Now(),
+		files: s.r.fsm.Supply(q, s.r.cfg.ID, backend.CallOf(ctx).Hold),
+	}
+	if err := f.open(ctx); err != nil {
+		return nil, err
+	}
+	return f, nil
+}
+
+// feed implements pair.Feed.
+type feed struct {
+	guard
+	part      pair.Part
+	files     *fsm.Supplier
+	file      manifest.Backup // the last one that was opened
+	written   bool
+	more      bool
+	confirmed time.Time
+	// release ends the hold on the history that was taken at the time held. It may be nil.
+	release func()
+	held    time.Time
+}
+
+func (f *feed) open(ctx context.Context) error {
+	file, more, err := f.files.Next(ctx)
+	if err != nil {
+		return err
+	}
+	f.file, f.more = file, more
+	switch h := file.Header(); f.part {
+	case pair.PartCopy:
+		f.hold(h.Revision)
+	case pair.PartChanges:
+		f.hold(h.Base)
+	}
+	return nil
+}
+
+// hold keeps the history from rev on. It moves the hold seldom, and ends the previous one late.
+func (f *feed) hold(rev kv.Revision) {
+	if f.release != nil {
+		if time.Since(f.held) < unreadJournals {
+			return
+		}
+		time.AfterFunc(unreadJournals, f.release)
+	}
+	f.release, f.held = f.session.r.fsm.Hold(rev-1, kv.MaxPinTTL), time.Now()
+}
+
+func (f *feed) Write(ctx context.Context, w io.Writer) (more bool, err error) {
+	if f.written {
+		if err := f.await(ctx); err != nil {
+			return false, err
+		}
+		if err := f.open(ctx); err != nil {
+			return false, err
+		}
+	}
+	defer f.file.Close()
+	f.written = true
+	if !f.holds() {
+		return false, f.denied
+	}
+	if err := f.file.Manifest.Write(w); err != nil {
+		return false, err
+	}
+	_, err = backup.Write(w, &guardedBackup{f.file.Backup, f.guard})
+	backend.CallOf(ctx).Hold.Drop()
+	return f.more || f.part == pair.PartChanges, err
+}
+
+// await waits until the next file is due. It fails on a node that is cut off, whose empty journals would hide the
+// cluster's changes.
+func (f *feed) await(ctx context.Context) error {
+	if f.more {
+		return nil
+	}
+	r := f.session.r
+	beat, cancel := context.WithDeadline(ctx, f.confirmed.Add(journalBeat))
+	defer cancel()
+	if sleep.For(beat, journalPause) && r.fsm.WaitRevision(beat, f.file.Header().Revision+1) == nil {
+		return nil
+	}
+	ctx, cancel = context.WithTimeout(ctx, confirmTimeout)
+	defer cancel()
+	err := r.whileServing(ctx, r.catchUp)
+	f.confirmed = time.Now()
+	return err
+}
+
+func (f *feed) HasSetup() bool { return f.file.Manifest.Setup != nil }
+
+func (f *feed) Close() {
+	f.file.Close()
+	if f.release != nil {
+		time.AfterFunc(standbyGrace, f.release)
+	}
+}

@@ -25,6 +25,7 @@ import (
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/front/etcdapi"
 	"github.com/settkv/sett/internal/front/tracing"
+	"github.com/settkv/sett/internal/standby"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
 	"github.com/settkv/sett/raftstore"
@@ -123,6 +124,7 @@ type Node struct {
 	replica   atomic.Pointer[replica.Replica] // nil until the node is assembled; consensus runs earlier
 	backups   *schedule.Schedule              // nil without backup-target
 	monitor   *backupMonitor                  // of the backups
+	follower  *standby.Follower
 	http      *httpapi.Server
 	etcd      *etcdapi.Server // nil without etcd-addr
 	probes    probes
@@ -270,6 +272,7 @@ func (n *Node) shutdown(ctx context.Context) error {
 	n.logErr("finish all requests in time", n.stopClients(hctx))
 	cancel()
 	errs := []error{n.http.Close()}
+	n.follower.Stop()
 	n.closeBackups()
 	store.Close()
 	// raft has a time limit of its own, because it must stop before its stores close, however long the earlier steps
@@ -283,6 +286,7 @@ func (n *Node) shutdown(ctx context.Context) error {
 	}
 	errs = append(errs, n.cluster.Close(), n.port.Close())
 	store.Wait()
+	n.follower.Wait()
 	n.wg.Wait()
 	n.fsm.Close()
 	errs = append(errs, n.store.Close(), n.logs.Close())

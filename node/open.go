@@ -69,6 +69,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 	memory := budget.New(n.cfg.MaxInflightBytes)
 	n.openReplica(memory)
 	n.openBackups(backups)
+	n.openFollower()
 	n.openTraces(ctx)
 	n.registerState()
 	n.serveClients(ports, conns, memory)
@@ -159,5 +160,6 @@ func (n *Node) openReplica(memory *budget.Budget) {
 		ID: n.cfg.ID, ServerID: n.identity.ServerID, Version: n.opts.Version, ClusterName: n.cfg.ClusterName, Settings: n.ownSettings(),
 		RecoveryTokens: n.recovery, ScrubInterval: n.cfg.ScrubInterval, FSM: n.fsm, Consensus: n.consensus, Cluster: n.cluster, Port: n.port, Disk: disk{n}, Budget: memory,
 		OnFatal: n.fatal, WallClock: n.opts.WallClock, Logger: n.log, Takeover: n.takeoverDetail, Login: n.opts.Login,
+		NeedsCertificate: n.cfg.TLS.ClientCA != "", OpenSource: n.openSource,
 	}))
 }

@@ -88,13 +88,15 @@ var ours = map[string][]string{
 	"internal/cli/certs": {"internal/base/files"},
 	// Sorts keys in a temporary database.
 	"internal/storage/tempindex": {"engine"},
+	// Keeps a standby equal to its source, and switches their roles.
+	"internal/standby": {"kv", "internal/base/seldom", "internal/base/sleep"},
 	// Assembles a node from all other packages.
 	"node": {
 		"backup", "backup/schedule", "backup/target", "cluster", "config", "consensus", "engine", "fsm",
 		"httpapi", "internal/base/budget", "internal/base/files", "internal/base/login", "internal/base/seldom",
 		"internal/base/sleep", "internal/base/backend", "internal/front/etcdapi", "internal/front/etcdfile",
 		"internal/front/gate", "internal/front/listener", "internal/front/tracing", "internal/state/setup",
-		"internal/front/httprules",
+		"internal/front/httprules", "internal/standby", "internal/standby/etcdsource", "internal/standby/settsource",
 		"internal/storage/format1", "internal/storage/manifest", "kv", "peer", "raftstore", "replica", "snapshot",
 	},
 
@@ -472,11 +474,14 @@ var doors = map[string]map[string]reach{
 	"github.com/coder/websocket":                {"internal/front/etcdapi": oneFile},
 	"github.com/google/btree":                   {"engine": anywhere, "fsm": anywhere},
 	"golang.org/x/sync/errgroup": {
+		"internal/standby":     anywhere,
 		"internal/cli/backups": oneFile, "internal/cli/bench": anywhere, "internal/testing/blackbox": oneFile,
 		"internal/testing/testcluster": inTests, "replica": oneFile, "scripts/bench": anywhere,
 		"internal/standin/takeover": oneFile, "internal/testing/jobload": oneFile,
 	},
-	"golang.org/x/sync/semaphore": {"consensus": anywhere, "peer": oneFile, "replica": anywhere},
+	"golang.org/x/sync/semaphore": {
+		"consensus": anywhere, "internal/standby": anywhere, "peer": oneFile, "replica": anywhere,
+	},
 	"golang.org/x/sys": {
 		"cmd/sett": inTests, "internal/base/files": oneFile, "internal/cli/supervise": oneFile,
 		"internal/storage/dbdir": anywhere, "internal/storage/lthash": oneFile,

@@ -1,0 +1,128 @@
+package standby
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/settkv/sett/kv"
+)
+
+// comparison compares all keys of the store with the source's, in their order.
+type comparison struct {
+	job *job
+	// pace is called after each key with its size. Its error interrupts the comparison.
+	pace func(ctx context.Context, bytes int64) error
+	// next is the start of the keys that remain.
+	next   string
+	result kv.StandbyComparison
+}
+
+// resume compares the remaining keys at the store's newest revision, up to the first difference. After an error it can
+// be called again. So a comparison ends even if the source keeps no revision for long enough to read it whole.
+func (c *comparison) resume(ctx context.Context) error {
+	ours, err := c.job.store.Keys(ctx, c.next)
+	if err != nil {
+		return err
+	}
+	defer ours.Close()
+	c.result.Revision = ours.Header().Revision
+	theirs, err := c.job.src.Keys(ctx, c.result.Revision, c.next)
+	if err != nil {
+		return err
+	}
+	defer theirs.Close()
+	for {
+		a, errA := nextKey(ours, c.next)
+		b, errB := nextKey(theirs, c.next)
+		if err := cmp.Or(errA, errB); err != nil || a == nil && b == nil {
+			return err
+		}
+		c.result.Difference = differentEntry(a, b)
+		if c.result.Difference != "" {
+			return nil
+		}
+		c.result.Keys++
+		c.next = a.Item.Key + "\x00"
+		if err := c.pace(ctx, entrySize(a)); err != nil {
+			return err
+		}
+	}
+}
+
+// nextKey returns the next key of b that is not before start, or nil at the end.
+func nextKey(b kv.Backup, start string) (*kv.BackupEntry, error) {
+	for b.Next() {
+		if e := b.Entry(); e.Item.Key != "" && e.Item.Key >= start {
+			return e, nil
+		}
+	}
+	return nil, b.Err()
+}
+
+// differentEntry describes the difference between the next entries of both sides, or returns "". One may be nil.
+func differentEntry(ours, theirs *kv.BackupEntry) string {
+	switch {
+	case theirs == nil || ours != nil && ours.Item.Key < theirs.Item.Key:
+		return fmt.Sprintf("only the standby has the key %.200q", ours.Item.Key)
+	case ours == nil || ours.Item.Key > theirs.Item.Key:
+		return fmt.Sprintf("only the source has the key %.200q", theirs.Item.Key)
+	}
+	if field := differentField(&ours.Item, &theirs.Item); field != "" {
+		return fmt.Sprintf("the key %.200q differs in its %s", ours.Item.Key, field)
+	}
+	return ""
+}
+
+func differentField(a, b *kv.Item) string {
+	switch {
+	case !bytes.Equal(a.Value, b.Value):
+		return "value"
+	case a.CreateRevision != b.CreateRevision:
+		return "create revision"
+	case a.ModRevision != b.ModRevision:
+		return "revision"
+	case a.Version != b.Version:
+		return "version"
+	case a.ContentType != b.ContentType:
+		return "content type"
+	case a.Lease != b.Lease:
+		return "lease"
+	case !a.ExpiresAt.Equal(b.ExpiresAt):
+		return "expiry time"
+	}
+	return ""
+}
+
+// differentLease describes a difference between two lists of leases, or returns "". Leases have no revisions, so only
+// those of a fenced source can be compared.
+func differentLease(ours, theirs []kv.Lease) string {
+	left := make(map[kv.LeaseID]*kv.Lease, len(ours))
+	for i := range ours {
+		left[ours[i].ID] = &ours[i]
+	}
+	for _, l := range theirs {
+		switch own := left[l.ID]; {
+		case own == nil:
+			return fmt.Sprintf("only the source has the lease %s", l.ID)
+		case own.TTL != l.TTL || own.Owner != l.Owner:
+			return fmt.Sprintf("the lease %s differs in its TTL or its owner", l.ID)
+		}
+		delete(left, l.ID)
+	}
+	for id := range left {
+		return fmt.Sprintf("only the standby has the lease %s", id)
+	}
+	return ""
+}
+
+// count returns the number of the store's keys.
+func (j *job) count(ctx context.Context) (uint64, error) {
+	keys, err := j.store.Keys(ctx, "")
+	if err != nil {
+		return 0, err
+	}
+	defer keys.Close()
+	return keys.Header().Keys, nil
+}

@@ -1,0 +1,134 @@
+package standby
+
+import (
+	"cmp"
+	"context"
+	"reflect"
+	"strings"
+	"time"
+
+	"github.com/settkv/sett/internal/base/pair"
+	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/kv"
+)
+
+// restFactor is the ratio of a pause to the work before it, for work that costs the source much.
+const restFactor = 4
+
+// copy replaces the data by the source's, and ends the job. The store serves the old data until then. gap is empty for
+// the first copy, and for one that an operator has asked for.
+func (j *job) copy(ctx context.Context, gap string) error {
+	in := &incoming{job: j, progress: kv.StandbyCopy{Reason: gap}}
+	if gap != "" {
+		in.base = j.revision()
+	}
+	j.view.copying(&in.progress)
+	defer j.view.copying(nil)
+	asked := time.Now()
+	var err error
+	in.BackupFiles, err = j.src.Copy(ctx)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	in.progress.All = in.Header().Keys
+	if err := j.store.Copy(ctx, j.rec.Version, in); err != nil {
+		if in.err == nil && ctx.Err() == nil { // a copy that fails each time must not keep the source busy
+			j.view.report(taskData, err)
+			sleep.For(ctx, min(restFactor*time.Since(asked), time.Minute))
+		}
+		return cmp.Or(in.err, err)
+	}
+	rev := j.revision()
+	j.view.sawHead(asked, rev, rev)
+	j.log.Info("the standby has a whole copy", "event", "standby-copied", "revision", rev, "keys", in.progress.Keys)
+	return j.done(func(r *pair.Record) { r.Recopy, r.Comparison = false, nil })
+}
+
+// incoming counts the entries of a copy. If base is not 0, it checks that they stem from the store's data.
+type incoming struct {
+	kv.BackupFiles
+	job      *job
+	base     kv.Revision
+	progress kv.StandbyCopy
+	entry    *kv.BackupEntry
+	err      error
+}
+
+func (in *incoming) Next() bool {
+	if in.err != nil || !in.BackupFiles.Next() {
+		return false
+	}
+	in.entry = in.BackupFiles.Entry()
+	if it := &in.entry.Item; it.Key != "" {
+		in.progress.Keys++
+		in.progress.Bytes += uint64(len(it.Key) + len(it.Value))
+		in.job.view.copying(&in.progress)
+	}
+	if in.base != 0 {
+		in.err = in.job.checkDescent(in.entry, in.base)
+	}
+	return in.err == nil
+}
+
+func (in *incoming) Entry() *kv.BackupEntry { return in.entry }
+func (in *incoming) Err() error             { return cmp.Or(in.err, in.BackupFiles.Err()) }
+
+// mirrorSetup copies the setup, unless this job has stored the same one last.
+func (j *job) mirrorSetup(ctx context.Context) error {
+	if err := j.settingUp.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer j.settingUp.Release(1)
+	s, err := j.src.Setup(ctx)
+	if err != nil || reflect.DeepEqual(j.setup, &s) {
+		return err
+	}
+	j.setup = nil
+	if err := j.store.SetSetup(ctx, j.rec.Version, s); err != nil {
+		return err
+	}
+	if j.rec.Phase == kv.StandbyFollowing { // a switch has no time to wait for members that are down
+		if err := j.checkClosed(ctx, s); err != nil {
+			return err
+		}
+	}
+	j.setup = &s
+	return nil
+}
+
+// renewSetup compares the setup with the store's and with the members, even if it has not changed at the source.
+func (j *job) renewSetup(ctx context.Context) error {
+	if err := j.settingUp.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	j.setup = nil
+	j.settingUp.Release(1)
+	return j.mirrorSetup(ctx)
+}
+
+// checkClosed returns an error if a member admits clients that the source would not.
+func (f *Follower) checkClosed(ctx context.Context, s pair.Setup) error {
+	if !s.NeedsCertificate {
+		return nil
+	}
+	if open := f.cfg.Cluster.OpenMembers(ctx); len(open) > 0 {
+		return refuse("the source serves only clients with a certificate, and these members of the standby need none: "+
+			"%s; start them with tls-client-ca", strings.Join(open, ", "))
+	}
+	return ctx.Err()
+}
+
+// mirrorLeases copies the leases, and then rests for so long that even many of them cost the source little.
+func (j *job) mirrorLeases(ctx context.Context) error {
+	began := time.Now()
+	all, err := j.src.Leases(ctx)
+	if err == nil {
+		err = j.store.SetLeases(ctx, j.rec.Version, all)
+	}
+	if err == nil {
+		j.view.report(taskLeases, nil)
+		sleep.For(ctx, restFactor*time.Since(began))
+	}
+	return err
+}

@@ -1,0 +1,133 @@
+package standby
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/settkv/sett/internal/base/pair"
+	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/kv"
+)
+
+// drainLimit is how long a leader tries to drain, before it gives the source its writes back.
+const drainLimit = 30 * time.Second
+
+// drain fences the source, and makes the store equal to it.
+func (j *job) drain(ctx context.Context) error {
+	final, err := j.src.Fence(ctx, j.rec.Fence)
+	if err == nil {
+		err = j.drainTo(ctx, final)
+	}
+	if errors.Is(err, pair.ErrUnfenced) || errors.Is(err, pair.ErrGap) {
+		return j.fail("%s", cause(err))
+	}
+	return err
+}
+
+func (j *job) drainTo(ctx context.Context, final kv.Revision) error {
+	j.view.sawRevision(final)
+	if own := j.revision(); final < own {
+		return j.wentBack("it was fenced at revision %d after the standby had reached %d", final, own)
+	}
+	var leases []kv.Lease
+	var keys uint64
+	g, gctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return j.mirrorSetup(gctx) })
+	g.Go(func() error { return j.replay(gctx, final) })
+	g.Go(func() (err error) { leases, err = j.src.Leases(gctx); return err })
+	g.Go(func() (err error) { keys, err = j.src.Count(gctx, final); return err })
+	if err := g.Wait(); err != nil {
+		return err
+	}
+	if j.revision() > final {
+		return pair.ErrUnfenced
+	}
+	if err := j.store.SetLeases(ctx, j.rec.Version, leases); err != nil {
+		return err
+	}
+	ownKeys, err := j.count(ctx)
+	if err != nil {
+		return err
+	}
+	if ownKeys != keys {
+		c := kv.StandbyComparison{Revision: final}
+		c.Difference = fmt.Sprintf("the standby has %d keys, and the source %d", ownKeys, keys)
+		return cmp.Or(j.compared(ctx, c), j.fail("%s", c.Difference))
+	}
+	ownLeases, err := j.store.Leases(ctx)
+	if err != nil {
+		return err
+	}
+	if difference := differentLease(ownLeases, leases); difference != "" {
+		return j.fail("%s", difference)
+	}
+	return j.done(func(r *pair.Record) { r.Phase, r.Final = kv.StandbyDrained, final })
+}
+
+func (j *job) limitDrain(ctx context.Context) error {
+	if !sleep.For(ctx, drainLimit) {
+		return ctx.Err()
+	}
+	problem, _ := j.view.problem()
+	return j.fail("the drain did not end within %s: %s", drainLimit, cmp.Or(problem, "one of the clusters is too slow"))
+}
+
+// guards returns the tasks that watch a drained source. They abort the switch if it takes a write. The promotion can't
+// find that out by itself, because etcd is stopped before it. For the same reason, other errors are no problem.
+func (j *job) guards() []action {
+	reached := func(rev kv.Revision) error {
+		if rev <= j.rec.Final {
+			return nil
+		}
+		j.view.sawRevision(rev)
+		return j.fail("%s: it has taken writes after revision %d", pair.ErrUnfenced, j.rec.Final)
+	}
+	guard := func(pause time.Duration, look action) action {
+		return func(ctx context.Context) error {
+			for {
+				err := look(ctx)
+				if _, decided := errors.AsType[*verdictError](err); decided || !sleep.For(ctx, pause) {
+					return err
+				}
+			}
+		}
+	}
+	all := []action{
+		guard(headPause, func(ctx context.Context) error {
+			return j.src.Follow(ctx, j.rec.Final, func(r pair.Revision) error { return reached(r.Number) })
+		}),
+		guard(headPause, func(ctx context.Context) error {
+			head, err := j.src.Head(ctx)
+			return cmp.Or(err, reached(head.Revision))
+		}),
+	}
+	if j.rec.Phase == kv.StandbyDrained { // etcd's fence lets changes of users pass
+		all = append(all, guard(mirrorPause, j.mirrorSetup))
+	}
+	return all
+}
+
+// promote ends the switch.
+//
+// Invariant (one writer): the standby takes writes only after the source has retired at the drained revision.
+func (j *job) promote(ctx context.Context) error {
+	err := j.src.Retire(ctx, j.rec.Fence, j.rec.Final)
+	if errors.Is(err, pair.ErrUnfenced) {
+		return j.fail("%s", cause(err))
+	}
+	return cmp.Or(err, j.done(func(r *pair.Record) { r.Phase = kv.StandbyNone }))
+}
+
+// unfence ends an abort. If the source has retired already, only the rest of the switch leaves a writable cluster.
+func (j *job) unfence(ctx context.Context) error {
+	err := j.src.Unfence(ctx, j.rec.Fence)
+	if errors.Is(err, pair.ErrRetired) {
+		return j.done(func(r *pair.Record) { r.Phase, r.Failure = kv.StandbyPromoting, "" })
+	}
+	return cmp.Or(err, j.done(func(r *pair.Record) { r.Phase, r.Final = kv.StandbyFollowing, 0 }))
+}

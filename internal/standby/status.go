@@ -1,0 +1,142 @@
+package standby
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/settkv/sett/internal/base/pair"
+	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/kv"
+)
+
+const (
+	// farBehind is the lag that needs an operator.
+	farBehind = 30 * time.Second
+	// Nodes that don't lead ask the leader for its status.
+	observePause   = 500 * time.Millisecond
+	observeTimeout = 5 * time.Second
+
+	fencedAdvice = "this cluster takes no writes, because its standby has begun a switch: " +
+		"run sett standby switch at the standby to finish it, or with --abort to take it back"
+)
+
+// Status describes the standby as this node knows it. Only the leader knows the causes of problems.
+func (f *Follower) Status() kv.StandbyStatus {
+	rec, rev, _ := f.store.Record()
+	st := kv.StandbyStatus{
+		Phase: rec.Phase, Kind: rec.Source.Kind, SourceID: rec.SourceID, Endpoints: rec.Source.Endpoints,
+		Copied: rec.Copied, Revision: rev, Lag: f.view.lag(rec, rev), Comparison: rec.Comparison,
+	}
+	if rec.Phase == kv.StandbyFenced {
+		st.Problem = fencedAdvice
+	}
+	if !isStandby(rec) {
+		return st
+	}
+	f.view.fill(&st)
+	if rec.Copied && rec.Stopped == "" {
+		st.SourceRevision = max(st.SourceRevision, rev)
+	}
+	if !rec.Copied || rec.Recopy {
+		st.Copy = cmp.Or(st.Copy, &kv.StandbyCopy{})
+	}
+	if rec.Recopy {
+		st.Copy.Reason = "sett standby follow has asked for a new copy"
+	}
+	problem, _ := f.view.problem()
+	switch st.Problem = cmp.Or(fault(rec), problem); {
+	case rec.Phase == kv.StandbyAborting:
+		st.Problem = sentences("the switch is being aborted, and the source may still be fenced", rec.Failure, problem)
+	case st.Problem == "" && st.Copy == nil && st.Lag > farBehind:
+		st.Problem = behind(st.Lag)
+	}
+	return st
+}
+
+// State summarizes the Status without naming keys or addresses. It is zero in a cluster that takes writes.
+func (f *Follower) State() kv.StandbyState {
+	st := f.Status()
+	if st.Phase == kv.StandbyNone {
+		return kv.StandbyState{}
+	}
+	s := kv.StandbyState{Phase: st.Phase, Kind: st.Kind, SourceID: st.SourceID, LagMS: st.Lag.Milliseconds()}
+	if c := st.Comparison; c != nil && c.Difference == "" {
+		s.ComparedAt = c.Time
+	}
+	const see = ": see sett standby status"
+	switch {
+	case st.Phase == kv.StandbyFenced:
+		s.Warning = fencedAdvice
+	case st.Phase != kv.StandbyFollowing:
+		s.Warning = "a switch is not finished, so perhaps neither cluster takes writes" + see
+	case f.record().Stopped != "":
+		s.Warning = "the standby has stopped, because its source went back in time" + see
+	case st.Copy != nil:
+		s.Warning = "the standby is copying its source, and has no current data until then" + see
+	case st.Comparison != nil && st.Comparison.Difference != "":
+		s.Warning = "the standby differs from its source" + see
+	case st.Lag > farBehind:
+		s.Warning = behind(st.Lag)
+	case st.Problem != "":
+		s.Warning = "the standby has a problem with following its source" + see
+	}
+	return s
+}
+
+// fault describes a state that only an operator can end, or returns "".
+func fault(r pair.Record) string {
+	switch {
+	case r.Stopped != "":
+		return "the standby has stopped and keeps its data, because the source went back in time: " + r.Stopped +
+			". To go on with the standby's data, stop the source and run sett standby switch --force. " +
+			"To replace it by the source's, run sett standby follow again with --discard, " +
+			"or follow with a new cluster if the source's revision is lower"
+	case differs(r) && !r.Recopy:
+		return fmt.Sprintf("the standby differs from its source at revision %d: %s. If the source's data is right, "+
+			"run sett standby follow again, which makes a new copy", r.Comparison.Revision, r.Comparison.Difference)
+	}
+	return ""
+}
+
+func behind(lag time.Duration) string {
+	return fmt.Sprintf("the standby is up to %s behind its source: check the network and the load of both clusters",
+		lag.Round(100*time.Millisecond))
+}
+
+// sentences joins the parts that are not empty.
+func sentences(parts ...string) string {
+	return strings.Join(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), "; ")
+}
+
+// cause returns the text of err without the code of a kv.Error.
+func cause(err error) string {
+	if e, ok := errors.AsType[*kv.Error](err); ok {
+		return strings.Replace(err.Error(), string(e.Code)+": ", "", 1)
+	}
+	return err.Error()
+}
+
+// observeLeader keeps the view of a node that does not lead. Its lag grows while no leader responds, and while the node
+// is behind the leader.
+func (f *Follower) observeLeader(ctx context.Context) {
+	for ok := true; ok; ok = sleep.For(ctx, sleep.UntilTick(observePause)) {
+		asked := time.Now()
+		asking, cancel := context.WithTimeout(ctx, observeTimeout)
+		st, err := f.cfg.Cluster.LeaderStatus(asking)
+		cancel()
+		if err == nil && st.Copied {
+			f.view.sawHead(asked.Add(-st.Lag), st.Revision, f.revision())
+			f.view.sawRevision(st.SourceRevision)
+			f.view.copying(st.Copy)
+		}
+		if st.Problem != "" {
+			err = errors.New(st.Problem)
+		}
+		f.view.report(taskHead, err)
+	}
+}

@@ -1,0 +1,326 @@
+package standby
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/settkv/sett/internal/base/pair"
+	"github.com/settkv/sett/kv"
+)
+
+const (
+	// A drain needs a lag of at most switchLag, and an equal comparison that is at most proofAge old.
+	switchLag = 2 * time.Second
+	proofAge  = 15 * time.Minute
+	// A step fails if the lag stays too high for lagPatience, and a check if a problem lasts for checkPatience.
+	lagPatience   = 3 * time.Second
+	checkPatience = 10 * time.Second
+	// probeTimeout is how long the other cluster must be silent to count as lost.
+	probeTimeout = 3 * time.Second
+	// pollPause is the pause between two looks at the view. A change of the record ends it at once.
+	pollPause = 50 * time.Millisecond
+)
+
+// Switch takes a step, and waits for its result. If ctx ends first, it fails with kv.CodeTimeout, and the step goes on.
+// Every step can be repeated. This node must lead.
+func (f *Follower) Switch(ctx context.Context, s kv.Switch) error {
+	if s.Back != nil {
+		if err := checkSource(*s.Back); err != nil {
+			return err
+		}
+	}
+	step := map[kv.SwitchStep]action{
+		kv.SwitchCheck:   func(ctx context.Context) error { return f.check(ctx, s.Back) },
+		kv.SwitchDrain:   func(ctx context.Context) error { return f.askDrain(ctx, s.Back) },
+		kv.SwitchPromote: f.askPromotion, kv.SwitchAbort: f.askAbort, kv.SwitchForce: f.force,
+	}[s.Step]
+	switch rec := f.record(); {
+	case step == nil:
+		return kv.NotApplied(kv.CodeInvalidArgument,
+			"a switch has no step %.40q: use check, drain, promote, abort or force", s.Step)
+	case s.Step == kv.SwitchForce && rec.SourceID != "":
+	case rec.Phase == kv.StandbyFenced:
+		return refuse(fencedAdvice)
+	case rec.Phase == kv.StandbyNone && rec.Fence.Standby != f.cfg.Cluster.ID(kv.SourceSett):
+		return refuse("this cluster takes writes, and is no standby: send the command to the standby")
+	}
+	err := step(ctx)
+	if err != nil && ctx.Err() != nil {
+		st := f.Status()
+		return kv.NotApplied(kv.CodeTimeout, "the step %s has not ended yet: %s", s.Step,
+			cmp.Or(st.Problem, "repeat it to wait for its result"))
+	}
+	return err
+}
+
+// await calls done with the current record until it returns true or an error.
+func (f *Follower) await(ctx context.Context, done func(pair.Record) (bool, error)) error {
+	for {
+		rec, _, changed := f.store.Record()
+		if ok, err := done(rec); ok || err != nil {
+			return err
+		}
+		if leads, _ := f.cfg.Cluster.Leads(); !leads {
+			return errDeposed()
+		}
+		select {
+		case <-changed:
+		case <-time.After(pollPause):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// check fails if a switch would. It has nothing to do once the switch has begun.
+func (f *Follower) check(ctx context.Context, back *kv.StandbySource) error {
+	err := f.await(ctx, func(r pair.Record) (bool, error) { return r.Phase != kv.StandbyAborting, nil })
+	rec := f.record()
+	if err != nil || rec.Phase != kv.StandbyFollowing {
+		return err
+	}
+	if _, err := f.prepare(ctx, kv.SwitchCheck, rec, back); err != nil {
+		return err
+	}
+	return f.update(ctx, func(r *pair.Record) error {
+		if sameAttempt(*r, rec) {
+			r.Failure = ""
+		}
+		return nil
+	})
+}
+
+// prepare returns the fence of a switch that can begin at rec. For a check, it waits for a new comparison. It returns
+// no error if another request has begun a switch meanwhile.
+func (f *Follower) prepare(
+	ctx context.Context, step kv.SwitchStep, rec pair.Record, back *kv.StandbySource,
+) (pair.Fence, error) {
+	p := purpose{Step: step, Source: back, After: rec.Fence}
+	fence, err := f.errands.join(ctx, p, func(ctx context.Context) (pair.Fence, error) {
+		fence, err := f.checkFence(ctx, back)
+		if err == nil && step == kv.SwitchCheck {
+			err = f.awaitComparison(ctx)
+		}
+		if err == nil {
+			err = f.awaitSmallLag(ctx)
+		}
+		return fence, err
+	})
+	if now := f.record(); !sameAttempt(now, rec) && now.Phase != kv.StandbyFollowing {
+		err = nil
+	}
+	return fence, err
+}
+
+func (f *Follower) awaitComparison(ctx context.Context) error {
+	ticket := f.drawn.Add(1)
+	return f.await(ctx, func(r pair.Record) (bool, error) {
+		if problem, age := f.view.problem(); age > checkPatience {
+			return false, refuse("%s", problem)
+		}
+		// The record is read again, because a comparison is stored before it serves its ticket.
+		return f.served.Load() >= ticket || r.Phase != kv.StandbyFollowing, checkCopy(f.record())
+	})
+}
+
+// checkCopy returns an error unless the standby has a whole copy without a known fault.
+func checkCopy(r pair.Record) error {
+	switch why := fault(r); {
+	case r.Phase == kv.StandbyNone:
+	case why != "":
+		return refuse("%s", why)
+	case !r.Copied || r.Recopy:
+		return refuse("the standby is still copying its source: wait until sett standby status shows that it follows")
+	}
+	return nil
+}
+
+// nextFence returns the fence of an attempt that begins at r. Versions never repeat, so neither do fences.
+func (f *Follower) nextFence(r pair.Record, back *kv.StandbySource) pair.Fence {
+	return pair.Fence{Standby: f.cfg.Cluster.ID(kv.SourceSett), Number: r.Version + 1, Back: back}
+}
+
+func sameAttempt(a, b pair.Record) bool {
+	return a.Fence.Standby == b.Fence.Standby && a.Fence.Number == b.Fence.Number
+}
+
+// checkFence asks the job's own source, so that its caches are full before the writes pause.
+func (f *Follower) checkFence(ctx context.Context, back *kv.StandbySource) (pair.Fence, error) {
+	var src pair.Source
+	var fence pair.Fence
+	err := f.await(ctx, func(r pair.Record) (bool, error) {
+		if !isStandby(r) {
+			return false, refuse("this cluster is no standby any more")
+		}
+		src, fence = f.sourceOf(r), f.nextFence(r, back)
+		return src != nil, checkCopy(r)
+	})
+	if err != nil {
+		return fence, err
+	}
+	fence, err = src.CheckFence(ctx, fence)
+	switch {
+	case err == nil:
+		return fence, nil
+	case f.sourceOf(f.record()) != src:
+		return fence, errDeposed()
+	}
+	return fence, refuse("the switch can't begin: %s", cause(err))
+}
+
+func errDeposed() error { return kv.Unknown(nil, "the leader has changed during the step; repeat it") }
+
+func (f *Follower) awaitSmallLag(ctx context.Context) error {
+	began := time.Now()
+	return f.await(ctx, func(r pair.Record) (bool, error) {
+		lag := f.view.lag(r, f.revision())
+		problem, _ := f.view.problem()
+		if r.Phase != kv.StandbyFollowing || f.view.settled() && lag <= switchLag && problem == "" {
+			return true, nil
+		}
+		if time.Since(began) < lagPatience {
+			return false, nil
+		}
+		return false, refuse("the switch can't begin: %s", cmp.Or(problem, behind(lag)))
+	})
+}
+
+// checkProof returns an error unless a recent check or comparison allows a drain. After a failed switch it needs a new
+// check, or a request that is repeated after its timeout would fence the source again and again.
+func checkProof(r pair.Record) error {
+	if r.Failure != "" {
+		return errAborted(r)
+	}
+	err := checkCopy(r)
+	if err == nil && (r.Comparison == nil || time.Since(r.Comparison.Time).Abs() > proofAge) {
+		return refuse("the standby was not compared with its source in the last %s: begin the switch again, with "+
+			"its check", kv.FormatDuration(proofAge))
+	}
+	return err
+}
+
+func errAborted(r pair.Record) error {
+	return refuse("the switch was aborted, and the source takes writes again: %s",
+		cmp.Or(r.Failure, "another command has asked for that"))
+}
+
+func (f *Follower) askDrain(ctx context.Context, back *kv.StandbySource) error {
+	if rec := f.record(); rec.Phase == kv.StandbyFollowing {
+		if err := f.beginSwitch(ctx, rec, back); err != nil {
+			return err
+		}
+	}
+	return f.await(ctx, func(r pair.Record) (bool, error) {
+		if r.Phase == kv.StandbyFollowing {
+			return false, errAborted(r)
+		}
+		return r.Phase != kv.StandbyDraining && r.Phase != kv.StandbyAborting, nil
+	})
+}
+
+// beginSwitch records the fence before anybody raises it, so that an abort always knows of it.
+func (f *Follower) beginSwitch(ctx context.Context, rec pair.Record, back *kv.StandbySource) error {
+	if err := checkProof(rec); err != nil {
+		return err
+	}
+	fence, err := f.prepare(ctx, kv.SwitchDrain, rec, back)
+	if err != nil {
+		return err
+	}
+	return f.update(ctx, func(r *pair.Record) error {
+		if r.Phase != kv.StandbyFollowing || !sameAttempt(*r, rec) { // another request was faster
+			return nil
+		}
+		r.Phase, r.Fence = kv.StandbyDraining, fence
+		r.Final = 0
+		return checkProof(*r)
+	})
+}
+
+func (f *Follower) askPromotion(ctx context.Context) error {
+	var fence uint64
+	err := f.update(ctx, func(r *pair.Record) error {
+		switch fence = r.Fence.Number; {
+		case r.Phase == kv.StandbyDrained:
+			r.Phase = kv.StandbyPromoting
+		case r.Phase == kv.StandbyDraining || r.Phase == kv.StandbyFollowing && r.Failure == "":
+			return refuse("the standby is %s, and only a drained one can be promoted: begin the switch again", r.Phase)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return f.await(ctx, func(r pair.Record) (bool, error) {
+		if isStandby(r) && (r.Phase == kv.StandbyFollowing || r.Fence.Number != fence) {
+			return false, errAborted(r)
+		}
+		return !isStandby(r), nil
+	})
+}
+
+func (f *Follower) askAbort(ctx context.Context) error {
+	var fence uint64
+	err := f.update(ctx, func(r *pair.Record) error {
+		if switching(*r) {
+			r.Phase = kv.StandbyAborting
+		} else if r.Phase == kv.StandbyFollowing { // this ends a drain whose command was killed during its checks
+			r.Fence = f.nextFence(*r, nil)
+		}
+		fence = r.Fence.Number
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return f.await(ctx, func(r pair.Record) (bool, error) {
+		switch {
+		case !isStandby(r):
+			return false, refuse("it is too late for an abort: the switch is complete, and this cluster takes the writes")
+		case switching(r) && r.Fence.Number != fence:
+			return false, refuse("the switch was aborted, but another command has begun a new one")
+		}
+		return r.Phase == kv.StandbyFollowing, nil
+	})
+}
+
+// force makes this cluster take writes, unless the other one responds. A standby without a copy shares no data with its
+// source, so force only ends its following.
+func (f *Follower) force(ctx context.Context) error {
+	rec := f.record()
+	if rec.Phase == kv.StandbyNone {
+		return nil
+	}
+	_, err := f.errands.join(ctx, purpose{Step: kv.SwitchForce}, func(ctx context.Context) (pair.Fence, error) {
+		if (rec.Copied || rec.Phase == kv.StandbyFenced) && f.responds(ctx, rec) {
+			return pair.Fence{}, refuse("the %s cluster %s still responds, so both would take writes: switch without "+
+				"--force, or stop all of its members first", rec.Source.Kind, rec.SourceID)
+		}
+		return pair.Fence{}, ctx.Err()
+	})
+	if err != nil {
+		return err
+	}
+	if err := f.store.Force(ctx, rec.Version); err != nil && f.record().Phase != kv.StandbyNone {
+		return err
+	}
+	f.log.Warn("this cluster was forced to take writes; the other one must stay down", "event", "standby-forced",
+		"other", rec.SourceID)
+	return nil
+}
+
+// responds reports whether the other cluster is alive, even if it rejects this one.
+func (f *Follower) responds(ctx context.Context, rec pair.Record) bool {
+	src, err := f.cfg.Open(rec.Source, rec.SourceID)
+	if err != nil {
+		return false
+	}
+	defer src.Close()
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	_, err = src.Head(ctx)
+	return err == nil || errors.Is(err, kv.ErrForbidden) || errors.Is(err, kv.ErrStandby) ||
+		kv.AsError(err).Code == kv.CodeUnauthenticated
+}

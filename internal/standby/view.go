@@ -1,0 +1,149 @@
+package standby
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/settkv/sett/internal/base/pair"
+	"github.com/settkv/sett/kv"
+)
+
+// maxHeads bounds the heads that the standby has not reached. Leaving some out only overstates the lag.
+const maxHeads = 1024
+
+// head says that the source had no revision above rev at a time.
+type head struct {
+	at  time.Time
+	rev kv.Revision
+}
+
+// problem is the last error of a task that has failed since a time.
+type problem struct {
+	text  string
+	since time.Time
+}
+
+// view has what a node knows about its standby besides the record.
+type view struct {
+	mu sync.Mutex
+	// began is when this node learned that it is part of a standby. The standby has all changes up to current.
+	began, current time.Time
+	heads          []head
+	sourceRevision kv.Revision
+	progress       kv.StandbyCopy
+	copies         bool
+	problems       [tasks]problem
+}
+
+// begin forgets the last job. It keeps the lag, which a change of the leader must not reset.
+func (v *view) begin(rec pair.Record) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.problems, v.copies = [tasks]problem{}, false
+	switch {
+	case !isStandby(rec):
+		v.began, v.current = time.Time{}, time.Time{}
+		v.heads, v.sourceRevision = nil, 0
+	case v.began.IsZero():
+		v.began = time.Now()
+	}
+	if rec.Stopped != "" || rec.Recopy { // these revisions are of another history
+		v.heads, v.sourceRevision = nil, 0
+	}
+}
+
+func (v *view) sawRevision(rev kv.Revision) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.sourceRevision = max(v.sourceRevision, rev)
+}
+
+// sawHead records the source's response rev to a request of the time asked. own is the standby's revision.
+func (v *view) sawHead(asked time.Time, rev, own kv.Revision) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.heads = append(v.heads[:min(len(v.heads), maxHeads-1)], head{asked, rev})
+	v.reachLocked(own)
+}
+
+func (v *view) reachLocked(own kv.Revision) {
+	v.heads = slices.DeleteFunc(v.heads, func(h head) bool {
+		if h.rev <= own && h.at.After(v.current) {
+			v.current = h.at
+		}
+		return h.rev <= own
+	})
+}
+
+// lag returns the age of the oldest change that a standby at revision own may lack. Only a response lowers it.
+func (v *view) lag(rec pair.Record, own kv.Revision) time.Duration {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.reachLocked(own)
+	switch {
+	case !isStandby(rec) || rec.Phase == kv.StandbyDrained || rec.Phase == kv.StandbyPromoting:
+	case !v.current.IsZero():
+		return time.Since(v.current)
+	case rec.Comparison != nil:
+		return time.Since(rec.Comparison.Time).Abs()
+	case !v.began.IsZero():
+		return time.Since(v.began)
+	}
+	return 0
+}
+
+// settled reports whether the lag is measured, and no copy is in progress.
+func (v *view) settled() bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return !v.current.IsZero() && !v.copies
+}
+
+// copying records the progress of a copy, or with nil its end.
+func (v *view) copying(c *kv.StandbyCopy) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.copies = c != nil
+	if v.copies {
+		v.progress = *c
+	}
+}
+
+// report sets the problem of t, or clears it if err is nil.
+func (v *view) report(t task, err error) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	p := &v.problems[t]
+	if err == nil {
+		*p = problem{}
+		return
+	}
+	if p.text == "" {
+		p.since = time.Now()
+	}
+	p.text = fmt.Sprintf("the standby could not %s, and keeps trying: %s", t, cause(err))
+}
+
+// problem returns the most important problem and its age, or "".
+func (v *view) problem() (string, time.Duration) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for _, p := range v.problems {
+		if p.text != "" {
+			return p.text, time.Since(p.since)
+		}
+	}
+	return "", 0
+}
+
+// fill sets the source's revision and the progress of a copy.
+func (v *view) fill(st *kv.StandbyStatus) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	st.SourceRevision = v.sourceRevision
+	if v.copies {
+		st.Copy = new(v.progress)
+	}
+}

@@ -1,0 +1,89 @@
+package node
+
+import (
+	"context"
+	"strconv"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/settkv/sett/cluster"
+	"github.com/settkv/sett/internal/base/pair"
+	"github.com/settkv/sett/internal/standby"
+	"github.com/settkv/sett/internal/standby/etcdsource"
+	"github.com/settkv/sett/internal/standby/settsource"
+	"github.com/settkv/sett/kv"
+)
+
+// openFollower starts the node's part in a standby.
+func (n *Node) openFollower() {
+	store := n.replica.Load()
+	n.follower = standby.Start(standby.Config{
+		Store: store.StandbyStore(), Cluster: standbyCluster{n}, Open: n.openSource,
+		Logger: n.log.With("component", "standby"),
+	})
+	store.FollowWith(n.follower)
+	n.registerFollower()
+}
+
+func (n *Node) openSource(src kv.StandbySource, clusterID string) (pair.Source, error) {
+	if src.Kind == kv.SourceEtcd {
+		return etcdsource.Open(src, clusterID, disk{n}.scratch().Dir)
+	}
+	return settsource.Open(src, clusterID)
+}
+
+// standbyCluster implements standby.Cluster.
+type standbyCluster struct{ n *Node }
+
+func (c standbyCluster) ID(kind kv.SourceKind) string {
+	if kind == kv.SourceEtcd {
+		return strconv.FormatUint(c.n.clusterNumber(), 16)
+	}
+	return c.n.replica.Load().ClusterID()
+}
+
+func (c standbyCluster) Leads() (bool, <-chan struct{}) {
+	changed := c.n.consensus.LeaderChanged()
+	return c.n.consensus.Leader() == c.n.identity.ServerID, changed
+}
+
+func (c standbyCluster) LeaderStatus(ctx context.Context) (kv.StandbyStatus, error) {
+	return c.n.replica.Load().Own().Standby(ctx, &kv.Trace{})
+}
+
+func (c standbyCluster) OpenMembers(ctx context.Context) (open []string) {
+	ctx, cancel := context.WithTimeout(ctx, cluster.ReportTimeout)
+	defer cancel()
+	for _, r := range c.n.cluster.Reports(ctx) {
+		if r.Status != nil && !r.Status.NeedsCertificate {
+			open = append(open, r.ID)
+		}
+	}
+	return open
+}
+
+func (n *Node) registerFollower() {
+	f := n.follower
+	gauge := func(name, help string, labels prometheus.Labels, value func() float64) {
+		opts := prometheus.GaugeOpts{Name: name, Help: help, ConstLabels: labels}
+		n.metrics.registry.MustRegister(prometheus.NewGaugeFunc(opts, value))
+	}
+	oneIf := map[bool]float64{true: 1}
+	for _, p := range []kv.StandbyPhase{
+		kv.StandbyFollowing, kv.StandbyDraining, kv.StandbyDrained, kv.StandbyPromoting, kv.StandbyAborting,
+		kv.StandbyFenced,
+	} {
+		gauge("sett_standby_phase", "1 for the phase of a standby or a fenced source. All are 0 if it takes writes.",
+			prometheus.Labels{"phase": string(p)}, func() float64 { return oneIf[f.State().Phase == p] })
+	}
+	gauge("sett_standby_lag_seconds", "Age of the oldest change of the source that this node may lack.", nil,
+		func() float64 { return f.Status().Lag.Seconds() })
+	gauge("sett_standby_last_equal_seconds", "Unix time of the standby's last comparison if that was equal, else 0.",
+		nil, func() float64 { return float64(max(0, f.State().ComparedAt.Unix())) })
+	gauge("sett_standby_different", "1 if the standby differs from its source.", nil, func() float64 {
+		st := f.Status()
+		return oneIf[st.Phase != kv.StandbyNone && st.Comparison != nil && st.Comparison.Difference != ""]
+	})
+	gauge("sett_standby_warning", "1 if this node's status has a warning about the standby.", nil,
+		func() float64 { return oneIf[f.State().Warning != ""] })
+}

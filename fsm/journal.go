@@ -175,6 +175,7 @@ func authorsAfter(im *mvcc.Image, since kv.Revision) (authors manifest.Authors, 
 				since = c.Rev
 			}
 		}
+		since = b.Last // the block may have no changes
 	}
 	return authors, nil
 }

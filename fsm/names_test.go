@@ -29,7 +29,7 @@ func loggedAsJSON() []any {
 	edit := kv.AccessEdit{Kind: kv.EditGrantRange, Token: "till", Policy: "shop", Rule: rule, Password: "hash", Hash: [32]byte{4}}
 	checked := CheckedChain{Full: "full", Revision: 1, Time: codec.TimeOf(2)}
 	end := command.EtcdEntry{Term: 9, Index: 10}
-	return []any{
+	return append([]any{
 		settings, policy, token, edit,
 		command.Init{ClusterID: "c-1", ClusterName: "sett", Settings: settings, EtcdID: 8, EtcdEnd: end},
 		kv.SettingsChange{
@@ -54,7 +54,7 @@ func loggedAsJSON() []any {
 		},
 		daytime.Correction{From: 1, Offset: -2, Stopped: 3},
 		checked, BackupRecord{Version: 1, Target: "/backups", Keys: "age1", Weakened: checked.Time, Checked: checked},
-	}
+	}, standbyJSON()...)
 }
 
 // Nodes reject a JSON name that they don't know. So a new or changed name needs a feature level.

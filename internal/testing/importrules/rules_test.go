@@ -370,6 +370,9 @@ var oursInTests = map[string][]string{
 		"client", "config", "internal/front/etcdimport", "internal/testing/blackbox", "internal/testing/testnode",
 		"node", "internal/base/login",
 	},
+	"replica": {
+		"backup/target", "config", "internal/storage/archive", "internal/testing/testnode", "node",
+	},
 	"peer": {"internal/testing/faultnet"},
 	"internal/standin/takeover": {
 		"internal/front/etcdfile", "internal/testing/blackbox", "internal/testing/faultdisk",

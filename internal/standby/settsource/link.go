@@ -107,15 +107,25 @@ type request struct {
 	patience, pause time.Duration
 }
 
+// within returns r for one of n attempts, which share the time of ctx. Otherwise one silent node would make a live
+// source look lost.
+func (r request) within(ctx context.Context, n int64) request {
+	if deadline, ok := ctx.Deadline(); ok {
+		r.patience = min(r.patience, time.Until(deadline)/time.Duration(n))
+	}
+	// A node without a leader has the time to say so.
+	r.query.Set("timeout", max(r.patience*3/5, time.Millisecond).Truncate(time.Millisecond).String())
+	return r
+}
+
 // send tries each endpoint once, and returns the first successful response. The caller must close it.
 func (l *link) send(ctx context.Context, r request) (*response, error) {
-	r.query.Set("timeout", (r.patience * 3 / 5).String()) // so that a node without a leader can say so
 	var gap, worst *kv.Error
 	var causes []string
 	n, first := int64(len(l.endpoints)), l.current.Load()
 	for i := range n {
 		at := (first + i) % n
-		res, e, final := l.tryWithLogin(ctx, at, r)
+		res, e, final := l.tryWithLogin(ctx, at, r.within(ctx, n-i))
 		switch {
 		case e == nil:
 			l.current.Store(at)
@@ -125,7 +135,7 @@ func (l *link) send(ctx context.Context, r request) (*response, error) {
 		case e.Code == kv.CodeCompacted: // another node may hold the history
 			gap = e
 		}
-		if worst == nil || worst.Code == kv.CodeNotReady {
+		if worst == nil || worst.Code == kv.CodeNotReady || e.Code == kv.CodeUnauthenticated {
 			worst = e
 		}
 		causes = append(causes, e.Msg)

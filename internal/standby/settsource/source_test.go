@@ -2,6 +2,7 @@ package settsource_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -185,6 +186,11 @@ func TestUselessEndpointsAreNamedAndSkipped(t *testing.T) {
 		})
 		await(t, func() error { return errOf(revisions(t, both, 1, 2)) })
 	}
+	await(t, func() error { // as a forced switch asks whether the source is lost
+		brief, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		return errOf(a.source(way(hang(false), a.url)).Head(brief))
+	})
 	fence := pair.Fence{Standby: "b", Number: 1, Back: way(a.url)}
 	wantErr(t, "a fence for another cluster", errOf(a.source(way(other.url)).Fence(ctx, fence)), kv.ErrConflict)
 	other.put("k", "v")

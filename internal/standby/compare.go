@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/settkv/sett/kv"
 )
@@ -17,6 +18,8 @@ type comparison struct {
 	// next is the start of the keys that remain.
 	next   string
 	result kv.StandbyComparison
+	// shifted is set if the difference stems from the correction of a clock.
+	shifted bool
 }
 
 // resume compares the remaining keys at the store's newest revision, up to the first difference. After an error it can
@@ -41,6 +44,7 @@ func (c *comparison) resume(ctx context.Context) error {
 		}
 		c.result.Difference = differentEntry(a, b)
 		if c.result.Difference != "" {
+			c.shifted = a != nil && b != nil && shiftedExpiry(&a.Item, &b.Item)
 			return nil
 		}
 		c.result.Keys++
@@ -73,6 +77,13 @@ func differentEntry(ours, theirs *kv.BackupEntry) string {
 		return fmt.Sprintf("the key %.200q differs in its %s", ours.Item.Key, field)
 	}
 	return ""
+}
+
+// shiftedExpiry reports whether two items differ only as they do after a cluster has corrected its clock, which moves
+// all its expiry times by whole seconds.
+func shiftedExpiry(a, b *kv.Item) bool {
+	expire := !a.ExpiresAt.IsZero() && !b.ExpiresAt.IsZero()
+	return expire && a.Key == b.Key && sameWrite(a, b) && a.ExpiresAt.Sub(b.ExpiresAt)%time.Second == 0
 }
 
 func differentField(a, b *kv.Item) string {

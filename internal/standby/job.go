@@ -30,6 +30,7 @@ const (
 	taskHead
 	taskData
 	taskLeases
+	taskResults
 	taskProof
 	taskSweep
 	tasks
@@ -38,7 +39,7 @@ const (
 func (t task) String() string {
 	return [tasks]string{
 		"take the next step", "reach the source", "copy the source's data", "copy the source's leases",
-		"compare itself with the source", "confirm that the source is not fenced",
+		"copy the results of idempotency keys", "compare itself with the source", "confirm that the source is not fenced",
 	}[t]
 }
 
@@ -120,6 +121,7 @@ func (j *job) tasks() []action {
 	all = append(all, j.every(0, taskData, j.follow))
 	if j.rec.Copied && !j.rec.Recopy {
 		all = append(all, j.every(mirrorPause, taskLeases, j.mirrorLeases), j.every(headPause, taskProof, j.prove))
+		all = append(all, j.every(mirrorPause, taskResults, j.mirrorResults))
 	}
 	return all
 }

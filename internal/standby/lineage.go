@@ -111,7 +111,7 @@ func (j *job) bridge(ctx context.Context, gap error) error {
 	if err := c.resume(ctx); err != nil && !errors.Is(err, pair.ErrGap) {
 		return err
 	}
-	if c.result.Difference != "" {
+	if c.result.Difference != "" && !c.shifted {
 		return j.contradicted(own)
 	}
 	j.log.Warn("the standby can't continue from its revision, and copies the source again", "revision", own)

@@ -39,6 +39,7 @@ func (j *job) drainTo(ctx context.Context, final kv.Revision) error {
 	g, gctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return j.mirrorSetup(gctx) })
 	g.Go(func() error { return j.replay(gctx, final) })
+	g.Go(func() error { return j.mirrorResults(gctx) })
 	g.Go(func() (err error) { leases, err = j.src.Leases(gctx); return err })
 	g.Go(func() (err error) { keys, err = j.src.Count(gctx, final); return err })
 	if err := g.Wait(); err != nil {

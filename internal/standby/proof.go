@@ -64,6 +64,10 @@ func (j *job) prove(ctx context.Context) error {
 	if !whole {
 		return err
 	}
+	if c.shifted {
+		j.log.Warn("a corrected clock has moved the expiry times, so the standby copies its source again")
+		return j.done(func(r *pair.Record) { r.Recopy = true })
+	}
 	if err := j.compared(ctx, c.result); err != nil {
 		return err
 	}

@@ -46,7 +46,7 @@ func (f *Follower) Status() kv.StandbyStatus {
 		st.Copy = cmp.Or(st.Copy, &kv.StandbyCopy{})
 	}
 	if rec.Recopy {
-		st.Copy.Reason = "sett standby follow has asked for a new copy"
+		st.Copy.Reason = "sett standby follow has asked for it, or a corrected clock has moved the expiry times"
 	}
 	problem, _ := f.view.problem()
 	switch st.Problem = cmp.Or(fault(rec), problem); {

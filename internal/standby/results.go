@@ -1,0 +1,30 @@
+package standby
+
+import (
+	"context"
+	"time"
+
+	"github.com/settkv/sett/internal/base/pair"
+	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/kv"
+)
+
+// replayPause is the pause between two looks at the store's revision.
+const replayPause = 5 * time.Millisecond
+
+// mirrorResults copies the new results of idempotency keys, if the source has such keys. A result waits for its write,
+// or a retry after a forced switch could be confirmed without its data.
+func (j *job) mirrorResults(ctx context.Context) error {
+	src, ok := j.src.(pair.ResultSource)
+	if !ok {
+		return nil
+	}
+	return src.Results(ctx, func(rev kv.Revision, some []pair.Result) error {
+		for j.revision() < rev {
+			if !sleep.For(ctx, replayPause) {
+				return ctx.Err()
+			}
+		}
+		return j.store.AddResults(ctx, j.rec.Version, some)
+	})
+}

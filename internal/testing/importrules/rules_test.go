@@ -397,7 +397,7 @@ var oursInTests = map[string][]string{
 	"internal/storage/table":      {"internal/testing/badgertest"},
 	"internal/storage/supervisor": {"internal/testing/badgertest"},
 	"internal/storage/dbdir":      {"internal/testing/badgertest"},
-	"node":                        {"client", "internal/testing/crash"},
+	"node":                        {"client", "internal/testing/crash", "internal/testing/testnode", "node"},
 	"engine":                      {"internal/testing/crash", "kv", "fsm", "snapshot"},
 	"raftstore":                   {"internal/testing/crash"},
 	"snapshot":                    {"internal/testing/crash"},

@@ -31,7 +31,8 @@ func (f *FSM) BackupWithin(q kv.BackupQuery, node string, h *budget.Hold) (kv.Ba
 
 type backupOptions struct {
 	hold   *budget.Hold
-	leases bool // a full backup begins with all leases
+	leases bool   // a full backup begins with all leases
+	start  string // it leaves out the keys before this one, and so can't be compared with the digest
 }
 
 func (f *FSM) openBackup(q kv.BackupQuery, node string, o backupOptions) (kv.Backup, error) {
@@ -47,9 +48,11 @@ func (f *FSM) openBackup(q kv.BackupQuery, node string, o backupOptions) (kv.Bac
 	case q.Since != 0:
 		return b.ofChanges(im, o.hold)
 	}
-	b.got = integrity.NewTally(im)
+	if o.start == "" {
+		b.got = integrity.NewTally(im)
+	}
 	b.header.Keys, b.header.Bytes = im.State.Keys, im.State.Live // both estimates are those of the newest revision
-	full := &fullBackup{backup: b, scanner: f.scanHeld(im, kv.Scan{}), inLeases: o.leases}
+	full := &fullBackup{backup: b, scanner: f.scanHeld(im, kv.Scan{Range: kv.Range{Start: o.start}}), inLeases: o.leases}
 	full.Admit(o.hold)
 	return full, nil
 }
@@ -58,6 +61,11 @@ func (f *FSM) openBackup(q kv.BackupQuery, node string, o backupOptions) (kv.Bac
 // h admits its values.
 func (f *FSM) BackupWithLeases(node string, h *budget.Hold) (kv.Backup, error) {
 	return f.openBackup(kv.BackupQuery{}, node, backupOptions{hold: h, leases: true})
+}
+
+// KeysFrom returns the keys of the newest revision from start on, for a standby's comparison. Its header counts all.
+func (f *FSM) KeysFrom(start string) (kv.Backup, error) {
+	return f.openBackup(kv.BackupQuery{}, "", backupOptions{start: start})
 }
 
 // backup is what all kinds of backup have in common. It compares their entries with the digest in memory.
@@ -190,7 +198,9 @@ func (b *fullBackup) Next() bool {
 		return false
 	}
 	b.entry = kv.BackupEntry{Item: b.scanner.Entry().Item}
-	b.got.AddItem(&b.entry.Item)
+	if b.got != nil {
+		b.got.AddItem(&b.entry.Item)
+	}
 	if err := b.scanner.im.DescribeLease(&b.entry); err != nil {
 		b.end(err)
 		return false

@@ -100,8 +100,12 @@ func (s standbyStore) Force(ctx context.Context, version uint64) error {
 	}
 }
 
-func (s standbyStore) Keys(ctx context.Context, _ string) (kv.Backup, error) {
-	return s.r.Own().Backup(ctx, kv.BackupQuery{}, &kv.Trace{})
+func (s standbyStore) Keys(_ context.Context, start string) (kv.Backup, error) {
+	b, err := s.r.fsm.KeysFrom(start)
+	if err != nil {
+		return nil, err
+	}
+	return s.r.skew().shownBackup(b), nil
 }
 
 func (s standbyStore) Item(key string) (*kv.Item, error) {

@@ -24,7 +24,7 @@ import (
 	"github.com/settkv/sett/node"
 )
 
-// standby is a node whose source never responds, so that the test takes the place of its follower.
+// standby is a node whose source has no endpoints, so that the test takes the place of its follower.
 type standby struct {
 	pair.Store
 	t       *testing.T
@@ -107,6 +107,18 @@ func TestStandbyPacksRevisionsAndNamesWhatStopsIt(t *testing.T) {
 	s.version++
 	if err := s.copyKey(2000, "a"); !errors.Is(err, kv.ErrConflict) {
 		t.Errorf("the copy of a deposed follower: %v", err)
+	}
+}
+
+func TestStandbyKeysResumeAtAKey(t *testing.T) {
+	t.Parallel()
+	s := startStandby(t).follow()
+	check.Must(t, s.copyKey(10, "a"), s.replay(creation(11, "b", 0)))
+	keys, err := s.Keys(t.Context(), "b")
+	check.Must(t, err)
+	defer keys.Close()
+	if keys.Header().Keys != 2 || !keys.Next() || keys.Entry().Item.Key != "b" || keys.Next() || keys.Err() != nil {
+		t.Errorf("%+v, %+v: %v", keys.Header(), keys.Entry(), keys.Err())
 	}
 }
 

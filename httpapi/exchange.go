@@ -240,6 +240,7 @@ func (x *exchange) WriteHeader(status int) {
 			h[name] = value
 		}
 	}
+	httprules.MarkStandby(h, x.s.gate.Store().StandbyPhase())
 	x.s.site.AddCORSHeaders(h, x.r)
 	if x.mayDescribe(status) {
 		x.describe()

@@ -51,6 +51,7 @@ type store struct {
 	level        uint64      // the feature level in Status
 	caller       string
 	stats        *kv.StorageStats
+	phase        kv.StandbyPhase
 
 	pin string // see withPin
 

@@ -128,6 +128,7 @@ type foreignStore struct {
 	backend.Authenticator
 	backend.Clustered
 	backend.Leveled
+	backend.Paired
 }
 
 func completeStore(s Store) backend.Store {
@@ -137,6 +138,7 @@ func completeStore(s Store) backend.Store {
 		partOf[backend.Authenticator](s, unsupported{}),
 		partOf[backend.Clustered](s, unsupported{}),
 		partOf[backend.Leveled](s, unsupported{}),
+		partOf[backend.Paired](s, unsupported{}),
 	}
 }
 
@@ -159,6 +161,7 @@ func errNoUsers() error { return kv.Errorf(kv.CodeNotFound, "this server has no 
 func (unsupported) Health(context.Context) kv.ClusterHealth { return kv.ClusterHealth{} }
 func (unsupported) ClusterID() string                       { return "" }
 func (unsupported) FeatureLevel() uint64                    { return 0 }
+func (unsupported) StandbyPhase() kv.StandbyPhase           { return kv.StandbyNone }
 
 func (unsupported) List(context.Context, kv.Scan, kv.ReadOptions, *kv.Trace) (kv.Listing, error) {
 	return nil, errUnsupported()
@@ -186,6 +189,18 @@ func (unsupported) Supply(context.Context, pair.Query, *kv.Trace) (pair.Feed, er
 
 func (unsupported) Obey(context.Context, pair.Order, *kv.Trace) (pair.Receipt, error) {
 	return pair.Receipt{}, errUnsupported()
+}
+
+func (unsupported) Standby(context.Context, *kv.Trace) (kv.StandbyStatus, error) {
+	return kv.StandbyStatus{}, errUnsupported()
+}
+
+func (unsupported) Follow(context.Context, kv.StandbySource, *kv.Trace) (kv.StandbyStatus, error) {
+	return kv.StandbyStatus{}, errUnsupported()
+}
+
+func (unsupported) Switch(context.Context, kv.Switch, *kv.Trace) (kv.StandbyStatus, error) {
+	return kv.StandbyStatus{}, errUnsupported()
 }
 
 func (unsupported) RevisionAt(context.Context, time.Time, kv.ReadOptions, *kv.Trace) (kv.Revision, error) {

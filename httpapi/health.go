@@ -6,8 +6,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
+	"github.com/settkv/sett/internal/base/backend"
 	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/kv"
 )
@@ -19,6 +21,9 @@ func probeChecks(h Health, r *http.Request) func() []kv.Check {
 	case "/livez":
 		return live
 	case "/readyz":
+		if p, _ := parseParams(nil, r.URL.RawQuery, probeParams(r)); p.flag("writable") { // the caller reports an error
+			return func() []kv.Check { return append(slices.Clip(h.Ready()), writableCheck(h)) }
+		}
 		return h.Ready
 	case "/health": // etcd's probe. With serializable=true it is a liveness probe, which must not fail without a quorum.
 		if r.URL.Query().Get("serializable") == "true" {
@@ -29,6 +34,21 @@ func probeChecks(h Health, r *http.Request) func() []kv.Check {
 		return func() []kv.Check { return append(live(), h.Ready()...) }
 	}
 	return nil
+}
+
+func probeParams(r *http.Request) []string {
+	if r.URL.EscapedPath() == "/readyz" {
+		return []string{"verbose", "writable"}
+	}
+	return []string{"verbose"}
+}
+
+// writableCheck tells a proxy which cluster of a pair takes the writes.
+func writableCheck(h Health) kv.Check {
+	if phase := partOf[backend.Paired](h, unsupported{}).StandbyPhase(); phase != kv.StandbyNone {
+		return kv.Check{Name: "writable", Detail: "this cluster is " + string(phase) + "; see sett standby status"}
+	}
+	return kv.Check{Name: "writable", OK: true}
 }
 
 // liveChecks returns the check of /livez for a result of Store.Live. A node that fails it should be restarted.
@@ -101,7 +121,7 @@ func probeResponse(r *http.Request, id string, checks []kv.Check) (resp *http.Re
 	if r.URL.EscapedPath() == "/health" {
 		return etcdHealth(checks)
 	}
-	p, err := parseParams(nil, r.URL.RawQuery, []string{"verbose"})
+	p, err := parseParams(nil, r.URL.RawQuery, probeParams(r))
 	status, text, notReady := describeChecks(checks, p)
 	if err := cmp.Or(err, p.checkFlags(), notReady); err != nil {
 		return problemResponse(kv.AsError(err))

@@ -7,6 +7,7 @@ info:
     Any node serves any request, and asks the leader if necessary. Every resource with GET also supports HEAD. Every response under /v1 carries Sett-Revision, Sett-Node, Sett-Served-By,
     Sett-Leader and Sett-Cluster (if known) and Sett-Request-Id, and those to writes Sett-Feature-Level; an unauthenticated client gets only Sett-Node and Sett-Request-Id. Every error is application/problem+json; a method that a resource does
     not have is 405 with Allow. The schema of application/x-ndjson is that of each of its lines. Unknown query parameters and unknown JSON fields are errors (400).
+    On a standby and on a fenced source, every response has the phase in Sett-Standby.
   license:
     name: Apache-2.0
     identifier: Apache-2.0
@@ -760,6 +761,7 @@ paths:
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
+        "409": {$ref: "#/components/responses/Conflict"}
         "410": {$ref: "#/components/responses/Compacted"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "500": {$ref: "#/components/responses/Internal"}
@@ -923,6 +925,7 @@ paths:
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/Conflict"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "500": {$ref: "#/components/responses/Internal"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -1877,6 +1880,80 @@ paths:
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/OutcomeUnknown"}
 
+  /v1/standby:
+    parameters: *common
+    get:
+      tags: [cluster]
+      operationId: getStandby
+      summary: The role of the cluster, as its leader sees it
+      description: The causes of problems need the permission snapshots.
+      responses:
+        "200": {$ref: "#/components/responses/Standby"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/Timeout"}
+    put:
+      tags: [cluster]
+      operationId: follow
+      summary: Make an empty cluster a standby, or replace a standby's credentials
+      description: It needs the permission auth, and does not wait for the copy.
+      parameters:
+        - {$ref: "#/components/parameters/ignored-key"}
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/StandbySource"}}}
+      responses:
+        "200": {$ref: "#/components/responses/Standby"}
+        "307": {$ref: "#/components/responses/Redirect"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+
+  /v1/standby/switch:
+    parameters: *common
+    post:
+      tags: [cluster]
+      operationId: switchStandby
+      summary: Take a step of a switch
+      description: >-
+        It needs the permission auth. A step goes on after a timeout, and the same request waits for it again.
+        See docs/reference/standby.md.
+      parameters:
+        - {$ref: "#/components/parameters/ignored-key"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [step]
+              additionalProperties: false
+              properties:
+                step: {enum: [check, drain, promote, abort, force]}
+                back: {$ref: "#/components/schemas/StandbySource"}
+      responses:
+        "200": {$ref: "#/components/responses/Standby"}
+        "307": {$ref: "#/components/responses/Redirect"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+
   /v1/cluster/settings:
     parameters: *common
     put:
@@ -1894,6 +1971,7 @@ paths:
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
+        "409": {$ref: "#/components/responses/Conflict"}
         "413": {$ref: "#/components/responses/TooLarge"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "500": {$ref: "#/components/responses/Internal"}
@@ -2183,7 +2261,10 @@ paths:
       tags: [node]
       operationId: readyz
       summary: Readiness probe
-      parameters: [{name: verbose, in: query, schema: {$ref: "#/components/schemas/Switch"}}]
+      description: With writable, it also fails on a standby and on a fenced source.
+      parameters:
+        - {name: verbose, in: query, schema: {$ref: "#/components/schemas/Switch"}}
+        - {name: writable, in: query, schema: {$ref: "#/components/schemas/Switch"}}
       responses:
         "200": {description: The check passed, content: {text/plain: {schema: {type: string}}}}
         "400": {$ref: "#/components/responses/Invalid"}
@@ -2356,9 +2437,12 @@ components:
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
     Forbidden: {description: "forbidden: the token's policy does not allow this, or a browser sent it on behalf of another site", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
     NotFound: {description: "not-found: there is no such key, lease, leader, member or pin", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
-    Conflict: {description: "conflict: the value is not an integer, the lock is not held, the idempotency key belongs to another request, or the quorum would be lost", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
+    Conflict: {description: "conflict: the value is not an integer, the lock is not held, the idempotency key belongs to another request, or the quorum would be lost; standby: the cluster takes no writes", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
     Compacted: {description: "compacted: history is kept from oldest_revision on", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
     PreconditionFailed: {description: "precondition-failed: the key is at current_revision, 0 if there is none", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
+    Standby:
+      description: The role of the cluster
+      content: {application/json: {schema: {$ref: "#/components/schemas/Standby"}}}
     TagFailed:
       description: "precondition-failed: the policy or the quota is not the expected one; current_revision is 0"
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
@@ -3042,7 +3126,7 @@ components:
         created: {type: boolean}
         mod_revision: {$ref: "#/components/schemas/Revision"}
     Code:
-      enum: [invalid-argument, unauthenticated, forbidden, not-found, method-not-allowed, conflict, compacted, precondition-failed, too-large, overloaded, outcome-unknown, timeout, no-leader, not-ready, disk-full, quota-exceeded, internal, corruption]
+      enum: [invalid-argument, unauthenticated, forbidden, not-found, method-not-allowed, conflict, standby, compacted, precondition-failed, too-large, overloaded, outcome-unknown, timeout, no-leader, not-ready, disk-full, quota-exceeded, internal, corruption]
     Problem:
       type: object
       required: [type, title, status, code]
@@ -3188,6 +3272,51 @@ components:
         max_revision_keys: {type: integer, minimum: 100000, maximum: 10000000}
         undo_window: {type: [string, number], description: "a duration or seconds; 0 turns it off", example: 3d}
         undo_window_bytes: {type: [integer, string], minimum: 1048576, example: 8GiB}
+    StandbyPhase: {enum: [following, draining, drained, promoting, aborting, fenced]}
+    StandbySource:
+      type: object
+      required: [kind, endpoints]
+      additionalProperties: false
+      properties:
+        kind: {enum: [etcd, sett]}
+        endpoints: {type: array, minItems: 1, items: {type: string}}
+        ca: {type: string, description: PEM}
+        cert: {type: string, description: PEM}
+        key: {type: string, description: PEM}
+        user: {type: string}
+        password: {type: string}
+        token: {type: string}
+        discard: {type: boolean, description: replace the copy although the source went back in time}
+    Standby:
+      type: object
+      description: A cluster that takes writes has no phase. After a switch it still names the other cluster.
+      required: [copied, revision, source_revision, lag_seconds]
+      additionalProperties: false
+      properties:
+        phase: {$ref: "#/components/schemas/StandbyPhase"}
+        kind: {enum: [etcd, sett]}
+        source_id: {type: string}
+        endpoints: {type: array, items: {type: string}}
+        copied: {type: boolean, description: the standby has a complete copy}
+        copy:
+          type: object
+          description: the progress of a copy
+          required: [keys, all, bytes]
+          additionalProperties: false
+          properties: {reason: {type: string}, keys: {type: integer}, all: {type: integer}, bytes: {type: integer}}
+        revision: {$ref: "#/components/schemas/Revision"}
+        source_revision: {$ref: "#/components/schemas/Revision"}
+        lag_seconds: {type: number, description: the age of the oldest change that the standby may lack}
+        comparison:
+          type: object
+          required: [time, revision, keys]
+          additionalProperties: false
+          properties:
+            time: {type: string, format: date-time}
+            revision: {$ref: "#/components/schemas/Revision"}
+            keys: {type: integer}
+            difference: {type: string, description: absent if both sides were equal}
+        problem: {type: string, description: why the standby needs attention}
     Status:
       type: object
       required: [id, server_id, role, term, leader, commit_index, applied_index, last_log_index, snapshot_index, revision, oldest_revision, keys, digest, disk, version, feature_level, uptime_s]
@@ -3233,6 +3362,19 @@ components:
         feature_level: {type: integer, minimum: 0, description: "the cluster's value, as far as this node has applied the log"}
         uptime_s: {type: integer, minimum: 0}
         oldest_time: {type: string, format: date-time, description: "the time of oldest_revision, back to which an undo reaches"}
+        needs_certificate: {type: boolean, description: the node serves no client without a certificate}
+        standby:
+          type: object
+          description: absent if the cluster takes writes
+          required: [phase, kind, source_id, lag_ms]
+          additionalProperties: false
+          properties:
+            phase: {$ref: "#/components/schemas/StandbyPhase"}
+            kind: {type: string}
+            source_id: {type: string}
+            lag_ms: {type: integer}
+            compared_at: {type: string, format: date-time, description: when both sides were last equal}
+            warning: {type: string}
         backup:
           type: object
           description: "the scheduled backups, if there are any; the leader has the newest state"

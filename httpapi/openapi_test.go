@@ -265,6 +265,9 @@ func (d *description) seeSuccess(t *testing.T) {
 		{req: "POST /v1/backup", status: 200},
 		{req: "GET /v1/standby/source/data?part=setup&known=7", status: 200},
 		{req: "POST /v1/standby/source/fence", body: anOrder, headers: []string{orderType}, status: 200},
+		{req: "GET /v1/standby", status: 200}, {req: "GET /readyz?writable=1", status: 200},
+		{req: "PUT /v1/standby", headers: []string{"Content-Type: application/json"}, body: aSource, status: 200},
+		{req: "POST /v1/standby/switch", headers: []string{"Content-Type: application/json"}, body: aStep, status: 200},
 		{req: "POST /v1/cluster/members", headers: []string{"Content-Type: application/json"}, body: `{"id":"n4","raft_addr":"h:1","http_addr":"h:2","voter":false}`, status: 201},
 		{req: "POST /v1/cluster/members", headers: []string{"Content-Type: application/json"}, body: `{"id":"n4","raft_addr":"h:1","http_addr":"h:2"}`, status: 200},
 		{req: "POST /v1/cluster/members", headers: []string{"Content-Type: application/json", "Idempotency-Key: m"}, body: `{"id":"n4","raft_addr":"h:1","http_addr":"h:2"}`, status: 200},
@@ -420,6 +423,8 @@ func theRequests(backupFile string) []step {
 		{req: "GET /v1/snapshot/etcd?"},
 		{req: "POST /v1/backup?"},
 		{req: "GET /v1/standby/source/data?part=head&"}, {req: "POST /v1/standby/source/fence?", body: anOrder, headers: js},
+		{req: "GET /v1/standby?"}, {req: "PUT /v1/standby?", body: aSource, headers: js},
+		{req: "POST /v1/standby/switch?", body: aStep, headers: js},
 		{req: "PUT /v1/snapshot?", body: backupFile, headers: []string{"Content-Type: application/octet-stream"}},
 		{req: "GET /v1/revision?at=now&"}, {req: "GET /v1/changes?"}, {req: "GET /v1/undo?from=2&"}, {req: "POST /v1/undo?from=2&"},
 		{req: "GET /v1/history?key=k&"}, {req: "GET /v1/auth/whoami?"},
@@ -509,6 +514,7 @@ func (d *description) seeBadRequests(t *testing.T) {
 		f.store.lead("n2", "127.0.0.1:1")
 		switch s.req {
 		case "GET /v1/watch?", "GET /v1/changes?", "GET /v1/undo?from=2&", "GET /v1/snapshot/etcd?", "GET /v1/auth/whoami?", "GET /v1/auth/policies?", "GET /v1/auth/tokens?", "GET /v1/auth/state?", "GET /v1/auth/policies/p?", "GET /v1/auth/tokens/t?", "GET /v1/quotas?", "GET /v1/top?", "GET /v1/cluster?", "GET /v1/status?", "GET /badger/stats?", "POST /v1/snapshot?": // these concern only the node that is asked
+		case "GET /v1/standby?":
 		default:
 			if !isCoordination(s) || !strings.HasPrefix(s.req, "GET ") {
 				d.see(t, f, redirect)
@@ -576,7 +582,11 @@ func (d *description) seeFailures(t *testing.T) {
 	const all = "internal no-leader timeout "
 	may := func(s step) string {
 		switch {
-		case strings.HasPrefix(s.req, "GET /v1/kv"), strings.HasPrefix(s.req, "GET /v1/watch"), strings.HasPrefix(s.req, "DELETE /v1/kv/"), strings.HasPrefix(s.req, "POST /v1/pins"), strings.HasPrefix(s.req, "DELETE /v1/pins"), strings.HasPrefix(s.req, "POST /v1/compact"), strings.HasPrefix(s.req, "PUT /v1/cluster/settings"):
+		case s.req == "POST /v1/undo?from=2&", s.req == "POST /v1/leases/a/renew?", s.req == "PUT /v1/cluster/settings?":
+			return all + "overloaded standby"
+		case strings.HasPrefix(s.req, "GET /v1/kv"), strings.HasPrefix(s.req, "GET /v1/watch"),
+			strings.HasPrefix(s.req, "DELETE /v1/kv/"), strings.HasPrefix(s.req, "POST /v1/pins"),
+			strings.HasPrefix(s.req, "DELETE /v1/pins"), strings.HasPrefix(s.req, "POST /v1/compact"):
 			return all + "overloaded"
 		case strings.HasPrefix(s.req, "PUT /v1/kv"), strings.HasPrefix(s.req, "POST /v1/kv"), strings.HasPrefix(s.req, "POST /v1/txn"), strings.HasPrefix(s.req, "DELETE /v1/kv?"):
 			return all + "overloaded disk-full quota-exceeded"
@@ -588,7 +598,7 @@ func (d *description) seeFailures(t *testing.T) {
 			return all + "conflict too-large"
 		case s.req == "GET /v1/snapshot/etcd?":
 			return all + "disk-full"
-		case s.req == "POST /v1/backup?":
+		case s.req == "POST /v1/backup?", s.req == "PUT /v1/standby?", s.req == "POST /v1/standby/switch?":
 			return all + "conflict"
 		case strings.HasPrefix(s.req, "POST /v1/queues/"):
 			return all + "conflict too-large disk-full"

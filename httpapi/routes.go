@@ -145,6 +145,10 @@ func (s *Server) routeTable() []route {
 		{name: "member_demote", path: member + "/demote", reserved: true, methods: onLeader(http.MethodPost, s.demoteMember, "force")},
 		{name: "transfer", path: "/v1/cluster/transfer", reserved: true, methods: onLeader(http.MethodPost, s.postTransfer)},
 		{name: "settings", path: "/v1/cluster/settings", reserved: true, methods: onLeader(http.MethodPut, s.putSettings)},
+		{name: "standby", path: "/v1/standby", reserved: true, methods: map[string]endpoint{
+			http.MethodGet: {handle: s.getStandby}, http.MethodPut: {handle: s.putStandby, leader: true},
+		}},
+		{name: "switch", path: "/v1/standby/switch", reserved: true, methods: onLeader(http.MethodPost, s.postSwitch)},
 		{name: "policies", path: "/v1/auth/policies", audited: true, methods: only(http.MethodGet, s.getPolicies)},
 		{name: "policy", path: policyPrefix + "{name:[^/]+}", audited: true, methods: map[string]endpoint{
 			http.MethodGet: {handle: s.getPolicy}, http.MethodPut: {handle: s.putPolicy, leader: true}, http.MethodDelete: {handle: s.deletePolicy, leader: true},
@@ -171,7 +175,7 @@ func (s *Server) routeTable() []route {
 		{name: "source_data", path: pair.DataPath, methods: follow(s.getSourceData, "part", "revision", "known")},
 		{name: "source_fence", path: pair.FencePath, reserved: true, methods: only(http.MethodPost, s.postSourceFence)},
 		{name: "livez", path: "/livez", probe: true, methods: only(http.MethodGet, s.getProbe, "verbose")},
-		{name: "readyz", path: "/readyz", probe: true, methods: only(http.MethodGet, s.getProbe, "verbose")},
+		{name: "readyz", path: "/readyz", probe: true, methods: only(http.MethodGet, s.getProbe, "verbose", "writable")},
 		{name: "healthz", path: "/healthz", probe: true, methods: only(http.MethodGet, s.getProbe, "verbose")},
 		{name: "openapi", path: "/openapi.yaml", open: true, methods: only(http.MethodGet, s.getOpenAPI)},
 		{name: "badger_stats", path: "/badger/stats", permission: kv.PermissionDebug, reserved: true, methods: only(http.MethodGet, s.getStorageStats)},

@@ -46,6 +46,11 @@ type Extensions interface {
 	// BackupNow saves a full backup at the backup target. It waits for a leader until begin.
 	BackupNow(ctx context.Context, begin time.Time, w *kv.Trace) (kv.SavedBackup, error)
 
+	// Standby describes the role of the cluster. Follow makes it a standby, and Switch takes a step of its switch.
+	Standby(ctx context.Context, w *kv.Trace) (kv.StandbyStatus, error)
+	Follow(ctx context.Context, source kv.StandbySource, w *kv.Trace) (kv.StandbyStatus, error)
+	Switch(ctx context.Context, s kv.Switch, w *kv.Trace) (kv.StandbyStatus, error)
+
 	// RevisionAt returns the newest revision that was made by the time of day at.
 	RevisionAt(ctx context.Context, at time.Time, o kv.ReadOptions, w *kv.Trace) (kv.Revision, error)
 	// Changes returns a page of the revisions that q selects, and PlanUndo plans to take such revisions back.

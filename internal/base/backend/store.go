@@ -13,6 +13,7 @@ type Store interface {
 	Authenticator
 	Clustered
 	Leveled
+	Paired
 }
 
 // Collector asks all members for their status. A result has either a Quorum or a Reason; the zero value means that the
@@ -34,3 +35,6 @@ type Clustered interface{ ClusterID() string }
 
 // Leveled tells the feature level of the cluster, or 0 if none is known.
 type Leveled interface{ FeatureLevel() uint64 }
+
+// Paired tells the role of the cluster in a pair of a source and a standby. Every response asks, so it takes no lock.
+type Paired interface{ StandbyPhase() kv.StandbyPhase }

@@ -36,6 +36,9 @@ func (a adminService) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.Stat
 	if resp.Leader == 0 {
 		resp.Errors = append(resp.Errors, rpctypes.ErrNoLeader.Error())
 	}
+	if st.Standby.Warning != "" {
+		resp.Errors = append(resp.Errors, "sett: "+st.Standby.Warning)
+	}
 	if st.Disk.Full || a.overQuota() {
 		resp.Errors = append(resp.Errors, (&pb.AlarmMember{MemberID: a.memberID(a.cfg.ServerID), Alarm: pb.AlarmType_NOSPACE}).String())
 	}

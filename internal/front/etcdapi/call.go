@@ -208,6 +208,9 @@ func (s *Server) run(x *exchange) (err error) {
 	if x.needsLeader && !x.method.streams && !s.hasLeader() { // clients reopen streams during an election; see endEarly
 		return kv.NotApplied(kv.CodeNoLeader, "this node knows no leader")
 	}
+	if x.method.Write && !x.method.Reserved && !x.method.Open {
+		s.awaitPromotion(x.ctx)
+	}
 	if x.method.lasts() { // else the waiters for a lock could keep out the call that releases it
 		defer x.conn.Park()()
 	}

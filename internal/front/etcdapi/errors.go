@@ -67,6 +67,8 @@ func etcdError(err error) error {
 		if e.Code == kv.CodeNoLeader {
 			return rpctypes.ErrGRPCNoLeader
 		}
+	case kv.CodeStandby: // after any other code, clients give up their leases
+		code = codes.Unavailable
 	case kv.CodeInvalidArgument:
 		code = codes.InvalidArgument
 	case kv.CodeConflict, kv.CodePreconditionFailed:

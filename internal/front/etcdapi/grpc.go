@@ -21,7 +21,9 @@ import (
 
 	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/internal/front/httprules"
 	"github.com/settkv/sett/internal/front/listener"
+	"github.com/settkv/sett/kv"
 )
 
 const (
@@ -109,6 +111,9 @@ func (s *Server) serveGRPC(m *method, st grpc.ServerStream) error {
 	g := &grpcStream{ServerStream: st, s: s, x: x, in: in}
 	g.request = g.newTransfer(gate.TransferConfig{Link: x.conn.Requests(), Holds: func() bool { return false }})
 	x.ServerStream, x.request.Method = g, "gRPC"
+	if phase := s.cfg.Store.StandbyPhase(); phase != kv.StandbyNone {
+		_ = st.SetHeader(metadata.Pairs(httprules.HeaderStandby, string(phase))) // it fails if the client is gone
+	}
 	return s.serveCall(ctx, x)
 }
 

@@ -184,6 +184,7 @@ type renewal struct {
 // requests for it have arrived. etcd's client repeats a request twice a second until it has a response, so a node that renewed
 // for each would never catch up after a delay.
 func (ls leaseService) renewAll(ctx context.Context, ids []int64, stream pb.Lease_LeaseKeepAliveServer) error {
+	ls.s.awaitPromotion(ctx)
 	results := map[int64]*renewal{}
 	var running sync.WaitGroup
 	var failed atomic.Bool

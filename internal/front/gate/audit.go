@@ -32,6 +32,7 @@ type record struct {
 	target  string
 	isKey   bool
 	subject slog.Attr // of an administrative operation, besides its target
+	step    string    // of a switch, which may go on after its call has failed
 	txn     kv.Txn    // whose operations are listed
 	listed  bool      // txn is set
 	parts   int       // that were applied, each with a record of its own
@@ -131,6 +132,9 @@ func (c *Call) writeRecord(outcome string, rev kv.Revision, extra slog.Attr) {
 	}
 	if query != "" {
 		attrs = append(attrs, slog.String("query", clip(query, most)))
+	}
+	if r.step != "" {
+		attrs = append(attrs, slog.String("step", r.step))
 	}
 	if rev != 0 {
 		attrs = append(attrs, slog.Uint64("revision", uint64(rev)))

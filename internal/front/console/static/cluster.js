@@ -23,10 +23,27 @@ function healthOf(cluster, member) {
   return failed ? ["Not ready", "warn", failed.name === "leader" ? "it knows no leader" : failed.detail] : ["Healthy", "good"];
 }
 
+// standbyOf returns the state of a standby or of a fenced source. The leader knows it first.
+function standbyOf({health, leader}) {
+  const states = health.nodes.flatMap(node => node.status ?? []);
+  return (states.find(s => s.id === leader) ?? states[0])?.standby;
+}
+
+function standbyNotice({phase, kind, source_id, lag_ms, compared_at, warning}) {
+  const other = `${kind === "sett" ? "Sett" : kind} ${source_id.slice(0, 8)}`;
+  const role = phase === "fenced" ? `fenced by its standby, ${other}` : `a standby of ${other}`;
+  const proof = compared_at ? `was equal at ${date(Date.parse(compared_at))}` : "has not been compared yet";
+  return notice(warning ? "bad" : "accent", h("strong", `This cluster is ${role}, and takes no writes. `),
+    warning ? sentence(warning) : `It is ${number(lag_ms)} ms behind, and ${proof}.`);
+}
+
 function summary({data, error}) {
   if (error) return [error.code === "unreachable" ? "Disconnected" : "Unknown", "bad"];
   if (!data.health.quorum) return ["No quorum", "bad"];
-  return data.members.every(member => healthOf(data, member)[1] === "good") ? ["Healthy", "good"] : ["Degraded", "warn"];
+  const standby = standbyOf(data);
+  if (standby?.warning) return [standby.phase === "fenced" ? "Fenced" : "Standby at risk", "bad"];
+  if (!data.members.every(member => healthOf(data, member)[1] === "good")) return ["Degraded", "warn"];
+  return [standby ? "Standby" : "Healthy", "good"];
 }
 
 export const clusterStatus = feed => feed.data && status(...summary(feed));
@@ -38,14 +55,15 @@ function otherConsoles(cluster) {
   });
 }
 
-/** Returns the warning that every view shows while the node or the quorum is lost. */
+/** Returns the notice that every view shows on a standby, and while the node or the quorum is lost. */
 export function banner(session) {
   const {data, error} = session.cluster;
   if (error?.code === "unreachable") {
     const others = data ? otherConsoles(data) : [];
     return notice("bad", h("strong", "This node does not respond. "), "The console keeps trying.", others.length > 0 && [" You can open it on another node:", others]);
   }
-  if (error || !data || data.health.quorum) return null;
+  if (error || !data) return null;
+  if (data.health.quorum) return standbyOf(data) ? standbyNotice(standbyOf(data)) : null;
   const readCopy = () => {
     connection.stale = true;
     session.refresh();

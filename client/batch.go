@@ -335,7 +335,8 @@ func (c *Client) receive(ctx context.Context, b *batch, a *response, calls []*sh
 	defer c.batcher.readers.Put(buffered)
 	buffered.Reset(a.stream.body)
 	lines := lineReader{r: buffered}
-	node, level := a.get(headerNode), a.get(headerLevel)
+	node := a.get(headerNode)
+	level, phase := a.get(headerLevel), a.get(headerStandby)
 	var res wire.BatchLine
 	for left := len(calls); left > 0; {
 		line, err := lines.next()
@@ -362,6 +363,9 @@ func (c *Client) receive(ctx context.Context, b *batch, a *response, calls []*sh
 		}
 		res.Headers.Set(headerNode, node)
 		res.Headers.Set(headerLevel, level)
+		if phase != "" {
+			res.Headers.Set(headerStandby, phase)
+		}
 		call.ended, left = true, left-1
 		own.endpoint, own.status, own.listed, own.resent = a.endpoint, res.Status, slices.Clone(res.Headers), resent
 		call.done <- own

@@ -14,6 +14,7 @@ import (
 
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/base/numbered"
+	"github.com/settkv/sett/kv"
 )
 
 // DefaultEndpoint is the endpoint of a local node with default settings.
@@ -70,6 +71,8 @@ type Client struct {
 	singleBucket bool
 
 	mu sync.Mutex
+	// phase is that of the last response.
+	phase kv.StandbyPhase
 	// good is the index of the endpoint that responded to the last request for the leader.
 	good int
 	// turn is the index of the endpoint for the next read.
@@ -208,6 +211,7 @@ func (c *Client) learn(i int, a *response, forLeader bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.failed[i] = time.Time{}
+	c.phase = a.phase()
 	if forLeader {
 		c.good = i
 	}

@@ -271,6 +271,13 @@ func (c *Client) try(ctx context.Context, i int, r *request, limit time.Duration
 	}
 	v.again = !v.sent || retriable(v.err, r) || v.foreign && v.err.Outcome != kv.OutcomeUnknown ||
 		short && v.err.Code == kv.CodeTimeout && ctx.Err() == nil
+	if v.err.Code == kv.CodeStandby && a != nil {
+		// A switch ends soon, but a standby may follow for months.
+		v.again = v.again || a.phase() != kv.StandbyFollowing && v.err.Outcome != kv.OutcomeUnknown
+		if c.own { // a proxy may lead new connections to the other cluster
+			c.http.CloseIdleConnections()
+		}
+	}
 	v.again = v.again && !r.consumed()
 	if !v.again && a != nil && !v.foreign {
 		c.learn(i, a, r.forwarded)

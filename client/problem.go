@@ -17,6 +17,7 @@ import (
 const (
 	headerNode    = "Sett-Node"
 	headerCluster = "Sett-Cluster"
+	headerStandby = "Sett-Standby"
 )
 
 // succeeded reports whether a is a success that a node wrote. Login pages and other servers send status 200 too.

@@ -32,3 +32,13 @@ func (c *Client) callStandby(ctx context.Context, r request) (kv.StandbyStatus, 
 	err := c.call(ctx, r, &res)
 	return res.Status(), needsUpgrade(err, "be a standby")
 }
+
+// StandbyPhase returns the phase that the last response has named. It sends no request. Unless the result is
+// kv.StandbyNone, the cluster rejects writes, and its reads may lag behind another cluster.
+func (c *Client) StandbyPhase() kv.StandbyPhase {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.phase
+}
+
+func (a *response) phase() kv.StandbyPhase { return kv.StandbyPhase(a.get(headerStandby)) }

@@ -257,6 +257,8 @@ func final(e *kv.Error) bool {
 	switch e.Code {
 	case kv.CodeNoLeader, kv.CodeNotReady, kv.CodeOverloaded, kv.CodeTimeout, kv.CodeInternal, kv.CodeCorruption:
 		return false
+	case kv.CodeStandby: // a switch keeps all leases and claims
+		return false
 	}
 	return true
 }

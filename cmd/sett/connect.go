@@ -17,6 +17,7 @@ import (
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/contexts"
 	"github.com/settkv/sett/internal/cli/survey"
+	"github.com/settkv/sett/kv"
 )
 
 // connection holds the flags of every client command.
@@ -33,9 +34,13 @@ type connection struct {
 	token     string
 	tokenFrom string      // where a token that is not empty came from
 	trust     *tls.Config // nil before resolve
+	profile   contexts.Profile
+	files     input.Source // has read the files of profile
 
 	// limit is the value of --timeout. dial sets it.
 	limit time.Duration
+	// knowsStandby is set once the user needs no note that the cluster is a standby.
+	knowsStandby bool
 	// beforeSwitch, if not nil, is called before a restore replaces all data.
 	beforeSwitch func(context.Context) error
 }
@@ -81,7 +86,8 @@ func (c *connection) resolve() error {
 	if len(c.endpoints) == 0 {
 		c.endpoints = []string{client.DefaultEndpoint}
 	}
-	c.token, c.trust, err = t.Credentials(c.app.readCredential)
+	c.profile, c.files = t, input.Source(c.app.readCredential).Once()
+	c.token, c.trust, err = t.Credentials(c.files)
 	if err != nil && name != "" {
 		return usagef("with the context %q: %w", name, err)
 	}
@@ -138,7 +144,11 @@ func (c *connection) stream(fn func(context.Context, *client.Client) error) erro
 	defer cl.Close()
 	ctx, stop := signal.NotifyContext(c.cmd.Context(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
-	return fn(ctx, cl)
+	err = fn(ctx, cl)
+	if !errors.Is(err, kv.ErrStandby) {
+		c.noteStandby(cl)
+	}
+	return err
 }
 
 // action is the work of a client command. It must not wait for standard input, because signals only end its context.

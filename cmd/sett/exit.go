@@ -64,7 +64,7 @@ func exitCode(err error) int {
 		return exitNotFound
 	case kv.CodePreconditionFailed:
 		return exitPrecondition
-	case kv.CodeNoLeader, kv.CodeNotReady, kv.CodeTimeout, kv.CodeOverloaded:
+	case kv.CodeNoLeader, kv.CodeNotReady, kv.CodeTimeout, kv.CodeOverloaded, kv.CodeStandby:
 		return exitUnavailable
 	}
 	return exitOther

@@ -11,6 +11,7 @@ import (
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/cli/advice"
+	"github.com/settkv/sett/internal/cli/survey"
 	"github.com/settkv/sett/kv"
 )
 
@@ -27,6 +28,10 @@ With --cluster, ask all endpoints whether the cluster has a leader that a majori
 voters follows. The exit code is 0 if it has, even if some members are down. It is 1 if it
 has not, or if the endpoints belong to two clusters that both accept writes. The output
 says how many more voters may fail.
+
+The exit code is also 1 for a standby that needs attention, and for a fenced source. In a
+node's own environment, such as its container, only --cluster checks that: a lost source
+must not restart its standby.
 
 If no endpoint is given, and SETT_PROBE_ADDR or the file of SETT_CONFIG sets probe-addr,
 that port of this machine is asked. It needs neither a certificate nor a token. Without
@@ -81,6 +86,12 @@ func (c *connection) probe(ctx context.Context, cl *client.Client, live bool) (e
 			line += " (this is the first endpoint only; --cluster checks the cluster)"
 		}
 		return fmt.Errorf("not %s: %s", state, line)
+	}
+	ownNode := setting != "" || c.app.getenv("SETT_DEFAULT_HTTP_ADDR") != "" && len(c.profile.Endpoints) == 0
+	if !live && !ownNode {
+		if err := survey.CheckStandby(ctx, cl); err != nil {
+			return err
+		}
 	}
 	return c.app.printf("%s\n", state)
 }

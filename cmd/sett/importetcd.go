@@ -33,6 +33,11 @@ func (e *etcdImport) addFlags(cmd *cobra.Command) {
 	flags.Var((*nonEmpty)(&e.snapshot), "from-etcd-snapshot", "move all data of this snapshot of etcd, or of a stopped member's file member/snap/db")
 	flags.BoolVar(&e.replace, "replace", false, "let the data of etcd replace the cluster's keys, and its tokens and policies of the same names")
 	flags.BoolVar(&e.noUsers, "without-users", false, "leave out etcd's users and roles, even if that opens its data to everybody")
+	e.addLoginFlags(cmd)
+}
+
+func (e *etcdImport) addLoginFlags(cmd *cobra.Command) {
+	flags := cmd.Flags()
 	flags.Var((*nonEmpty)(&e.cacert), "etcd-cacert", "file with the authorities that sign etcd's certificates (environment: ETCDCTL_CACERT)")
 	flags.Var((*nonEmpty)(&e.cert), "etcd-cert", "file with the client certificate for etcd (environment: ETCDCTL_CERT)")
 	flags.Var((*nonEmpty)(&e.key), "etcd-key", "file with the key of that certificate (environment: ETCDCTL_KEY)")
@@ -59,8 +64,8 @@ func (e *etcdImport) checkFlags(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
-// config reads the credentials for etcd. A flag ranks above etcdctl's variable.
-func (e *etcdImport) config(conn *connection) (cfg etcdimport.Config, err error) {
+// login reads the endpoints and the password for etcd. A flag ranks above etcdctl's variable.
+func (e *etcdImport) login(conn *connection) (cfg etcdimport.Config, err error) {
 	env := conn.app.getenv
 	cfg.Timeout, cfg.WithoutUsers = conn.limit, e.noUsers
 	if cfg.Endpoints = input.List(e.endpoints); len(cfg.Endpoints) == 0 {
@@ -78,9 +83,22 @@ func (e *etcdImport) config(conn *connection) (cfg etcdimport.Config, err error)
 	if (cfg.User == "") != (cfg.Password == "") {
 		return cfg, usagef("give both --etcd-user and its password (--etcd-password-file or ETCDCTL_PASSWORD), or neither")
 	}
-	cacert, cert := cmp.Or(e.cacert, env("ETCDCTL_CACERT")), cmp.Or(e.cert, env("ETCDCTL_CERT"))
-	if key := cmp.Or(e.key, env("ETCDCTL_KEY")); cmp.Or(cacert, cert, key) != "" {
-		cfg.TLS, err = contexts.ReadTLS(input.ReadFile, "--etcd-", cacert, cert, key)
+	return cfg, nil
+}
+
+// certificates returns the files for TLS with etcd.
+func (e *etcdImport) certificates(env func(string) string) contexts.Profile {
+	return contexts.Profile{
+		CACert: cmp.Or(e.cacert, env("ETCDCTL_CACERT")),
+		Cert:   cmp.Or(e.cert, env("ETCDCTL_CERT")), Key: cmp.Or(e.key, env("ETCDCTL_KEY")),
+	}
+}
+
+// config reads all credentials for etcd.
+func (e *etcdImport) config(conn *connection) (etcdimport.Config, error) {
+	cfg, err := e.login(conn)
+	if p := e.certificates(conn.app.getenv); err == nil && cmp.Or(p.CACert, p.Cert, p.Key) != "" {
+		cfg.TLS, err = contexts.ReadTLS(input.ReadFile, "--etcd-", p.CACert, p.Cert, p.Key)
 	}
 	return cfg, asUsage(err)
 }

@@ -115,7 +115,8 @@ failed, 5 cluster unavailable, 6 outcome unknown.`,
 	group("Keys", a.putCommand(), a.getCommand(), a.delCommand(), a.incrCommand(), a.appendCommand(), a.touchCommand(), a.lsCommand(), a.txnCommand(), a.watchCommand())
 	group("Coordination", a.leaseCommand(), a.lockCommand(), a.electCommand(), a.queueCommand())
 	group("History and space", a.changesCommand(), a.undoCommand(), a.historyCommand(), a.compactCommand(), a.pinCommand(), a.pinsCommand(), a.unpinCommand(), a.usageCommand(), a.quotaCommand())
-	group("Backup and recovery", a.exportCommand(), a.importCommand(), a.snapshotCommand(), a.backupCommand(), a.restoreCommand(), a.nodeCommand())
+	group("Backup and recovery", a.exportCommand(), a.importCommand(), a.snapshotCommand(), a.backupCommand(),
+		a.restoreCommand(), a.standbyCommand(), a.nodeCommand())
 	group("Cluster", a.membersCommand(), a.statusCommand(), a.healthCommand(), a.topCommand(), a.benchCommand(),
 		a.joinCommand(), a.leaveCommand(), a.removeCommand(), a.scaleCommand(), a.promoteCommand(), a.demoteCommand(), a.transferLeaderCommand(), a.settingsCommand(), a.contextCommand())
 	group("Security", a.secretCommand(), a.certCommand(), a.authCommand(), a.whoamiCommand(), a.tokenCommand(), a.policyCommand(), a.auditCommand())

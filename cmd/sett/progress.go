@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"io"
 	"time"
 
@@ -43,4 +44,20 @@ func (a *app) progressBar(what string, size int64, unit progressbar.Option) *pro
 		progressbar.OptionSetSpinnerChangeInterval(0), // the library's timer reads the bar without its lock
 		progressbar.OptionClearOnFinish(),
 	)
+}
+
+// progressLine returns a function that shows a line on standard error. On a terminal each line replaces the last one,
+// and done removes it. Elsewhere at most one line is written in each interval.
+func (a *app) progressLine(interval time.Duration) (show func(string), done func()) {
+	if isTerminal(a.err) {
+		show = func(line string) { fmt.Fprintf(a.err, "%-79.79s\r", line) }
+		return show, func() { show("") }
+	}
+	last := time.Now()
+	return func(line string) {
+		if time.Since(last) >= interval {
+			last = time.Now()
+			fmt.Fprintln(a.err, line)
+		}
+	}, func() {}
 }

@@ -24,6 +24,7 @@ node collects the status of the others. Below the table is the reason why a node
 ready, and what to do. Standard error says how many more voters may fail, and which to
 remove if they are gone for good. Once history is compacted, it says how far back an undo
 reaches. With a backup-target, it says up to which time that can restore the cluster.
+The exit code is 1 for a standby that needs attention, and for a fenced source.
 
 On a terminal the table has the columns that fit into 100 characters. In a pipe, and with
 --output wide, it has all.`,
@@ -46,12 +47,12 @@ On a terminal the table has the columns that fit into 100 characters. In a pipe,
 		}
 		defer conn.warn(warnings)
 		if err := conn.printTable(nodes, survey.Table(nodes, conn.width())); err != nil || !reasons {
-			return err
+			return cmp.Or(err, s.StandbyTrouble())
 		}
 		defer conn.printMargin(s.Margin())
 		defer conn.printRestorable(backups, nodes)
 		defer conn.printReach(nodes)
-		return conn.printReasons(nodes)
+		return cmp.Or(conn.printReasons(nodes), s.StandbyTrouble())
 	})
 }
 

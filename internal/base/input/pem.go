@@ -15,8 +15,24 @@ var lineStart = regexp.MustCompile(`(?m)^[ \t\x{FEFF}]+`)
 // A Source returns the bytes of a file, as ReadFile does.
 type Source func(path string) ([]byte, error)
 
-// pem reads a file and decodes its text. It removes from the lines what encoding/pem would take as a reason to skip a block.
-func (read Source) pem(path string) ([]byte, error) {
+// Once returns a Source that reads each file only once, because a pipe is empty the second time. It is not safe for
+// concurrent use.
+func (read Source) Once() Source {
+	files := map[string][]byte{}
+	return func(path string) ([]byte, error) {
+		if data, ok := files[path]; ok {
+			return data, nil
+		}
+		data, err := read(path)
+		if err == nil {
+			files[path] = data
+		}
+		return data, err
+	}
+}
+
+// PEM reads a file and decodes its text. It removes from the lines what would make encoding/pem skip a block.
+func (read Source) PEM(path string) ([]byte, error) {
 	text, err := read(path)
 	if err != nil {
 		return nil, err
@@ -35,7 +51,7 @@ func CertPool(path string) (*x509.CertPool, error) { return Source(ReadFile).Cer
 
 // CertPool is the function CertPool for the files of a Source.
 func (read Source) CertPool(path string) (*x509.CertPool, error) {
-	text, err := read.pem(path)
+	text, err := read.PEM(path)
 	if err != nil {
 		return nil, err
 	}
@@ -53,11 +69,11 @@ func KeyPair(certPath, keyPath string) (tls.Certificate, error) {
 
 // KeyPair is the function KeyPair for the files of a Source.
 func (read Source) KeyPair(certPath, keyPath string) (tls.Certificate, error) {
-	cert, err := read.pem(certPath)
+	cert, err := read.PEM(certPath)
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	key, err := read.pem(keyPath)
+	key, err := read.PEM(keyPath)
 	if err != nil {
 		return tls.Certificate{}, err
 	}

@@ -19,7 +19,7 @@ func ReadRevoked(path string) (Revoked, error) {
 		return nil, err
 	}
 	var lists [][]byte
-	text, _ := Source(func(string) ([]byte, error) { return raw, nil }).pem(path) // DER is no text
+	text, _ := Source(func(string) ([]byte, error) { return raw, nil }).PEM(path) // DER is no text
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type == "X509 CRL" {
 			lists = append(lists, block.Bytes)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/kv"
 )
 
 // Profile says where a cluster is and how to log in. It comes from the command line, from the environment or from a
@@ -58,7 +59,34 @@ func (p Profile) URLs() ([]string, error) {
 
 // Credentials reads the token and the certificates of p from files. Errors name the flags of the parts.
 func (p Profile) Credentials(files input.Source) (token string, trust *tls.Config, err error) {
-	if token, err = p.readToken(files); err != nil {
+	return p.credentials(files, "--")
+}
+
+// StandbySource returns p with the content of its files, for a cluster that logs in with it. Errors name the flags of
+// the parts, which begin with prefix.
+func (p Profile) StandbySource(files input.Source, prefix string) (src kv.StandbySource, err error) {
+	files = files.Once()
+	src = kv.StandbySource{Kind: kv.SourceSett, Endpoints: p.Endpoints, CA: p.CACert, Cert: p.Cert, Key: p.Key}
+	src.Token, _, err = p.credentials(files, prefix)
+	if err != nil {
+		return src, err
+	}
+	for _, part := range []*string{&src.CA, &src.Cert, &src.Key} {
+		if *part == "" || isPEM(*part) {
+			continue
+		}
+		text, err := files.PEM(*part)
+		if err != nil {
+			return src, err
+		}
+		*part = string(text)
+	}
+	return src, nil
+}
+
+func (p Profile) credentials(files input.Source, prefix string) (token string, trust *tls.Config, err error) {
+	token, err = p.readToken(files, prefix)
+	if err != nil {
 		return "", nil, err
 	}
 	// Messages name an embedded text by a placeholder, because it may contain a private key.
@@ -67,7 +95,7 @@ func (p Profile) Credentials(files input.Source) (token string, trust *tls.Confi
 		if !isPEM(source) {
 			return source
 		}
-		placeholder := "the text of " + flag
+		placeholder := "the text of " + prefix + flag
 		embedded[placeholder] = source
 		return placeholder
 	}
@@ -77,7 +105,7 @@ func (p Profile) Credentials(files input.Source) (token string, trust *tls.Confi
 		}
 		return files(path)
 	})
-	trust, err = ReadTLS(read, "--", name("--cacert", p.CACert), name("--cert", p.Cert), name("--key", p.Key))
+	trust, err = ReadTLS(read, prefix, name("cacert", p.CACert), name("cert", p.Cert), name("key", p.Key))
 	return token, trust, err
 }
 
@@ -102,7 +130,7 @@ func ReadTLS(read input.Source, prefix, cacert, cert, key string) (trust *tls.Co
 	return trust, nil
 }
 
-func (p Profile) readToken(files input.Source) (string, error) {
+func (p Profile) readToken(files input.Source, prefix string) (string, error) {
 	token := input.Secret(p.Token)
 	if p.TokenFile != "" {
 		if token != "" {
@@ -110,10 +138,10 @@ func (p Profile) readToken(files input.Source) (string, error) {
 		}
 		text, err := readText(files, p.TokenFile)
 		if err != nil {
-			return "", fmt.Errorf("--token-file: %w", err)
+			return "", fmt.Errorf("%stoken-file: %w", prefix, err)
 		}
 		if token = input.Secret(text); token == "" {
-			return "", fmt.Errorf("--token-file: %s is empty", p.TokenFile)
+			return "", fmt.Errorf("%stoken-file: %s is empty", prefix, p.TokenFile)
 		}
 	}
 	if strings.ContainsFunc(token, unicode.IsControl) {
@@ -158,7 +186,7 @@ func (p *Profile) MakeStorable(files input.Source) error {
 		case file != "":
 			*path = file
 		case path == &p.TokenFile:
-			p.Token, err = p.readToken(files)
+			p.Token, err = p.readToken(files, "--")
 			p.TokenFile = ""
 			if err != nil {
 				return err

@@ -37,7 +37,7 @@ func (c *Surveyor) Health(ctx context.Context) (*kv.ClusterHealth, string, error
 		i := slices.IndexFunc(s.reports, func(r client.EndpointReport) bool { return r.Health == nil && r.NotReady == nil })
 		if i >= 0 && asked.Sub(readySince) >= min(stepDownTime, c.Timeout/4) {
 			sentence := "ready: " + s.reports[i].Node + " has a leader; " + unknownMargin
-			return &kv.ClusterHealth{Quorum: true, Nodes: []kv.NodeReport{}}, sentence, nil
+			return &kv.ClusterHealth{Quorum: true, Nodes: []kv.NodeReport{}}, sentence, CheckStandby(ctx, c.Client)
 		}
 		if i < 0 {
 			readySince = time.Now()
@@ -77,5 +77,5 @@ func (c *Surveyor) summarize(s View) (*kv.ClusterHealth, string, error) {
 	_, unsaved := Backups(nil, h)
 	c.Warn(slices.Concat(warnings, Removals(*h.Margin), unsaved))
 	return h, fmt.Sprintf("ready: the cluster has a quorum, and %d of %d members are ready; %s",
-		ready, len(h.Nodes), Tolerance(*h.Margin)), nil
+		ready, len(h.Nodes), Tolerance(*h.Margin)), s.StandbyTrouble()
 }

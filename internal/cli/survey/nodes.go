@@ -46,17 +46,20 @@ type Node struct {
 // hasStatus reports whether n.Status comes from the node itself.
 func (n Node) hasStatus() bool { return n.direct || n.Revision != 0 }
 
+// Advertised returns the URL of a member, or "". Unless the member names a scheme, it has that of the endpoint like.
+func Advertised(m kv.Member, like string) string {
+	if m.HTTPAddr == "" || strings.Contains(m.HTTPAddr, "://") {
+		return m.HTTPAddr
+	}
+	scheme, _, _ := strings.Cut(like, "://")
+	return scheme + "://" + m.HTTPAddr
+}
+
 // Nodes returns a row for each endpoint of the survey, and then for each other member. The status of those comes from the nodes that
 // have collected it. Nodes asks a member at its advertised address if no node has its status, or if dialAll is set.
 func (c *Surveyor) Nodes(ctx context.Context, s View, dialAll bool) []Node {
 	members := s.Best.Cluster.Members
-	scheme, _, _ := strings.Cut(s.Best.Endpoint, "://")
-	advertised := func(m kv.Member) string {
-		if m.HTTPAddr == "" || strings.Contains(m.HTTPAddr, "://") {
-			return m.HTTPAddr
-		}
-		return scheme + "://" + m.HTTPAddr
-	}
+	advertised := func(m kv.Member) string { return Advertised(m, s.Best.Endpoint) }
 	var nodes []Node
 	for _, r := range s.reports {
 		n := endpointRow(r)

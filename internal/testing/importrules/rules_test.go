@@ -30,7 +30,7 @@ var ours = map[string][]string{
 		"internal/front/dump", "internal/front/etcdauth", "internal/standin", "internal/standin/etcdflags",
 		"internal/state/accessedit", "internal/state/setup", "internal/storage/archive",
 		"internal/storage/badgerdir", "internal/storage/badgerfile", "internal/storage/manifest", "kv", "node",
-		"wire", "internal/standin/handback", "internal/standin/takeover",
+		"wire", "internal/standin/handback", "internal/standin/takeover", "internal/cli/switchover",
 	},
 	// Lists, verifies and restores chains of backup files.
 	"internal/cli/backups": {
@@ -58,6 +58,8 @@ var ours = map[string][]string{
 	"internal/cli/advice": {"kv", "wire"},
 	// Combines the views of all nodes, and scales a cluster.
 	"internal/cli/survey": {"client", "kv", "internal/cli/advice", "internal/base/sleep"},
+	// Takes a standby through a switch.
+	"internal/cli/switchover": {"kv", "internal/cli/advice", "internal/cli/survey", "internal/base/sleep"},
 	// Runs a node as a process.
 	"internal/cli/daemon": {"config", "kv", "node", "internal/cli/advice", "internal/base/sleep"},
 	// Runs a node in the place of a member of etcd.

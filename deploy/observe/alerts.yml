@@ -80,3 +80,37 @@ groups:
         annotations:
           summary: Some moments can't be restored from the backup target
           description: A full backup ends the gap. sett snapshot list shows the times. A restore of all keys causes a gap too.
+
+      - alert: SettStandbyBehind
+        expr: min(sett_standby_lag_seconds) > 30
+        for: 2m
+        annotations:
+          summary: The standby is {{ $value | humanizeDuration }} behind its source
+          description: A forced switch would lose those writes. sett standby status says why.
+
+      - alert: SettStandbyDiffers
+        expr: max(sett_standby_different) > 0
+        annotations:
+          summary: The standby has other data than its source
+          description: sett standby status names the key. sett standby follow copies anew.
+
+      - alert: SettStandbyNotCompared
+        expr: time() - max(sett_standby_last_equal_seconds) > 6 * 3600 and max(sett_standby_phase{phase="following"}) > 0
+        for: 6h
+        annotations:
+          summary: The standby was not found equal to its source for hours
+          description: sett standby status shows the last comparison.
+
+      - alert: SettStandbyStuck
+        expr: min(sett_standby_warning) > 0
+        for: 10m
+        annotations:
+          summary: The standby needs attention
+          description: sett standby status says why.
+
+      - alert: SettSwitchUnfinished
+        expr: max(sett_standby_phase{phase=~"draining|drained|promoting|aborting|fenced"}) > 0
+        for: 30s
+        annotations:
+          summary: A switch is unfinished, so no cluster takes writes
+          description: At the standby, run sett standby switch again, or with --abort.

@@ -159,3 +159,50 @@ tests:
           - exp_annotations:
               summary: Some moments can't be restored from the backup target
               description: A full backup ends the gap. sett snapshot list shows the times. A restore of all keys causes a gap too.
+
+  - name: a standby loses its source after an hour, and stays in a switch after 13
+    interval: 1m
+    input_series:
+      - {series: 'sett_standby_phase{instance="node1", phase="following"}', values: "1x780 0x10"}
+      - {series: 'sett_standby_phase{instance="node1", phase="drained"}', values: "0x780 1x10"}
+      - {series: 'sett_standby_lag_seconds{instance="node1"}', values: "0x60 60+60x30"}
+      - {series: 'sett_standby_different{instance="node1"}', values: "0x60 1x30"}
+      - {series: 'sett_standby_warning{instance="node1"}', values: "0x60 1x30"}
+      - {series: 'sett_standby_last_equal_seconds{instance="node1"}', values: "600x790"}
+    alert_rule_test:
+      - {eval_time: 1h, alertname: SettStandbyBehind}
+      - eval_time: 1h5m
+        alertname: SettStandbyBehind
+        exp_alerts:
+          - exp_annotations:
+              summary: The standby is 5m 0s behind its source
+              description: A forced switch would lose those writes. sett standby status says why.
+      - {eval_time: 1h, alertname: SettStandbyDiffers}
+      - eval_time: 1h5m
+        alertname: SettStandbyDiffers
+        exp_alerts:
+          - exp_annotations:
+              summary: The standby has other data than its source
+              description: sett standby status names the key. sett standby follow copies anew.
+      - {eval_time: 12h, alertname: SettStandbyNotCompared}
+      - eval_time: 12h30m
+        alertname: SettStandbyNotCompared
+        exp_alerts:
+          - exp_annotations:
+              summary: The standby was not found equal to its source for hours
+              description: sett standby status shows the last comparison.
+      - {eval_time: 1h5m, alertname: SettStandbyStuck}
+      - eval_time: 1h15m
+        alertname: SettStandbyStuck
+        exp_alerts:
+          - exp_annotations:
+              summary: The standby needs attention
+              description: sett standby status says why.
+      - {eval_time: 13h, alertname: SettSwitchUnfinished}
+      - eval_time: 13h2m
+        alertname: SettSwitchUnfinished
+        exp_alerts:
+          - exp_annotations:
+              summary: A switch is unfinished, so no cluster takes writes
+              description: At the standby, run sett standby switch again, or with --abort.
+      - {eval_time: 13h2m, alertname: SettStandbyNotCompared}

@@ -27,7 +27,7 @@ spec:
 {{- $ours := printf "{namespace=%q,service=%q}" $.Release.Namespace $service }}
 {{- range $alerts.groups }}
 {{- range .rules }}
-{{- $_ := set . "expr" (regexReplaceAll "\\b(sett_\\w+|up)\\b(\\{job=\"sett\"\\})?" .expr (print "${1}" $ours)) }}
+{{- $_ := set . "expr" (regexReplaceAll "\\b(sett_\\w+|up)\\b(\\{job=\"sett\"\\})?" .expr (print "${1}" $ours) | replace "}{" ",") }}
 {{- $_ := set . "labels" (merge (dict "namespace" $.Release.Namespace "service" $service) (.labels | default dict)) }}
 {{- end }}
 {{- end }}

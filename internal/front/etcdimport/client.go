@@ -76,6 +76,9 @@ func (c *Client) ClusterID() uint64 { return c.cluster.Load() }
 // Seen returns the highest revision in any response.
 func (c *Client) Seen() kv.Revision { return kv.Revision(c.seen.Load()) }
 
+// ForgetSeen limits Seen to later responses.
+func (c *Client) ForgetSeen() { c.seen.Store(0) }
+
 // Do calls requests with the connection in use. If they fail because of that endpoint, it tries each other one once.
 func (c *Client) Do(ctx context.Context, requests func(*Conn) error) (err error) {
 	first, n := c.at.Load(), int64(len(c.conns))

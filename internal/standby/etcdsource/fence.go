@@ -106,6 +106,7 @@ func (s *Source) Fence(ctx context.Context, f pair.Fence) (kv.Revision, error) {
 	} else if !raised {
 		return 0, errDisarmed
 	}
+	s.client.ForgetSeen() // etcd may have been restored to a lower revision
 	listed, final, err := s.listMembers(ctx)
 	for _, l := range listed {
 		if !slices.ContainsFunc(members, func(m member) bool { return m.ID == l.ID }) {

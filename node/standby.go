@@ -27,7 +27,7 @@ func (n *Node) openFollower() {
 
 func (n *Node) openSource(src kv.StandbySource, clusterID string) (pair.Source, error) {
 	if src.Kind == kv.SourceEtcd {
-		return etcdsource.Open(src, clusterID, disk{n}.scratch().Dir)
+		return etcdsource.Open(src, clusterID, disk{n}.scratch())
 	}
 	return settsource.Open(src, clusterID)
 }

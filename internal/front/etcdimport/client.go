@@ -4,12 +4,15 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"math"
+	"os"
 	"sync/atomic"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 
+	"github.com/settkv/sett/internal/front/etcdfile"
 	"github.com/settkv/sett/kv"
 )
 
@@ -24,10 +27,10 @@ type Config struct {
 	User, Password string
 	// Timeout bounds each request. A request for a range of keys gets RangeTimeout, if that is longer.
 	Timeout, RangeTimeout time.Duration
-	// WithoutUsers leaves Source.Auth empty. Reading it needs the role root, and space for a snapshot in TempDir.
+	// WithoutUsers leaves Source.Auth empty. Reading it needs the role root, and space for a snapshot in Scratch.
 	WithoutUsers bool
-	// TempDir is the system's temporary directory if it is empty.
-	TempDir string
+	// Scratch is the system's temporary directory if it is zero.
+	Scratch etcdfile.Disk
 }
 
 // Client sends requests to any member of a running etcd. It is safe for concurrent use.
@@ -46,6 +49,9 @@ type Client struct {
 func NewClient(cfg Config) (*Client, error) {
 	if len(cfg.Endpoints) == 0 {
 		return nil, kv.Errorf(kv.CodeInvalidArgument, "no endpoint of etcd was given")
+	}
+	if cfg.Scratch.Available == nil {
+		cfg.Scratch = etcdfile.Disk{Dir: os.TempDir(), Available: func() int64 { return math.MaxInt64 }}
 	}
 	c := &Client{cfg: cfg, leases: leaseCache{seconds: map[kv.LeaseID]int64{}}}
 	c.cluster.Store(cfg.ClusterID)

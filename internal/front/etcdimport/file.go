@@ -37,7 +37,7 @@ const (
 type file struct {
 	path    string
 	tempDir string
-	in      *os.File // open opens path unless this is set
+	in      *os.File
 	db      *bbolt.DB
 	tx      *bbolt.Tx
 	changes *bbolt.Bucket
@@ -110,10 +110,9 @@ func (f *file) load(ctx context.Context, s *Source) (err error) {
 
 // open opens and checks the file, and finds its revision.
 func (f *file) open(ctx context.Context) (err error) {
-	if f.in == nil {
-		if f.in, err = openRegular(f.path); err != nil {
-			return err
-		}
+	f.in, err = openRegular(f.path)
+	if err != nil {
+		return err
 	}
 	size, err := verify(ctx, f.in)
 	if err != nil {
@@ -256,12 +255,19 @@ func (f *file) readLeases(leases map[kv.LeaseID]int64) error {
 	})
 }
 
-func (f *file) readAuth() (a etcdauth.State, err error) {
-	if b := f.tx.Bucket([]byte(etcdfile.AuthBucket)); b != nil {
-		a.Enabled = bytes.Equal(b.Get([]byte(etcdfile.AuthEnabled)), []byte{1})
-		if v := b.Get([]byte(etcdfile.AuthRevision)); len(v) == 8 {
+// readAuth reads users and roles with a function like file.each.
+func readAuth(each func(bucket string, do func(k, v []byte) error) error) (a etcdauth.State, err error) {
+	err = each(etcdfile.AuthBucket, func(k, v []byte) error {
+		switch {
+		case string(k) == etcdfile.AuthEnabled:
+			a.Enabled = bytes.Equal(v, []byte{1})
+		case string(k) == etcdfile.AuthRevision && len(v) == 8:
 			a.Revision = binary.BigEndian.Uint64(v)
 		}
+		return nil
+	})
+	if err != nil {
+		return a, err
 	}
 	read := func(v []byte, m proto.Message) error {
 		if decode(v, m) != nil {
@@ -269,14 +275,14 @@ func (f *file) readAuth() (a etcdauth.State, err error) {
 		}
 		return nil
 	}
-	err = f.each(etcdfile.UsersBucket, func(_, v []byte) error {
+	err = each(etcdfile.UsersBucket, func(_, v []byte) error {
 		a.Users = append(a.Users, &authpb.User{})
 		return read(v, a.Users[len(a.Users)-1])
 	})
 	if err != nil {
 		return a, err
 	}
-	err = f.each(etcdfile.RolesBucket, func(_, v []byte) error {
+	err = each(etcdfile.RolesBucket, func(_, v []byte) error {
 		a.Roles = append(a.Roles, &authpb.Role{})
 		return read(v, a.Roles[len(a.Roles)-1])
 	})

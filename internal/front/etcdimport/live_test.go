@@ -17,6 +17,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+
+	"github.com/settkv/sett/internal/front/etcdfile"
 )
 
 const fakeRevision = 500
@@ -110,7 +112,39 @@ func (f *fakeEtcd) RoleList(context.Context, *pb.AuthRoleListRequest) (*pb.AuthR
 }
 
 func (f *fakeEtcd) Snapshot(_ *pb.SnapshotRequest, stream pb.Maintenance_SnapshotServer) error {
-	return stream.Send(&pb.SnapshotResponse{Blob: f.snapshot})
+	left := uint64(len(f.snapshot))
+	for part := range slices.Chunk(f.snapshot, 1000) {
+		left -= uint64(len(part))
+		stream.Send(&pb.SnapshotResponse{Blob: part, RemainingBytes: left})
+	}
+	return nil
+}
+
+func TestManyUsersComeThroughACheckedScratchFile(t *testing.T) {
+	t.Parallel()
+	users := map[string][]byte{}
+	for i := range 300 { // they need branches, and the last ones more than a page each
+		name := fmt.Sprintf("%03d", i)
+		users[name] = []byte("\x0a\x03" + name + strings.Repeat("\x1a\x10a-role-of-a-user", i))
+	}
+	whole := withHash(boltFile(t, map[string]map[string][]byte{"key": {}, "meta": {}, "authUsers": users}))
+	addr := (&fakeEtcd{snapshot: whole}).serve(t)
+	s, err := dial(t, Config{}, addr)
+	must(t, err)
+	defer s.Close()
+	for i, u := range s.Auth().Users {
+		if len(u.Roles) == i {
+			delete(users, string(u.Name))
+		}
+	}
+	if len(users) > 0 {
+		t.Errorf("%d users are missing or differ", len(users))
+	}
+	small := etcdfile.Disk{Dir: t.TempDir(), Available: func() int64 { return int64(len(whole) - 1) }}
+	s, err = dial(t, Config{Scratch: small}, addr)
+	wantError(t, s, err, "which can spare")
+	s, err = dial(t, Config{}, (&fakeEtcd{snapshot: whole[:len(whole)-1]}).serve(t))
+	wantError(t, s, err, "SHA-256")
 }
 
 func TestPasswordsOfARunningEtcdComeFromItsSnapshot(t *testing.T) {

@@ -1,21 +1,21 @@
 package etcdimport
 
 import (
-	"cmp"
+	"bytes"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
-	"os"
+	"slices"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/base/files"
 	"github.com/settkv/sett/internal/front/etcdauth"
+	"github.com/settkv/sett/internal/front/etcdfile"
 )
 
 // snapshotStall is how long etcd may send no part of a snapshot.
@@ -38,52 +38,48 @@ func (c *Conn) Auth(ctx context.Context) (auth etcdauth.State, err error) {
 	} else if err != nil || len(users)+len(roles) == 0 {
 		return auth, err
 	}
-	f := &file{path: "etcd's snapshot", tempDir: cmp.Or(c.client.cfg.TempDir, os.TempDir())}
-	f.in, err = files.Unnamed(f.tempDir)
+	spool, err := etcdfile.NewSpool(c.client.cfg.Scratch)
 	if err != nil {
 		return auth, err
 	}
-	defer f.close()
-	if err := c.download(ctx, f); err != nil {
-		return auth, err
-	}
-	err = f.guard(func() (err error) {
-		err = f.open(ctx)
+	defer spool.Close()
+	err = (&file{path: "etcd's snapshot"}).guard(func() error {
+		err := c.download(ctx, spool)
 		if err == nil {
-			auth, err = f.readAuth()
+			auth, err = readAuth((&spooled{in: spool, left: maxMessageBytes}).each)
 		}
 		return err
 	})
 	return auth, err
 }
 
-// download writes a snapshot of the member.
-func (c *Conn) download(ctx context.Context, to *file) error {
+// download stores a snapshot of the member, and checks the SHA-256 at its end.
+func (c *Conn) download(ctx context.Context, to *etcdfile.Spool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stall := time.AfterFunc(snapshotStall, cancel)
 	defer stall.Stop()
 	stream, err := pb.NewMaintenanceClient(c).Snapshot(ctx, &pb.SnapshotRequest{})
+	sum := sha256.New()
+	var end []byte // the last bytes, which are not in sum
 	for err == nil {
 		var part *pb.SnapshotResponse
-		if part, err = stream.Recv(); errors.Is(err, io.EOF) {
-			return nil
-		}
+		part, err = stream.Recv()
 		stall.Reset(snapshotStall)
-		if err := to.store(part); err != nil && c.client.imports {
-			return fmt.Errorf("store etcd's snapshot (TMPDIR chooses another directory): %w", err)
+		if err := to.Append(part.GetBlob(), part.GetRemainingBytes()); err != nil && c.client.imports {
+			return fmt.Errorf("%w (TMPDIR chooses another directory)", err)
 		} else if err != nil {
-			return fmt.Errorf("store etcd's snapshot: %w", err)
+			return err
 		}
+		end = append(end, part.GetBlob()...)
+		n, _ := sum.Write(end[:max(0, len(end)-sha256.Size)]) // it never fails
+		end = slices.Delete(end, 0, n)
 	}
-	return err
-}
-
-// store appends a part of a snapshot. It fails before the disk is full, because a node may have its data there.
-func (f *file) store(part *pb.SnapshotResponse) error {
-	if free, err := engine.FreeBytes(f.tempDir); err == nil && free < part.GetRemainingBytes() {
-		return fmt.Errorf("it needs %d more bytes, and %s has %d free", part.GetRemainingBytes(), f.tempDir, free)
+	if !errors.Is(err, io.EOF) {
+		return err
 	}
-	_, err := f.in.Write(part.GetBlob())
-	return err
+	if !bytes.Equal(sum.Sum(nil), end) {
+		return corrupt("it does not match its SHA-256")
+	}
+	return nil
 }

@@ -43,7 +43,7 @@ func (s *State) Alarmed(kind pb.AlarmType) (members []uint64) {
 
 func (f *file) readState() (s State, err error) {
 	s = State{Revision: f.rev, Compacted: f.compacted(), Leases: map[kv.LeaseID]int64{}, Alarms: map[Alarm]bool{}}
-	s.Auth, err = f.readAuth()
+	s.Auth, err = readAuth(f.each)
 	if err != nil {
 		return s, err
 	}

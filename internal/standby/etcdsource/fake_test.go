@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/settkv/sett/internal/front/etcdfile"
 	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/internal/testing/procs"
 	"github.com/settkv/sett/kv"
@@ -165,7 +166,7 @@ func openAt(t *testing.T, endpoints ...string) *Source {
 }
 
 func openWith(t *testing.T, p patience, endpoints ...string) *Source {
-	s, err := open(kv.StandbySource{Endpoints: endpoints}, "c1", t.TempDir(), p)
+	s, err := open(kv.StandbySource{Endpoints: endpoints}, "c1", etcdfile.Disk{}, p)
 	check.Must(t, err)
 	t.Cleanup(s.Close)
 	return s

@@ -21,6 +21,7 @@ import (
 
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/base/pair"
+	"github.com/settkv/sett/internal/front/etcdfile"
 	"github.com/settkv/sett/internal/front/etcdimport"
 	"github.com/settkv/sett/kv"
 )
@@ -46,17 +47,17 @@ type Source struct {
 var _ pair.Source = (*Source)(nil)
 
 // Open returns the source with the hexadecimal clusterID. If that is empty, the first response sets it. Open sends no
-// request. To read users, the source stores a snapshot of etcd as an unnamed file in tempDir.
-func Open(src kv.StandbySource, clusterID, tempDir string) (*Source, error) {
-	return open(src, clusterID, tempDir, patience{request: 5 * time.Second, scan: time.Minute, idle: time.Second})
+// request. To read users, the source stores a snapshot of etcd in scratch, encrypted and without a name.
+func Open(src kv.StandbySource, clusterID string, scratch etcdfile.Disk) (*Source, error) {
+	return open(src, clusterID, scratch, patience{request: 5 * time.Second, scan: time.Minute, idle: time.Second})
 }
 
-func open(src kv.StandbySource, clusterID, tempDir string, p patience) (_ *Source, err error) {
+func open(src kv.StandbySource, clusterID string, scratch etcdfile.Disk, p patience) (_ *Source, err error) {
 	s := &Source{patience: p, users: make(chan users, 1)}
 	s.users <- users{}
 	cfg := etcdimport.Config{
 		Endpoints: src.Endpoints, User: src.User, Password: src.Password,
-		Timeout: p.request, RangeTimeout: p.scan, TempDir: tempDir,
+		Timeout: p.request, RangeTimeout: p.scan, Scratch: scratch,
 	}
 	if src.Token != "" || (src.User == "") != (src.Password == "") {
 		return nil, kv.NotApplied(kv.CodeInvalidArgument, "a login to etcd needs a user and a password, and no token")

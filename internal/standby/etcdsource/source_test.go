@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"github.com/settkv/sett/internal/base/pair"
+	"github.com/settkv/sett/internal/front/etcdfile"
 	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/kv"
 )
@@ -21,7 +22,7 @@ func TestOpenNamesBadInput(t *testing.T) {
 		"a user and a password": {User: "root"},
 		"no certificate in PEM": {CA: "text"},
 	} {
-		_, err := Open(src, "", t.TempDir())
+		_, err := Open(src, "", etcdfile.Disk{})
 		wantError(t, err, want)
 	}
 }

@@ -79,6 +79,7 @@ func newSett(t *testing.T, size int, certs string) *site {
 			n.AddFlags("--tls-client-ca", s.pem("ca"))
 		}
 	}
+	t.Cleanup(s.kill)
 	return s
 }
 

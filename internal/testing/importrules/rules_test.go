@@ -333,7 +333,7 @@ var ours = map[string][]string{
 	"internal/testing/soak": {
 		"backup", "client", "internal/base/sleep", "internal/cli/backups", "internal/front/etcdimport",
 		"internal/testing/blackbox", "internal/testing/faultdisk", "internal/testing/histories",
-		"internal/testing/procs", "kv", "wire",
+		"internal/base/pair", "internal/testing/procs", "kv", "wire",
 	},
 	"scripts/soak":                 {"internal/testing/soak"},
 	"internal/testing/importrules": {},
@@ -482,7 +482,7 @@ var doors = map[string]map[string]reach{
 		"internal/standby":     anywhere,
 		"internal/cli/backups": oneFile, "internal/cli/bench": anywhere, "internal/testing/blackbox": oneFile,
 		"internal/testing/testcluster": inTests, "replica": oneFile, "scripts/bench": anywhere,
-		"internal/standin/takeover": oneFile, "internal/testing/jobload": oneFile,
+		"internal/standin/takeover": oneFile, "internal/testing/jobload": oneFile, "internal/testing/soak": oneFile,
 	},
 	"golang.org/x/sync/semaphore": {
 		"consensus": anywhere, "internal/standby": anywhere, "peer": oneFile, "replica": anywhere,

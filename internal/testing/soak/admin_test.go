@@ -56,7 +56,10 @@ func TestBackupAfterLateWrite(t *testing.T) {
 			defer server.Close()
 			old := &load{prefix: "old/", ledger: blackbox.NewLedger(nil)}
 			old.ledger.Add(blackbox.Record{Outcome: c.outcome, Key: "old/late", Seq: 1})
-			r := &run{mode: mode{voters: 1}, nodes: []*node{{Node: &procs.Node{URL: server.URL}}}, content: content{listing{revision: c.checked}, []*load{old}}}
+			r := &run{
+				mode: mode{voters: 1}, nodes: []*node{{Node: &procs.Node{URL: server.URL}}}, clock: &clock{},
+				content: content{listing{revision: c.checked}, []*load{old}},
+			}
 
 			err := r.saveBackup(t.Context())
 			if (err == nil) != (c.complaint == "") || err != nil && !strings.Contains(err.Error(), c.complaint) {

@@ -50,15 +50,24 @@ func (r *run) addNodes() error {
 	return nil
 }
 
-// newNode makes node number i of the cluster. The spare node follows the voters.
-func (r *run) newNode(i int) (*node, error) {
-	p, err := procs.NewNode(r.binary, fmt.Sprint("n", i+1), filepath.Join(r.dir, workDir))
+// openNode makes a held node without flags, whose data directory is in dir.
+func (r *run) openNode(id, dir string) (*node, error) {
+	p, err := procs.NewNode(r.binary, id, dir)
 	if err != nil {
 		return nil, err
 	}
 	n := &node{Node: p, holds: 1, modeled: r.model, clockFile: p.Dir + ".clock"}
 	n.Log, n.Env = filepath.Join(r.dir, n.ID+".log"), []string{"GOMEMLIMIT=200MiB", clockVariable + "=" + n.clockFile}
 	if n.log, err = os.OpenFile(n.Log, os.O_CREATE|os.O_TRUNC|os.O_APPEND|os.O_RDWR, 0o600); err != nil {
+		return nil, err
+	}
+	return n, n.shiftClock(0)
+}
+
+// newNode makes node number i of the cluster. The spare node follows the voters.
+func (r *run) newNode(i int) (*node, error) {
+	n, err := r.openNode(fmt.Sprint("n", i+1), filepath.Join(r.dir, workDir))
+	if err != nil {
 		return nil, err
 	}
 	if r.isolated {
@@ -84,7 +93,7 @@ func (r *run) newNode(i int) (*node, error) {
 	if i < r.voters {
 		n.AddFlags("--bootstrap-expect", strconv.Itoa(r.voters))
 	}
-	return n, n.shiftClock(0)
+	return n, nil
 }
 
 // everyNode returns the voters and the spare node.
@@ -311,6 +320,12 @@ var modes = []mode{
 	{name: "careless", voters: 3, careless: true},
 	{name: "careless-age", voters: 3, careless: true, encrypted: true},
 }
+
+var (
+	// pairMode is a source and its standby. It takes no turn, but runs beside the other modes.
+	pairMode = mode{name: "pair", voters: 2 * minVoters}
+	allModes = append(slices.Clone(modes), pairMode)
+)
 
 func (m mode) String() string { return m.name }
 

@@ -65,6 +65,8 @@ type coordination struct {
 	prefix  string // of its own keys
 	etcd    etcdClients
 	watcher watcher // of the keys in the ledger
+	// lagging is set if some nodes belong to a standby, so that a read may be old.
+	lagging bool
 	// accounts has one writer while the load runs.
 	accounts []account
 	// checks are more checks of the stopped load. They get its keys.

@@ -13,8 +13,7 @@
 //     retry with an idempotency key takes effect once.
 //     Some of these clients, and a second watch that requests progress marks, use etcd's API. Most share one Go client,
 //     which sends their calls in batches.
-//   - A lock has one holder at a time, whichever API it uses, and each holder has a higher fence.
-//     That holds for requests that arrive late too.
+//   - A lock has one holder at a time, through any API and despite late requests. Each holder has a higher fence.
 //   - etcd's robustness model accepts the history of its own traffic, which replaces the mixed load on some clusters.
 //   - All calls of a burst succeed.
 //   - No lease or key ends early, also if a node's wall clock jumps.
@@ -30,7 +29,8 @@
 //   - After the faults all nodes become ready voters again.
 //
 // The careless modes replace the load and the faults by an operator, who makes one mistake in each round. They check
-// that a revision which status calls restorable restores exactly, and that closed data never opens.
+// that a revision which status calls restorable restores exactly, and that closed data never opens. Beside all
+// that, a source and its standby switch there and back under kills. They must behave as one store.
 //
 // At most one fault of a round may destroy data, and only that of one node. A fault counts only with evidence of its effect,
 // such as dropped packets, lost sectors or a node's report of corruption.

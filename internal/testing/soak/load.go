@@ -39,8 +39,8 @@ type load struct {
 	stop func()
 }
 
-// startLoad starts a load whose ledger has the keys under prefix.
-func (r *run) startLoad(ctx context.Context, prefix string) *load {
+// newLoad returns a load without clients, and the context and the group in which they must run.
+func newLoad(ctx context.Context, prefix string) (context.Context, *load, *sync.WaitGroup) {
 	l := &load{prefix: prefix + "/", ledger: blackbox.NewLedger(nil), registers: histories.NewRecorder(), trios: histories.NewRecorder()}
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
@@ -48,6 +48,12 @@ func (r *run) startLoad(ctx context.Context, prefix string) *load {
 		cancel()
 		wg.Wait()
 	}
+	return ctx, l, &wg
+}
+
+// startLoad starts a load whose ledger has the keys under prefix.
+func (r *run) startLoad(ctx context.Context, prefix string) *load {
+	ctx, l, wg := newLoad(ctx, prefix)
 	writers := blackbox.Load{Endpoints: urls(r.nodes), Ledger: l.ledger, Prefix: prefix, Writers: 8, Rate: 50, BigEvery: 33, Timeout: time.Second}
 	wg.Go(func() { writers.Run(ctx) })
 	l.watcher.listing = listing{r.content.revision, map[string]blackbox.Seen{}}
@@ -70,7 +76,7 @@ func (r *run) startLoad(ctx context.Context, prefix string) *load {
 	}
 	l.coordination = &coordination{run: r, load: l, prefix: on.Prefix, counts: map[figure]int{}}
 	l.coordination.watcher.listing = listing{r.content.revision, map[string]blackbox.Seen{}}
-	if err := errors.Join(l.coordination.start(ctx, &wg), l.coordination.startCrowd(ctx, &wg, &clients)); err != nil {
+	if err := errors.Join(l.coordination.start(ctx, wg), l.coordination.startCrowd(ctx, wg, &clients)); err != nil {
 		l.ledger.Violate("%v", err)
 		return l
 	}

@@ -96,7 +96,7 @@ func (c *coordination) contend(ctx context.Context, who contender) {
 	wait, cancel := context.WithTimeout(ctx, 2*leaseTTL)
 	held, err := who.lock(wait, l.id)
 	cancel()
-	if err == nil && c.checkGrant(ctx, l, &held) {
+	if err == nil && (c.lagging || c.checkGrant(ctx, l, &held)) {
 		silent := !c.run.hadHolder.Swap(true) || rand.IntN(12) == 0
 		if silent {
 			c.abandon(l)

@@ -175,7 +175,7 @@ type options struct {
 
 // parseOptions parses a command line. It prints errors and the help itself.
 func parseOptions(args []string) (options, error) {
-	o := options{faults: allKinds, modes: modes}
+	o := options{faults: allKinds, modes: allModes}
 	flags := flag.NewFlagSet("soak [flags] [-- more flags of sett serve]", flag.ContinueOnError)
 	flags.Uint64Var(&o.seed, "seed", 0, "decides the faults and their order (default: a random one)")
 	flags.DurationVar(&o.duration, "duration", 3*time.Minute, "time after which no new round begins")
@@ -200,7 +200,7 @@ func (o options) arguments() []string {
 	if !slices.Equal(o.faults, allKinds) {
 		args = append(args, "-faults", commas(o.faults))
 	}
-	if !slices.Equal(o.modes, modes) {
+	if !slices.Equal(o.modes, allModes) {
 		args = append(args, "-modes", commas(o.modes))
 	}
 	if o.checker != defaultChecker {

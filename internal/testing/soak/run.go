@@ -3,6 +3,7 @@
 package soak
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -15,6 +16,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/settkv/sett/internal/testing/faultdisk"
 	"github.com/settkv/sett/internal/testing/procs"
@@ -34,10 +37,11 @@ type run struct {
 	isolated bool     // the process has its own namespaces
 	journal  *os.File // has a copy of the output
 	out      io.Writer
-	clock    clock
+	clock    *clock
 	tally    tally
 	enabled  []kind
-	playable []mode
+	playable []mode // those that take turns
+	pair     *sites // nil without pairMode
 
 	disks      []*faultdisk.Disk
 	trust      *tls.Config // nil if no mode has TLS
@@ -67,7 +71,7 @@ type run struct {
 
 // play runs rounds in the directory dir until the time is over, a rule is broken or ctx ends.
 func play(ctx context.Context, o options, dir string, isolated bool) (err error) {
-	r := &run{options: o, dir: dir, isolated: isolated}
+	r := &run{options: o, dir: dir, isolated: isolated, clock: &clock{}}
 	r.tally = tally{injected: map[kind]int{}, effective: map[kind]int{}, skipped: map[kind]error{}, figures: map[figure]int{}}
 	r.tally.rounds = map[mode]int{}
 	if r.journal, err = os.Create(filepath.Join(dir, "soak.log")); err != nil {
@@ -86,16 +90,50 @@ func play(ctx context.Context, o options, dir string, isolated bool) (err error)
 	go r.clock.run(ctx, pulse)
 
 	defer func() { err = errors.Join(err, r.closeDisks()) }()
-	r.enable()
-	if len(r.enabled) == 0 {
-		return errors.New("this machine can inject none of the chosen faults")
+	if !slices.Equal(r.modes, []mode{pairMode}) {
+		r.enable()
+		if len(r.enabled) == 0 {
+			return errors.New("this machine can inject none of the chosen faults")
+		}
 	}
 	r.enableModes()
-	if len(r.playable) == 0 {
+	if len(r.playable) == 0 && r.pair == nil {
 		return errors.New("none of the chosen modes can run")
 	}
 	r.say("seed %d, %v of %s, logs in %s", r.seed, r.duration, r.binary, dir)
-	err = r.playClusters(ctx)
+	return r.playModes(ctx)
+}
+
+// playModes plays the pair beside the other modes, and prints the figures. A failure of either ends both.
+func (r *run) playModes(ctx context.Context) error {
+	group, ctx := errgroup.WithContext(ctx)
+	var interval time.Duration
+	if len(r.playable) > 0 {
+		interval = tripInterval
+		group.Go(func() error { return r.playTurns(ctx) })
+	}
+	if r.pair != nil {
+		group.Go(func() error { return r.pair.play(ctx, interval) })
+	}
+	err := group.Wait()
+	rounds := r.round
+	if len(r.playable) > 0 {
+		r.tally.print(r.out, r.enabled)
+	}
+	if r.pair != nil {
+		r.pair.print(r.out)
+		rounds += r.pair.round
+		err = cmp.Or(err, r.pair.score.enough(r.duration))
+	}
+	t := r.clock.read()
+	fmt.Fprintf(r.out, "%d rounds in %v; waits don't include %v of stalls and %v of overload of the machine\n", rounds,
+		(t.ran + t.stalled + t.crowded).Round(time.Second), t.stalled.Round(time.Second), t.crowded.Round(time.Second))
+	return err
+}
+
+// playTurns plays the modes that take turns, reports a violation, and ends their nodes.
+func (r *run) playTurns(ctx context.Context) error {
+	err := r.playClusters(ctx)
 	switch {
 	case ctx.Err() != nil:
 		err = ctx.Err()
@@ -106,10 +144,6 @@ func play(ctx context.Context, o options, dir string, isolated bool) (err error)
 		err = errors.New("no fault had an effect")
 	}
 	r.endNodes(errors.Is(err, errViolation))
-	r.tally.print(r.out, r.enabled)
-	t := r.clock.read()
-	fmt.Fprintf(r.out, "%d rounds in %v; waits don't include %v of stalls and %v of overload of the machine\n",
-		r.round, (t.ran + t.stalled + t.crowded).Round(time.Second), t.stalled.Round(time.Second), t.crowded.Round(time.Second))
 	return err
 }
 
@@ -152,6 +186,10 @@ func (r *run) enableModes() {
 	}
 	for _, m := range r.modes {
 		switch {
+		case m == pairMode && (r.keysOnly || r.level < fullLevel || !slices.Contains(r.faults, kill)):
+			r.say("SKIPPED: %s: it needs the whole load of feature level %d, and the fault %s", m, fullLevel, kill)
+		case m == pairMode:
+			r.pair = r.newSites()
 		case m.tls && certificates != nil:
 			r.say("SKIPPED: %s: %v", m, certificates)
 		case m.model && checker != nil:
@@ -312,6 +350,10 @@ func (t *tally) print(w io.Writer, enabled []kind) {
 	}
 	fmt.Fprintf(w, "etcd's model: %d operations, %d watch events, %d writes that took effect without a response\n",
 		t.modeled.Operations, t.modeled.Events, t.modeled.Unanswered)
-	fmt.Fprintf(w, "linearizable: %d operations; the check of %d histories took too long\n", t.linearized, t.undecided)
+	t.printHistories(w)
 	fmt.Fprintf(w, "longest wait for a healthy majority: %v\n", t.longestOutage.Round(100*time.Millisecond))
+}
+
+func (t *tally) printHistories(w io.Writer) {
+	fmt.Fprintf(w, "linearizable: %d operations; the check of %d histories took too long\n", t.linearized, t.undecided)
 }

@@ -19,6 +19,8 @@ jobs:
         with: {fetch-depth: 0, persist-credentials: false}
       - uses: actions/setup-go@v6
         with: {go-version: "1.26", check-latest: true, cache: false}
+      - if: matrix.target == 'conformance'
+        run: sudo apt-get update && sudo apt-get install -y haproxy socat
       # Most faults need root. All targets but ci-full get new seeds each night.
       - run: sudo env "PATH=$PATH" TEST_SEED=${{ github.run_id }} make ${{ matrix.target }} SOAK='-duration 2h'
   s3:

@@ -514,7 +514,7 @@ func (d *description) seeBadRequests(t *testing.T) {
 		f.store.lead("n2", "127.0.0.1:1")
 		switch s.req {
 		case "GET /v1/watch?", "GET /v1/changes?", "GET /v1/undo?from=2&", "GET /v1/snapshot/etcd?", "GET /v1/auth/whoami?", "GET /v1/auth/policies?", "GET /v1/auth/tokens?", "GET /v1/auth/state?", "GET /v1/auth/policies/p?", "GET /v1/auth/tokens/t?", "GET /v1/quotas?", "GET /v1/top?", "GET /v1/cluster?", "GET /v1/status?", "GET /badger/stats?", "POST /v1/snapshot?": // these concern only the node that is asked
-		case "GET /v1/standby?":
+		case "GET /v1/standby?", "GET /v1/standby/source/data?part=head&", "POST /v1/standby/source/fence?":
 		default:
 			if !isCoordination(s) || !strings.HasPrefix(s.req, "GET ") {
 				d.see(t, f, redirect)

@@ -256,6 +256,7 @@ func loss(st kv.StandbyStatus) string {
 		return "This cluster has all writes up to the fence."
 	}
 	return fmt.Sprintf("All writes after revision %d are missing: %s that it knows of, and any others of the last %s.\n"+
-		"The revision is raised, and all leases, locks and watches end.",
+		"The revision is raised, and all leases, locks and watches end.\n"+
+		"A retry of a write from the source's last seconds may be applied again, even with an idempotency key.",
 		st.Revision, count(behind(st), "revision"), span(st.Lag))
 }

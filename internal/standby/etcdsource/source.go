@@ -8,7 +8,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"strconv"
@@ -19,10 +18,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/internal/front/etcdfile"
 	"github.com/settkv/sett/internal/front/etcdimport"
+	"github.com/settkv/sett/internal/standby/sourcetls"
 	"github.com/settkv/sett/kv"
 )
 
@@ -66,7 +65,7 @@ func open(src kv.StandbySource, clusterID string, scratch etcdfile.Disk, p patie
 	if err != nil {
 		return nil, kv.NotApplied(kv.CodeInvalidArgument, "the source %s is not a cluster of etcd", clusterID)
 	}
-	cfg.TLS, err = s.trust(src)
+	cfg.TLS, err = sourcetls.Config(src, &s.askedForCertificate)
 	if err != nil {
 		return nil, kv.NotApplied(kv.CodeInvalidArgument, "the certificates for etcd are not valid: %v", err)
 	}
@@ -75,28 +74,6 @@ func open(src kv.StandbySource, clusterID string, scratch etcdfile.Disk, p patie
 		return nil, err
 	}
 	return s, nil
-}
-
-// trust returns nil if src has no certificates.
-func (s *Source) trust(src kv.StandbySource) (cfg *tls.Config, err error) {
-	if src.CA+src.Cert+src.Key == "" {
-		return nil, nil
-	}
-	texts := map[string]string{"ca": src.CA, "cert": src.Cert, "key": src.Key}
-	read := input.Source(func(name string) ([]byte, error) { return []byte(texts[name]), nil })
-	var own tls.Certificate
-	cfg = &tls.Config{MinVersion: tls.VersionTLS12}
-	cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-		s.askedForCertificate.Store(src.Cert != "")
-		return &own, nil
-	}
-	if src.CA != "" {
-		cfg.RootCAs, err = read.CertPool("ca")
-	}
-	if err == nil && src.Cert+src.Key != "" {
-		own, err = read.KeyPair("cert", "key")
-	}
-	return cfg, err
 }
 
 // Close closes the connections.

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/base/pair"
+	"github.com/settkv/sett/internal/standby/sourcetls"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -70,32 +70,13 @@ func newLink(src kv.StandbySource, clusterID string) (*link, error) {
 		}
 		l.endpoints = append(l.endpoints, strings.TrimSuffix(u.String(), "/"))
 	}
-	secure, err := l.tlsConfig(src)
+	secure, err := sourcetls.Config(src, &l.certified)
 	l.transport = &http.Transport{
 		Proxy: http.ProxyFromEnvironment, TLSClientConfig: secure, TLSHandshakeTimeout: silence,
-		DisableCompression: true, MaxIdleConnsPerHost: 8, IdleConnTimeout: time.Minute,
+		Protocols: new(http.Protocols), DisableCompression: true, MaxIdleConnsPerHost: 8, IdleConnTimeout: time.Minute,
 	}
+	l.transport.Protocols.SetHTTP1(true)
 	return l, err
-}
-
-func (l *link) tlsConfig(src kv.StandbySource) (cfg *tls.Config, err error) {
-	const ca = "the CA"
-	const cert, key = "the certificate", "the key"
-	texts := map[string]string{ca: src.CA, cert: src.Cert, key: src.Key}
-	pem := input.Source(func(name string) ([]byte, error) { return []byte(texts[name]), nil })
-	cfg = &tls.Config{MinVersion: tls.VersionTLS12}
-	if src.CA != "" {
-		cfg.RootCAs, err = pem.CertPool(ca)
-	}
-	if err != nil || src.Cert == "" && src.Key == "" {
-		return cfg, err
-	}
-	own, err := pem.KeyPair(cert, key)
-	cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-		l.certified.Store(true)
-		return &own, nil
-	}
-	return cfg, err
 }
 
 // request is idempotent.

@@ -26,7 +26,7 @@ func TestOpenRejectsBadSources(t *testing.T) {
 		"endpoint 1":     {Endpoints: []string{"ftp://127.0.0.1"}},
 		"endpoint 2":     {Endpoints: append(one, "http://me:hunter2@127.0.0.1")},
 		"either a token": {Endpoints: one, User: "root", Token: "hunter2"},
-		"the CA":         {Endpoints: one, CA: "hunter2"},
+		"ca ":            {Endpoints: one, CA: "hunter2"},
 		"certificate":    {Endpoints: one, Cert: "hunter2", Key: "hunter2"},
 	} {
 		err := errOf(settsource.Open(src, ""))

@@ -114,7 +114,10 @@ var ours = map[string][]string{
 	},
 
 	// Reads another cluster of Sett for a standby.
-	"internal/standby/settsource": {"backup", "internal/state/setup", "internal/storage/manifest", "kv", "wire"},
+	"internal/standby/settsource": {
+		"backup", "internal/standby/sourcetls", "internal/state/setup", "internal/storage/manifest", "kv", "wire",
+	},
+	"internal/standby/sourcetls": {"kv"},
 
 	// The API, its client and the configuration. None of them imports another.
 	"httpapi": {

@@ -18,7 +18,14 @@ func (c *cluster) refusesQueues(m, old *member, from release) {
 func (c *cluster) useQueue(m *member) {
 	c.t.Helper()
 	c.mustPost(m, "/v1/queues/q/add", m.ID)
-	if r := c.post(m, "/v1/queues/q/take?ttl=1h", ""); r.Status != http.StatusOK || !r.Has(`"value":"`+m.ID+`"`) {
+	c.takes(m, "q", m.ID)
+}
+
+// takes takes a job for decades, and checks its value.
+func (c *cluster) takes(m *member, queue, value string) {
+	c.t.Helper()
+	r := c.post(m, "/v1/queues/"+queue+"/take?ttl=800000h", "")
+	if r.Status != http.StatusOK || !r.Has(`"value":"`+value+`"`) {
 		c.t.Errorf("take a job at %s: %+v", m.ID, r)
 	}
 }

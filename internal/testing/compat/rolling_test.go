@@ -172,6 +172,7 @@ func upgradeFrom(t *testing.T, from release) {
 			c.useLevel3(upgraded)
 			c.refusesIntegers(upgraded, n3, from)
 			c.refusesQueues(upgraded, n3, from)
+			c.refusesStandby(upgraded, n3, from)
 			c.awaitSaved(leader, target...)
 		}
 		if from.level < 2 {
@@ -252,6 +253,9 @@ func upgradeFrom(t *testing.T, from release) {
 	c.sameContent("restored", c.export(n3), s.items)
 	if got := c.sett("get", "later"); got != "in the increment" {
 		t.Errorf("the key of the increment has the value %q", got)
+	}
+	if from.level >= 3 {
+		c.switchAwayAndBack(this)
 	}
 }
 

@@ -95,6 +95,10 @@ func writeClusterGolden(t *testing.T, path, bin string, level int) {
 	if level >= 4 {
 		c.sett("undo", fmt.Sprint(c.status(m).Revision), "--yes")
 		c.sett("backup", "--now")
+		c.switchAwayAndBack(bin)
+		c.mustPost(m, "/v1/queues/golden/add", "taken")
+		c.mustPost(m, "/v1/queues/golden/add", "free")
+		c.takes(m, "golden", "taken")
 	}
 	c.awaitSaved(m, target)
 	c.sett("del", "data/typed")
@@ -162,6 +166,10 @@ func openClusterGolden(t *testing.T, path string) {
 		c.awaitLevel(m, thisLevel)
 		c.sameItems("the directory", c.export(m), want.Items)
 		c.hasSetup(m, want)
+		if path == level4Golden {
+			c.wasStandby(m)
+			c.takes(m, "golden", "free")
+		}
 		c.sett("put", "data/upgraded", "v")
 		c.awaitSaved(m, target)
 		c.sameContent("the continued target", restoredFrom(t, this, target), c.export(m))

@@ -51,7 +51,8 @@ func (f *Follower) Status() kv.StandbyStatus {
 	problem, _ := f.view.problem()
 	switch st.Problem = cmp.Or(fault(rec), problem); {
 	case rec.Phase == kv.StandbyAborting:
-		st.Problem = sentences("the switch is being aborted, and the source may still be fenced", rec.Failure, problem)
+		st.Problem = sentences("the switch is being aborted, and the source may still be fenced", rec.Failure, problem,
+			"if the source is stopped, start it again")
 	case st.Problem == "" && st.Copy == nil && st.Lag > farBehind:
 		st.Problem = behind(st.Lag)
 	}

@@ -7,7 +7,7 @@ import (
 	"context"
 	"encoding/json"
 	"io"
-	"log"
+	"log/slog"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -67,7 +67,7 @@ func (l *link) serve(ctx context.Context, n *node) (string, error) {
 	}
 	server := &http.Server{Handler: &httputil.ReverseProxy{
 		Rewrite:   func(r *httputil.ProxyRequest) { r.SetURL(&url.URL{Scheme: "http", Host: n.HTTPAddr}) },
-		Transport: l, FlushInterval: -1, ErrorLog: log.New(io.Discard, "", 0),
+		Transport: l, FlushInterval: -1, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelError),
 		// A network sends no response of its own: the connection breaks.
 		ErrorHandler: func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) },
 	}}

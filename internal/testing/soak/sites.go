@@ -72,7 +72,9 @@ func (p *sites) play(ctx context.Context, interval time.Duration) error {
 		err = p.roundTrip(ctx)
 	}
 	signal := syscall.SIGKILL
-	if err != nil && ctx.Err() == nil {
+	if ctx.Err() != nil {
+		err = ctx.Err()
+	} else if err != nil {
 		p.say("VIOLATION in round trip %d: %v", p.round, err)
 		err, signal = errViolation, syscall.SIGQUIT
 	}

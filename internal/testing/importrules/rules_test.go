@@ -159,8 +159,13 @@ var ours = map[string][]string{
 	"internal/front/etcdauth": {"kv"},
 	// Reads the data of etcd as a backup.
 	"internal/front/etcdimport": {
-		"engine", "internal/base/files", "internal/storage/tempindex", "internal/front/etcdauth",
+		"engine", "internal/storage/tempindex", "internal/front/etcdauth",
 		"internal/front/etcdfile", "kv",
+	},
+	// A running etcd as the source of a standby.
+	"internal/standby/etcdsource": {
+		"internal/base/sleep", "internal/front/etcdauth", "internal/front/etcdfile", "internal/front/etcdimport", "kv",
+		"internal/standby/sourcetls",
 	},
 	// Reads the backups and the databases of programs that embed Badger.
 	"internal/cli/badgerimport": {
@@ -482,8 +487,9 @@ var doors = map[string]map[string]reach{
 	"github.com/coder/websocket":                {"internal/front/etcdapi": oneFile},
 	"github.com/google/btree":                   {"engine": anywhere, "fsm": anywhere},
 	"golang.org/x/sync/errgroup": {
-		"internal/standby":     anywhere,
-		"internal/cli/backups": oneFile, "internal/cli/bench": anywhere, "internal/testing/blackbox": oneFile,
+		"internal/front/etcdimport": oneFile,
+		"internal/standby":          anywhere,
+		"internal/cli/backups":      oneFile, "internal/cli/bench": anywhere, "internal/testing/blackbox": oneFile,
 		"internal/testing/testcluster": inTests, "replica": oneFile, "scripts/bench": anywhere,
 		"internal/standin/takeover": oneFile, "internal/testing/jobload": oneFile, "internal/testing/soak": oneFile,
 	},
@@ -525,10 +531,11 @@ var doors = map[string]map[string]reach{
 		"internal/front/etcdapi": anywhere, "internal/front/etcdauth": anywhere,
 		"internal/front/etcdfile": anywhere, "internal/front/tracing": inTests,
 		"internal/standin/takeover": anywhere, "internal/testing/soak": anywhere,
-		"internal/standin/etcdreplay": anywhere,
+		"internal/standin/etcdreplay": anywhere, "internal/standby/etcdsource": anywhere,
 	},
 	"google.golang.org/grpc": {
-		"internal/front/etcdimport": anywhere, "internal/cli/kubebench": inTests,
+		"internal/standby/etcdsource": anywhere,
+		"internal/front/etcdimport":   anywhere, "internal/cli/kubebench": inTests,
 		"internal/front/etcdapi": anywhere, "internal/front/tracing": inTests, "internal/testing/soak": anywhere,
 	},
 	"google.golang.org/protobuf": {

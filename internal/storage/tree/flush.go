@@ -1,10 +1,13 @@
 package tree
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
 	"github.com/dgraph-io/badger/v2/skl"
+	sst "github.com/dgraph-io/badger/v2/table"
+	"github.com/dgraph-io/badger/v2/y"
 
 	"github.com/settkv/sett/internal/base/files"
 	"github.com/settkv/sett/internal/storage/badgerhook"
@@ -53,10 +56,16 @@ func (t *Tree) flush(in *opened, task badgerhook.FlushTask, b *table.Builder) er
 			return err
 		}
 	}
-	if err := out.write(without(from, tails), b); err != nil {
+	var joined []*sst.Table
+	if len(tails) > 0 && t.affords(0) {
+		var release func()
+		joined, release = in.holdRemnant()
+		defer release()
+	}
+	if err := out.writeRemnant(task.Memtable, tails, joined, b); err != nil {
 		return err
 	}
-	if err := in.commit(nil, out, deep); err != nil { // in one change, so that no transaction is divided
+	if err := in.commit(joined, out, deep); err != nil { // in one change, so that no transaction is divided
 		return err
 	}
 	if err := in.levels[deepLevel].Replace(nil, deep.tables); err != nil {
@@ -67,7 +76,39 @@ func (t *Tree) flush(in *opened, task badgerhook.FlushTask, b *table.Builder) er
 		<-time.After(10 * time.Millisecond)
 	}
 	table.Unpin(out.tables)
-	return nil
+	return in.levels[0].Delete(joined)
+}
+
+// holdRemnant returns the newest table of level 0 if it is small, and keeps compactions from it until release. It never
+// waits.
+//
+// Little remains of a memtable without its tails. If each remnant became a table, every few of them would make a
+// compaction rewrite all of level 1. So a flush joins its remnant with the last one.
+func (in *opened) holdRemnant() (remnant []*sst.Table, release func()) {
+	top := in.levels[0]
+	select {
+	case top.compacting <- struct{}{}:
+	default:
+		return nil, func() {}
+	}
+	if all := top.List(); len(all) > 0 && all[len(all)-1].Size() < in.options.MaxTableSize/tailShare {
+		remnant = all[len(all)-1:]
+	}
+	return remnant, func() { <-top.compacting }
+}
+
+// writeRemnant writes a memtable without its tails, together with the joined tables.
+func (o *output) writeRemnant(memtable *skl.Skiplist, tails []span, joined []*sst.Table, b *table.Builder) (err error) {
+	defer dbdir.CatchPanic(&err)
+	scan := &table.Scan{Reader: o.in.reader}
+	sources := []y.Iterator{memtable.NewUniIterator(false)} // newest first
+	if len(joined) > 0 {
+		sources = append(sources, compaction{upper: joined}.entries(scan))
+	}
+	from := sst.NewMergeIterator(sources, false)
+	defer from.Close()
+	err = o.write(without(from, tails), b)
+	return cmp.Or(scan.Err, err)
 }
 
 // Flush hands the memtable to the flush, unless it is empty, so that a replay begins after its entries. It does not

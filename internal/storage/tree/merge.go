@@ -54,13 +54,14 @@ func (t *Tree) steps(j job, next func(MergeStep) bool) (done bool, err error) {
 		stopped = !next(s)
 		return !stopped
 	}
-	for !stopped {
+	// A flush can take the entries of an old table of level 0 into a new one, so the first step there ignores the ids.
+	for all := j.level == 0 && !j.inPlace; !stopped; all = false {
 		c := in.choose(j)
 		own := c.upper
 		if j.inPlace {
 			own = c.lower
 		}
-		if !slices.ContainsFunc(own, func(tb *sst.Table) bool { return tb.ID() <= j.newest }) {
+		if !slices.ContainsFunc(own, func(tb *sst.Table) bool { return all || tb.ID() <= j.newest }) {
 			return true, nil
 		}
 		if !next(in.step(j.level, c)) {

@@ -95,6 +95,78 @@ func TestTwoSeriesAreWrittenOnce(t *testing.T) {
 	a.compare()
 }
 
+func TestRemnantsShareATable(t *testing.T) {
+	t.Parallel()
+	opt := tinyTables(t)
+	a := newAppending(t, opt)
+	a.put("deleted", []byte("deep"))
+	a.flush()
+	a.sink(1)
+	a.put("deleted", nil)
+	for round := range 5 {
+		a.put(fmt.Sprint("only", round), []byte("here"))
+		a.extend("p1", 20)
+		a.flush()
+		if n := a.tree.LevelZero(); n != 1 {
+			t.Fatalf("round %d: %d tables on level 0", round, n)
+		}
+		a.compare()
+	}
+	check.Must(t, a.db.Close())
+	a.open(opt)
+	a.compare()
+}
+
+func TestFlushLeavesTheRemnantOfARunningCompaction(t *testing.T) {
+	t.Parallel()
+	opt, meanwhile := tinyTables(t), func() {}
+	a := newAppending(t, opt.WithLogger(atMessage{opt.Logger, CompactionMessage, func() { meanwhile() }}))
+	a.extend("p1", 20)
+	a.flush()
+	meanwhile = sync.OnceFunc(func() {
+		a.extend("p1", 20)
+		a.flush()
+		if n := a.tree.LevelZero(); n != 2 {
+			t.Fatalf("%d tables on level 0", n)
+		}
+	})
+	a.sink(1)
+	a.compare()
+}
+
+func TestMergeFindsARemnantInANewerTable(t *testing.T) {
+	t.Parallel()
+	a := newAppending(t, tinyTables(t))
+	a.extend("p1", 20)
+	a.flush()
+	first := job{newest: newestID(a.tree.open.Load().levels)}
+	a.extend("p1", 20)
+	a.flush()
+	done, err := a.tree.steps(first, func(MergeStep) bool { return true })
+	if n := a.tree.LevelZero(); !done || n != 0 {
+		t.Errorf("done: %t, %v; %d tables stay on level 0", done, err, n)
+	}
+}
+
+func TestFlushFailsAtACorruptRemnant(t *testing.T) {
+	t.Parallel()
+	db, tree, failed := openManaged(t, tinyTables(t))
+	tree.SeriesSpace = 'p'
+	a := &appending{&growing{t: t, db: db, tree: tree}, map[string][]byte{}}
+	for i := range 8 { // the search for the tail does not read the first block
+		a.put(fmt.Sprint("a", i), badgertest.Value(i))
+	}
+	a.extend("p1", 20)
+	a.flush()
+	badgertest.FlipBit(t, tree.open.Load().levels[0].List()[0].Filename(), 200)
+	a.extend("p1", 20)
+	tree.Flush()
+	badgertest.Eventually(t, "the flush ends", func() bool { return len(failed) > 0 || len(a.deepTables()) == 2 })
+	if len(failed) == 0 || !errors.Is(<-failed, dbdir.ErrCorrupt) {
+		t.Error("the flush has not reported the corrupt block")
+	}
+}
+
 // Keys of the series come in any order beside running compactors. Badger checks at its open that no tables overlap.
 func TestTailsHideNothing(t *testing.T) {
 	t.Parallel()

@@ -38,8 +38,7 @@ func (b *bounded) Valid() bool {
 // without moves it to its first entry outside the spans, and returns an iterator that skips them. The spans must be in
 // order, and have both bounds.
 func without(it y.Iterator, spans []span) y.Iterator {
-	s := &skipping{it, spans}
-	it.Rewind()
+	s := &skipping{span{}.of(it), spans}
 	s.skip()
 	return s
 }

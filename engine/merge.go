@@ -21,9 +21,9 @@ const (
 	// mergeMinBytes is the least amount of garbage that starts a merge. The garbage must also be at least a quarter
 	// of the tables, unless the disk is nearly full.
 	mergeMinBytes = 32 << 20
-	// After a merge the next one waits mergeRest times as long as the merge took. After a merge that was stopped for
-	// lack of disk space, or that freed little, it waits at least twice as long as the last time, up to maxBackoff, or
-	// up to maxBackoffWhenFull while the disk is nearly full.
+	// After a merge the next one waits mergeRest times as long as the merge worked, less the rests within it. After a
+	// merge that was stopped for lack of disk space, or that freed little, it waits at least twice as long as the last
+	// time, up to maxBackoff, or up to maxBackoffWhenFull while the disk is nearly full.
 	mergeRest          = 2
 	maxBackoff         = 10 * time.Minute
 	maxBackoffWhenFull = 10 * time.Second
@@ -119,12 +119,14 @@ func (g *garbage) overheadLocked() int64 {
 // freeGarbage merges the tables and updates the estimates. may is as in merge.
 func (e *Engine) freeGarbage(ctx context.Context, may func(s tree.MergeStep, flush uint64) bool) error {
 	began, written, before, compactions := time.Now(), e.counters.bytes.Load(), e.tree.DataBytes(), e.tree.Compactions()
+	rested := e.tree.Rested()
 	done, err := e.merge(ctx, may)
+	rested = e.tree.Rested() - rested
 	after, meanwhile := e.tree.DataBytes(), int64(e.counters.bytes.Load()-written)
 	g := &e.garbage
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.ended, g.rest = time.Now(), mergeRest*time.Since(began)
+	g.ended, g.rest = time.Now(), max(0, mergeRest*(time.Since(began)-rested)-rested)
 	switch {
 	case !done:
 		g.backoff = min(max(2*g.backoff, e.cfg.GCInterval), maxBackoff)
@@ -132,7 +134,7 @@ func (e *Engine) freeGarbage(ctx context.Context, may func(s tree.MergeStep, flu
 		g.overhead, g.of, g.backoff = max(0, after-g.keptLocked()), g.keptLocked(), 0
 	case before+meanwhile-after < after/8:
 		// The merge freed little. Beside writes or other compactions it cannot tell overhead from garbage.
-		g.backoff = min(2*max(g.backoff, g.rest), maxBackoff)
+		g.backoff = min(2*max(g.backoff, mergeRest*time.Since(began)), maxBackoff)
 	default:
 		g.backoff = 0
 	}

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
@@ -21,6 +22,10 @@ const (
 	// trimKeys bounds the keys that one commit removes, because Apply waits for it. A big value has hundreds of pieces,
 	// each under a key of its own.
 	trimKeys = 5000
+	// All nodes trim at the same moment. While clients write, a trim therefore rests trimRest times as long as each step
+	// took. It stops resting after trimLeisure, so that it keeps up with any load.
+	trimRest    = 4
+	trimLeisure = 20 * time.Second
 	// maxHold is the longest time for which a scan can hold history.
 	maxHold = 10 * time.Minute
 )
@@ -38,13 +43,18 @@ func (f *FSM) Trim(ctx context.Context) (int, error) {
 	}
 	t := trimmer{f: f}
 	defer t.end()
-	for ctx.Err() == nil {
+	for began, rev := time.Now(), f.pub.Load().Rev; ctx.Err() == nil; {
+		stepped := time.Now()
 		more, err := t.step()
 		if err != nil && !errors.Is(err, errNoSpace) {
 			return t.removed, fmt.Errorf("trim history: %w", f.failIfCorrupt(err))
 		}
 		if err != nil || !more {
 			break
+		}
+		if now := f.pub.Load().Rev; now != rev && !f.store.Engine().Full() {
+			rev = now
+			sleep.For(ctx, min(trimRest*time.Since(stepped), trimLeisure-time.Since(began)))
 		}
 	}
 	return t.removed, nil

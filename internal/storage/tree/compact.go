@@ -48,7 +48,8 @@ func (t *Tree) startCompactors(in *opened) {
 // due returns the compaction of the fullest level in [first, end), if it should run. No write waits for a deep level,
 // so on a nearly full disk those levels leave the space to merges.
 func (t *Tree) due(in *opened, first, end int) (j job, due bool) {
-	level, full := in.fullest(first, end)
+	level, fill := in.fullest(first, end)
+	full := fill >= 1
 	j = job{level: level, newest: anyTable, mayMove: level >= deepLevel, mayYield: level < deepLevel}
 	if level < deepLevel {
 		return j, full
@@ -66,21 +67,19 @@ func (in *opened) wakeCompactors() {
 	}
 }
 
-// fullest returns the level in [first, end) that is fullest relative to its limit. full is false if none has reached
-// its limit.
-func (in *opened) fullest(first, end int) (level int, full bool) {
-	most := 1.0
+// fullest returns the level in [first, end) that is fullest relative to its limit, and its size divided by that limit.
+func (in *opened) fullest(first, end int) (level int, fill float64) {
 	for i := first; i < end; i++ {
 		share := float64(in.levels[i].Count()) / float64(in.options.NumLevelZeroTables)
 		if i > 0 {
 			size, limit := in.levels[i].Bytes()
 			share = float64(size) / float64(limit)
 		}
-		if share >= most {
-			most, level, full = share, i, true
+		if share >= fill {
+			level, fill = i, share
 		}
 	}
-	return level, full
+	return level, fill
 }
 
 // anyTable is job.newest in the compaction of a full level.
@@ -170,7 +169,7 @@ func (in *opened) hold(j job) (level int) {
 			in.levels[level].compacting <- struct{}{}
 			return level
 		case <-check:
-			if _, full := in.fullest(0, 1); full {
+			if _, fill := in.fullest(0, 1); fill >= 1 {
 				level = 0
 			}
 		}

@@ -34,6 +34,8 @@ type output struct {
 	// The table that is being written has so many bytes of keys and values, and perhaps garbage.
 	bytes   int64
 	garbage bool
+
+	stint stint
 }
 
 // write copies the entries of from, which is at its first one, and makes the tables durable. All versions of a key
@@ -48,6 +50,7 @@ func (o *output) write(from y.Iterator, b *table.Builder) (err error) {
 	var last []byte
 	for hidden := false; from.Valid(); from.Next() {
 		key, v := from.Key(), from.Value()
+		o.read(len(key) + len(v.Value))
 		older := y.SameKey(key, last)
 		if !older {
 			if o.divides(last, key, b.Size()) && b.Begun() {

@@ -54,6 +54,8 @@ type Tree struct {
 	compacts bool
 
 	compactions atomic.Uint64 // see Compactions
+	writes      atomic.Uint64 // counts the transactions
+	rested      atomic.Int64  // see Rested
 
 	// fullSync makes a file durable after a write with O_DSYNC; nil if the system needs none. Tests set it before Options.
 	fullSync func(path string) error

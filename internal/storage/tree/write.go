@@ -39,6 +39,7 @@ func (t *Tree) Write(changes []Change, version uint64) (err error) {
 
 // MakeSpace calls Flush if the memtable is full, and reports whether there is space for a transaction.
 func (t *Tree) MakeSpace() bool {
+	t.writes.Add(1)
 	in := t.open.Load()
 	switch size := in.db.Memtable().MemSize(); {
 	case size >= in.options.MaxTableSize:

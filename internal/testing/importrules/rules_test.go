@@ -192,7 +192,7 @@ var ours = map[string][]string{
 	"consensus": {"kv", "peer", "internal/base/seldom", "internal/base/sleep", "internal/state/codec"},
 
 	"fsm": {
-		"internal/base/expect",
+		"internal/base/expect", "internal/base/sleep",
 		"kv", "engine", "snapshot", "internal/storage/manifest", "internal/base/budget", "internal/state/clock", "internal/state/watch", "internal/state/codec",
 		"internal/state/command", "internal/state/mvcc", "internal/state/integrity", "internal/state/leasetimer", "internal/state/cost",
 		"internal/state/accessedit", "internal/state/results", "internal/base/author", "internal/base/undo",

@@ -1,0 +1,52 @@
+package tree
+
+import "time"
+
+// All nodes of a cluster get the same garbage at the same moment. At full speed, their deep compactions would take a
+// CPU and the disk from every member of the quorum at once. No write waits for such a compaction, so it rests.
+const (
+	// restBytes is the amount of keys and values that a compaction reads between two rests.
+	restBytes = 1 << 20
+	// restFactor is the longest rest, as a multiple of the work before it.
+	restFactor = 4
+	// maxRest bounds the rest after a stall of the disk or of the process.
+	maxRest = 200 * time.Millisecond
+	// upperBacklog is the fill of level 0 or 1 from which they are waiting for the deep levels.
+	upperBacklog = 1.5
+)
+
+// stint is the work of a compaction since its last rest.
+type stint struct {
+	began  time.Time
+	writes uint64 // of the Tree, when the last rest began
+	bytes  int
+}
+
+// read counts the bytes of an entry, and rests if that is due.
+func (o *output) read(bytes int) {
+	t, s := o.tree, &o.stint
+	s.bytes += bytes
+	if s.bytes < restBytes || o.level <= deepLevel {
+		return
+	}
+	writes := t.writes.Load()
+	if !s.began.IsZero() && writes != s.writes && t.affords(0) {
+		rest := o.in.restAfter(time.Since(s.began))
+		<-time.After(rest)
+		t.rested.Add(int64(rest))
+	}
+	*s = stint{began: time.Now(), writes: writes}
+}
+
+// restAfter returns the rest after so much work. It shrinks to nothing as the levels outgrow their limits.
+func (in *opened) restAfter(work time.Duration) time.Duration {
+	if _, fill := in.fullest(0, deepLevel); fill >= upperBacklog {
+		return 0
+	}
+	_, fill := in.fullest(deepLevel, len(in.levels)-1)
+	factor := max(0, restFactor-max(0, fill-1))
+	return min(time.Duration(factor*float64(work)), maxRest)
+}
+
+// Rested returns the total time for which compactions and merges have rested.
+func (t *Tree) Rested() time.Duration { return time.Duration(t.rested.Load()) }

@@ -1,0 +1,37 @@
+package tree
+
+import (
+	"testing"
+	"time"
+)
+
+func TestCompactionRestsOnlyIfNothingWaitsForIt(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		level, flushes    int
+		idle, full, rests bool
+	}{
+		"beside writes":      {level: deepLevel + 1, rests: true},
+		"holding level 1":    {level: deepLevel},
+		"an idle database":   {level: deepLevel + 1, idle: true},
+		"a nearly full disk": {level: deepLevel + 1, full: true},
+		"a backlog":          {level: deepLevel + 1, flushes: 3},
+	} {
+		a := newAppending(t, tinyTables(t).WithNumLevelZeroTables(2))
+		a.tree.Affords = func(uint64) bool { return !c.full }
+		for range c.flushes {
+			a.extend("p1", 0)
+			a.flush()
+		}
+		o := output{tree: a.tree, in: a.tree.open.Load(), level: c.level}
+		o.read(restBytes)
+		o.stint.began = time.Now().Add(-time.Millisecond)
+		if !c.idle {
+			a.extend("p1", 0)
+		}
+		o.read(restBytes)
+		if rested := a.tree.Rested(); rested > 0 != c.rests {
+			t.Errorf("%s: it has rested for %v", name, rested)
+		}
+	}
+}

@@ -59,6 +59,11 @@ func (c *cluster) start(bin string, members []*member, args ...string) {
 		m.Bin = bin
 		must(c.t, m.Start(args...))
 	}
+	c.awaitReady(members)
+}
+
+func (c *cluster) awaitReady(members []*member) {
+	c.t.Helper()
 	for _, m := range members {
 		ctx, cancel := context.WithTimeout(c.t.Context(), patience)
 		defer cancel()

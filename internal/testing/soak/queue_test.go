@@ -4,8 +4,18 @@ package soak
 
 import (
 	"cmp"
+	"context"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"path"
 	"strings"
 	"testing"
+
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/kv"
 )
 
 func TestJobMustEndExactlyOnce(t *testing.T) {
@@ -38,6 +48,50 @@ func TestJobMustEndExactlyOnce(t *testing.T) {
 		got := cmp.Or(job.checkAttempts(), job.checkEnd(c.results, c.dead))
 		if !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
+
+// queueAt returns the load of the queue q at a server.
+func queueAt(t *testing.T, url string) *workQueue {
+	sett, err := client.New(client.Config{Endpoints: []string{url}})
+	check.Must(t, err)
+	t.Cleanup(func() { sett.Close() })
+	c := &coordination{load: &load{ledger: blackbox.NewLedger(nil)}, counts: map[figure]int{}}
+	return &workQueue{crowd{c, sett}, "q", sett.Queue("q"), map[string]*jobRecord{}}
+}
+
+func TestQueueLoadNoticesAWrongServer(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Sett-Node", "n1")
+		switch path.Base(r.URL.Path) {
+		case "q":
+			_, _ = io.WriteString(w, `{"taken":1}`)
+		case "take":
+			w.WriteHeader(http.StatusNoContent)
+		default:
+			w.Header().Set("Content-Type", "application/problem+json")
+			w.WriteHeader(http.StatusConflict)
+			_, _ = io.WriteString(w, `{"code":"conflict","outcome":"not-applied"}`)
+		}
+	}))
+	t.Cleanup(server.Close)
+	q := queueAt(t, server.URL)
+	if err := q.drain(t.Context()); err == nil || !strings.Contains(err.Error(), "no worker gets them") {
+		t.Errorf("a job that never returns: %v", err)
+	}
+	q.finish(t.Context(), kv.Job{ID: "a", Fence: 2, Value: []byte("unknown")}, attempt{})
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	q.persist(ctx, func(context.Context) error {
+		defer stop()
+		_, err := q.queue.Add(ctx, nil, client.OnceOptions{})
+		return err
+	})
+	for _, want := range []string{"which nobody has added", "its retry was rejected"} {
+		if got := strings.Join(q.load.ledger.Violations(), "\n"); !strings.Contains(got, want) {
+			t.Errorf("the violations lack %q: %s", want, got)
 		}
 	}
 }

@@ -42,6 +42,7 @@ func (c *cluster) testRecipes(t *testing.T) {
 		t.Run("limit."+language, func(t *testing.T) { r.limits(t, language) })
 		t.Run("lock."+language, func(t *testing.T) { r.locks(t, language) })
 		t.Run("worker."+language, func(t *testing.T) { r.works(t, language) })
+		t.Run("loser."+language, func(t *testing.T) { r.losesJobs(t, language) })
 	}
 	t.Run("elect", r.elects)
 	t.Run("config", r.follows) // last, because it kills the nodes
@@ -190,6 +191,36 @@ func (r *recipes) works(t *testing.T, language string) {
 	slices.Sort(got)
 	if want := []string{"1 ", `1 "A" $B`, "1 @C", "1 SLOW"}; !slices.Equal(got, want) {
 		t.Errorf("the versions and values of results and jobs are %q, want %q", got, want)
+	}
+}
+
+// losesJobs takes the claim of one job from a worker, and puts another job again, just before it finishes each.
+func (r *recipes) losesJobs(t *testing.T, language string) {
+	r.commit(t, remove("results/"))
+	defer r.commit(t, remove("words/"))
+	var once sync.Once
+	p := r.start(t, r.lossyProxy(t, func(_, body string) {
+		switch {
+		case strings.Contains(body, "LATE"):
+			once.Do(func() { r.commit(t, remove("words/_held/")) })
+		case strings.Contains(body, "OLD"):
+			r.commit(t, put("words/_jobs/b", "new"))
+		}
+	}), "worker."+language)
+	r.commit(t, put("words/_jobs/a", "late"), put("words/_jobs/b", "old"))
+	want := ""
+	for i, line := range []string{"lost\n", "finished\n", "lost\n", "finished\n"} {
+		if i == 3 {
+			r.commit(t, remove("words/_held/")) // as its expiry does
+		}
+		p.stdout.await(t, "\n", i+1)
+		want += line
+		if !strings.HasPrefix(p.stdout(), want) {
+			t.Fatalf("the worker printed %q, want %q", p.stdout(), want)
+		}
+	}
+	if got := r.items(t, "results/b"); len(got) != 1 || string(got[0].Value) != "NEW" || got[0].Version != 1 {
+		t.Errorf("the result of the job that was put again is %+v", got)
 	}
 }
 

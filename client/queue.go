@@ -148,7 +148,7 @@ func (q Queue) withdraw(caller context.Context, take request, key string) bool {
 	return err == nil || errors.Is(err, ErrNotHeld)
 }
 
-// Finish deletes a job and executes results, in one transaction. If the worker has lost the job, Finish changes nothing
+// Finish deletes a job and executes results, in one transaction. If the worker has lost the job, Finish does neither
 // and its error matches ErrNotHeld. So do the errors of Release and Extend.
 func (q Queue) Finish(ctx context.Context, job kv.Job, results ...kv.Op) error {
 	if len(results) == 0 {

@@ -156,6 +156,9 @@ func (b *batch) applyTxn(d *codec.Decoder) (Result, error) {
 		return Result{}, err
 	}
 	changed, err := b.settle(t)
+	if err == nil && command.IsTake(&p.txn) {
+		err = b.noteCrowded(p.txn.Then[0].Key)
+	}
 	if err != nil {
 		return Result{}, err
 	}

@@ -39,8 +39,10 @@ type txn struct {
 	items       int // returned ones
 	maxReturned uint64
 	maxVisited  int
+	maxKeyBytes uint64
 
 	jobs  int64        // ids that were used for new jobs
+	added *slot        // of the last new job
 	taken *takenRanges // nil if the transaction is a read
 }
 
@@ -49,7 +51,7 @@ func beginTxn(s *mvcc.State, v *view, tx *kv.Txn, settings *kv.ClusterSettings) 
 	l := command.LimitsOf(settings)
 	return &txn{
 		v: v, rev: s.Rev + 1, clock: s.Clock, level: s.Level,
-		limits: l, maxReturned: l.Returned(!tx.ReadOnly()), maxVisited: l.Held,
+		limits: l, maxReturned: l.Returned(!tx.ReadOnly()), maxVisited: l.Held, maxKeyBytes: settings.MaxKeyBytes,
 	}
 }
 

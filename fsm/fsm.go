@@ -142,7 +142,8 @@ type published struct {
 func (f *FSM) Close() { f.hub.Close() }
 
 // Open reads the state from the store, and applies the entries again whose commits a crash has lost. Its cost does not
-// grow with the data. If it returns ErrLostData, the store must not be used under this identity.
+// grow with the data, except with taken jobs. If it returns ErrLostData, the store must not be used under this
+// identity.
 func Open(cfg Config) (*FSM, error) {
 	if cfg.Phase == nil {
 		cfg.Phase = func(string, bool) {}
@@ -176,7 +177,6 @@ func (f *FSM) load() error {
 	f.results, f.scrub = results.NewTable(&f.state), nil
 	f.passed, f.directories = nil, mvcc.Directories{Set: f.state.Set}
 	f.forgetValues()
-	f.taken = takenRanges{}
 	if err := CheckLevel(f.state.Level); err != nil {
 		return err
 	}
@@ -185,6 +185,7 @@ func (f *FSM) load() error {
 		return err
 	}
 	f.metadata = small
+	f.learnTaken(im)
 	if err := f.rewind(); err != nil {
 		return err
 	}

@@ -39,6 +39,7 @@ type metadata struct {
 	clusterName string
 	etcdID      uint64
 	etcdEnd     command.EtcdEntry
+	crowded     []string // see metaCrowded; replaced, never changed
 	corrections daytime.Corrections
 	settings    kv.ClusterSettings
 	backups     BackupRecord
@@ -86,6 +87,8 @@ func loadMetadata(r *engine.Reader) (*metadata, *integrity.Checkpoint, error) {
 			c := codec.FromJSON[clusterJSON](d)
 			s.clusterID, s.clusterName, s.etcdID = c.ID, c.Name, c.EtcdID
 			s.etcdEnd = c.EtcdEnd
+		case name == metaCrowded:
+			s.crowded = decodeCrowded(d)
 		case name == metaCorrections:
 			s.corrections = codec.FromJSON[daytime.Corrections](d)
 		case name == metaSettings:

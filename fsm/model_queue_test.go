@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/settkv/sett/internal/base/jobkey"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
@@ -37,7 +38,7 @@ func (r *modelRun) queueTxn(queue string) kv.Txn {
 		job.ID, job.Fence = strings.TrimPrefix(claim.Key, queue+"/_held/"), claim.CreateRevision
 	}
 	add := enqueue(queue, string(bytes.Repeat([]byte{byte(r.rng.Uint32())}, r.rng.IntN(2*mvcc.InlineBytes))))
-	op := kv.Op{Kind: kv.OpTake, Key: queue, Value: []byte("worker")}
+	op := kv.Op{Kind: kv.OpTake, Key: queue, Value: []byte("worker"), By: r.rng.Int64N(3)}
 	switch r.rng.IntN(14) {
 	case 0, 1, 2:
 		return kv.Txn{Then: slices.Repeat([]kv.Op{add}, 1+r.rng.IntN(3))}
@@ -59,10 +60,16 @@ func (r *modelRun) queueTxn(queue string) kv.Txn {
 
 func (w *modelWork) enqueue(op *kv.Op) (kv.OpResult, *kv.Error) {
 	r := kv.OpResult{Kind: op.Kind, ModRevision: w.o.rev + 1, Number: w.jobs}
-	for !w.creates(op.Key + "/_jobs/" + r.JobID()) {
-		r.Number++
+	w.jobs++
+	last := ""
+	for _, key := range slices.AppendSeq(slices.Collect(maps.Keys(w.next)), maps.Keys(w.touched)) {
+		if id, ok := strings.CutPrefix(key, op.Key+"/_jobs/"); ok {
+			last = max(last, id)
+		}
 	}
-	w.jobs = r.Number + 1
+	if last >= r.JobID() {
+		r.Item = &kv.Item{Key: jobkey.After(last, r.JobID())}
+	}
 	w.set(op.Key+"/_jobs/"+r.JobID(), kv.Item{Value: op.Value})
 	return r, nil
 }
@@ -74,8 +81,13 @@ func (w *modelWork) take(op *kv.Op) (kv.OpResult, *kv.Error) {
 	for _, key := range within(w.next, kv.PrefixRange(op.Key+"/_jobs/"), false) {
 		if job, claim := w.next[key], strings.Replace(key, "/_jobs/", "/_held/", 1); w.creates(claim) {
 			const claimType = "application/vnd.sett.claim"
+			r := kv.OpResult{Kind: op.Kind, Item: &kv.Item{Key: key}, Count: job.Version}
+			if over := int64(job.Version) - op.By; op.By > 0 && over > 0 {
+				op, r.More = &kv.Op{Value: []byte("(to be set aside)"), TTL: 5 * time.Second << min(over-1, 8)}, true
+			}
 			w.set(claim, kv.Item{Value: op.Value, ContentType: claimType, ExpiresAt: w.expiry(op), Lease: op.Lease})
-			return kv.OpResult{Kind: op.Kind, ModRevision: w.set(key, job), Item: &kv.Item{Key: key}, Count: job.Version}, nil
+			r.ModRevision = w.set(key, job)
+			return r, nil
 		}
 	}
 	return kv.OpResult{}, errModelNoJob

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"unicode/utf8"
 
 	"github.com/settkv/sett/internal/base/jobkey"
 	"github.com/settkv/sett/internal/state/command"
@@ -56,6 +57,7 @@ func TestQueueCommandsAreGolden(t *testing.T) {
 		{enqueue("q", "a"), {Kind: kv.OpEnqueue, Key: "r", Value: []byte("b"), ContentType: "a/b", TTL: time.Hour}},
 		{enqueue("r", "c")}, {take("q")}, {{Kind: kv.OpTake, Key: "q", Value: []byte("worker"), Lease: 7}},
 		{take("q")}, {{Kind: kv.OpTake, Key: "q", Lease: 8}}, {take("long")},
+		{del("q/_held/0000000000000003"), enqueue("long", "")}, {{Kind: kv.OpTake, Key: "q", Lease: 7, By: 1}},
 	} {
 		cmd := mustTxnCommand(t, ops...)
 		if _, err := Check(cmd); err != nil || CommandLevel(cmd) != command.FourthLevel {
@@ -132,17 +134,84 @@ func workBehind(t *testing.T, n int, state string) uint64 {
 	return m.takeWork() - before
 }
 
-// SETT_QUEUE_DEPTH is the number of jobs in the long queues.
+// queueDepth returns the number of jobs in a long queue.
+func queueDepth(t *testing.T) int {
+	n, err := strconv.Atoi(cmp.Or(os.Getenv("SETT_QUEUE_DEPTH"), "10000"))
+	check.Must(t, err)
+	return n
+}
+
 func TestTakeCostsTheSameInALongQueue(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	many, err := strconv.Atoi(cmp.Or(os.Getenv("SETT_QUEUE_DEPTH"), "10000"))
-	check.Must(t, err)
+	many := queueDepth(t)
 	for _, state := range []string{"waiting", "taken", "finished"} {
 		short, deep := workBehind(t, 1000, state), workBehind(t, many, state)
 		t.Logf("%s: %d steps behind 1000 jobs, %d behind %d", state, short, deep, many)
 		if short < 100 || deep > 2*short {
 			t.Errorf("%s: the work has grown, or is not counted", state)
 		}
+	}
+}
+
+func TestFirstTakesAfterAStartPassNoTakenJobs(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	n := queueDepth(t)
+	m := withJobs(t, n)
+	var jobs []kv.Job
+	for len(jobs) < n {
+		jobs, m.log = append(jobs, m.takeJobs(t, min(n-len(jobs), 1000))...), nil
+	}
+	free := []kv.Job{jobs[0], jobs[10], jobs[11], jobs[13], jobs[n-1]}
+	for _, job := range free {
+		m.mustTxn(del(job.Claim().Key))
+	}
+	m.mustTxn(del(jobs[5].Key()), del(jobs[12].Key())) // their claims stay
+	m.snapshot()
+	installed := withJobs(t, 0)
+	check.Must(t, installed.receive(m))
+	installed.index = m.index
+	began := time.Now()
+	m.restart()
+	t.Logf("the restart took %v", time.Since(began))
+	for after, m := range map[string]*machine{"a start": m, "a snapshot": installed} {
+		began := time.Now()
+		got := m.takeJobs(t, len(free))
+		t.Logf("after %s: %d steps in %v behind %d taken jobs", after, m.taken.steps, time.Since(began), n)
+		if !slices.EqualFunc(got, free, func(a, b kv.Job) bool { return a.ID == b.ID }) || m.taken.steps > 30 {
+			t.Errorf("after %s: took %v, want %v in a few steps", after, got, free)
+		}
+	}
+}
+
+func TestAddedJobsFollowAllOthers(t *testing.T) {
+	t.Parallel()
+	m := withJobs(t, 0)
+	for _, last := range []string{
+		"0000000000000003", "00000000000f0000-00002", "order-7", "z", "zebra", "z00000000000f0000", "~",
+		strings.Repeat("語", 50), "\xff\xfe", "\U0010ffffa", "\ud7ffa",
+	} {
+		m.mustTxn(kv.Op{Kind: kv.OpDeleteRange, Range: kv.PrefixRange("q/")}, put("q/_jobs/"+last, "imported"))
+		for range 3 {
+			for _, r := range m.mustTxn(enqueue("q", ""), enqueue("q", "")).Ops {
+				id := r.JobID()
+				if id <= last || len(id) > jobkey.NewIDBytes+5 || utf8.ValidString(last) && !utf8.ValidString(id) {
+					t.Errorf("the job after %q has the id %q", last, id)
+				}
+				last = id
+			}
+		}
+	}
+	if id := m.mustTxn(enqueue("r", ""), put("r/_jobs/own", ""), enqueue("r", "")).Ops[2].JobID(); id <= "own" {
+		t.Errorf("%s has overtaken a job of the same transaction", id)
+	}
+	dead := jobkey.ID(uint64(m.state.Rev+2), 0)
+	m.mustTxn(put("s/_dead/"+dead, ""), put("r/_jobs/"+strings.Repeat("z", jobkey.MaxIDBytes), ""))
+	if id := m.mustTxn(enqueue("s", "")).Ops[0].JobID(); id == dead {
+		t.Errorf("the id %s of a dead job was repeated", id)
+	}
+	if r := m.apply(mustTxnCommand(t, enqueue("r", "")))[0]; r.Err == nil || r.Err.Code != kv.CodeTooLarge {
+		t.Errorf("an add that needs too long an id: %+v", r)
 	}
 }

@@ -85,7 +85,7 @@ func (o *model) do(once kv.Idempotency, decide func() Result) Result {
 		return was.res
 	}
 	res := decide()
-	if res.Err == nil || res.Err.Reason != kv.ReasonNoJob {
+	if !command.GaveNoJob((*command.Result)(&res)) {
 		o.once[once.Key] = modelOutcome{once.Request, o.clock, res}
 	}
 	return res

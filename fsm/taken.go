@@ -63,7 +63,8 @@ func (c *takenRanges) search(v *view, gap *kv.Range) (*slot, error) {
 		if err != nil || key == "" {
 			return nil, err
 		}
-		switch taken, err := v.hasClaim(key); {
+		queue, _, id := jobkey.Split(key)
+		switch taken, err := v.has(queue + jobkey.Held + id); {
 		case err != nil:
 			return nil, err
 		case taken:
@@ -77,14 +78,12 @@ func (c *takenRanges) search(v *view, gap *kv.Range) (*slot, error) {
 	}
 }
 
-// hasClaim reports whether the job with that key has a claim. It adds no slot, because a take may pass many jobs.
-func (v *view) hasClaim(job string) (bool, error) {
-	queue, _, id := jobkey.Split(job)
-	claim := queue + jobkey.Held + id
-	if s := v.slots[claim]; s != nil {
+// has reports whether a key exists. It adds no slot, because a take may pass many jobs.
+func (v *view) has(key string) (bool, error) {
+	if s := v.slots[key]; s != nil {
 		return s.next != nil, nil
 	}
-	rec, err := v.image.Record(claim)
+	rec, err := v.image.Record(key)
 	return rec != nil, err
 }
 
@@ -121,7 +120,7 @@ func (c *takenRanges) from(key string) (first kv.Range, ok bool) {
 }
 
 func (c *takenRanges) add(r kv.Range) {
-	if r.Empty() {
+	if r.Start >= r.End {
 		return
 	}
 	if c.ranges == nil || c.bytes > maxTakenBytes {

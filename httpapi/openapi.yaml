@@ -3104,9 +3104,12 @@ components:
         incr: {type: object, required: [value], additionalProperties: false, properties: {value: {type: integer, format: int64}}}
         enqueue:
           type: object
-          required: [id, mod_revision]
+          required: [mod_revision]
           additionalProperties: false
-          properties: {id: {type: string}, mod_revision: {$ref: "#/components/schemas/Revision"}}
+          properties:
+            id: {type: string}
+            id_base64: {$ref: "#/components/schemas/Base64"}
+            mod_revision: {$ref: "#/components/schemas/Revision"}
         touch: {type: object, required: [mod_revision], additionalProperties: false, properties: {mod_revision: {$ref: "#/components/schemas/Revision"}}}
         get: {$ref: "#/components/schemas/ItemOrNull"}
         range:

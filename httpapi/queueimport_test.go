@@ -13,7 +13,7 @@ func TestImportedJobIsFree(t *testing.T) {
 	})
 }
 
-// An id repeats after an import from another cluster, or if the user chooses it.
+// An id repeats if the user chooses it.
 func TestDeadJobKeepsAnotherWithItsID(t *testing.T) {
 	t.Parallel()
 	runSteps(t, newFixture(t), []step{

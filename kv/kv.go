@@ -51,6 +51,8 @@ const (
 	OpEnqueue OpKind = 10
 	// OpTake claims the oldest free job of the queue Key for the worker Value, with a TTL or a Lease. It must be alone in
 	// its transaction. Its result has the job's key in Item, and the attempt in Count. Clients use Queue.Take.
+	// By, unless it is 0, limits the attempts. If the job has none left, the result has More and is not stored for
+	// retries, and the claim only reserves the job while the caller sets it aside.
 	OpTake OpKind = 11
 )
 

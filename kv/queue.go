@@ -29,23 +29,36 @@ func (j Job) Claim() Claim { return Claim{Key: j.Queue + jobkey.Held + j.ID, Fen
 // Finish returns the transaction that deletes the job and then executes results. If the job's key was written
 // after the take, the job stays for the next worker, because this one has not seen its value.
 //
-// Invariant (one holder): it succeeds only while the worker's claim exists, and it deletes that claim.
+// Invariant (one holder): it succeeds only while the worker's claim exists, and the job was not deleted since the take.
+// It deletes that claim in any case, so that a new job with the same id is free.
 func (j Job) Finish(results ...Op) Txn {
-	asTaken := Cond{Key: j.Key(), Target: CondModRevision, Op: CmpEqual, Number: uint64(j.Fence)}
-	remove := &Txn{If: []Cond{asTaken}, Then: []Op{{Kind: OpDelete, Key: j.Key()}}}
-	ops := []Op{{Kind: OpTxn, Txn: remove}, {Kind: OpDelete, Key: j.Claim().Key}}
-	j.Fence = max(j.Fence, 1) // with 0, the condition would hold for a free job
-	return Txn{If: []Cond{j.Claim().Held()}, Then: append(ops, results...)}
+	j.Fence = max(j.Fence, 1) // with 0, the condition on the claim would hold for a free job
+	is := func(target CondTarget, op CondOp, rev Revision) Cond {
+		return Cond{Key: j.Key(), Target: target, Op: op, Number: uint64(rev)}
+	}
+	remove := &Txn{If: []Cond{is(CondModRevision, CmpEqual, j.Fence)}, Then: []Op{{Kind: OpDelete, Key: j.Key()}}}
+	held, release := j.Claim().Held(), Op{Kind: OpDelete, Key: j.Claim().Key}
+	return Txn{
+		If:   []Cond{held, is(CondCreateRevision, CmpGreater, 0), is(CondCreateRevision, CmpLess, j.Fence)},
+		Then: append([]Op{{Kind: OpTxn, Txn: remove}, release}, results...),
+		Else: []Op{{Kind: OpTxn, Txn: &Txn{If: []Cond{held}, Then: []Op{release}}}},
+	}
 }
 
 // LostJob returns the error for a worker whose claim on j has ended.
 func LostJob(j Job) *Error {
 	return NotApplied(CodeConflict, "the job %+.64q of the queue %+.64q is not held with the fence %d: "+
-		"its time or its lease has ended, or it was finished or released", j.ID, j.Queue, j.Fence).Because(ReasonNotHolder)
+		"its time or its lease has ended, or it was finished, released or deleted",
+		j.ID, j.Queue, j.Fence).Because(ReasonNotHolder)
 }
 
 // JobID returns the id of the job that an OpEnqueue has added.
-func (r *OpResult) JobID() string { return jobkey.ID(uint64(r.ModRevision), r.Number) }
+func (r *OpResult) JobID() string {
+	if r.Item != nil { // the id has a prefix
+		return r.Item.Key
+	}
+	return jobkey.ID(uint64(r.ModRevision), r.Number)
+}
 
 // QueueStatus describes a queue at one revision.
 type QueueStatus struct {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/base/backend"
 	"github.com/settkv/sett/kv"
 )
 
@@ -19,6 +20,8 @@ import (
 type fakeCosts struct{ backlogged atomic.Bool }
 
 func (*fakeCosts) Info() fsm.Info { return fsm.Info{} }
+
+func (*fakeCosts) ReturnedBytes(*kv.Txn) (int64, error) { return 1 << 10, nil }
 
 func (f *fakeCosts) Backlogged() bool { return f.backlogged.Load() }
 
@@ -147,5 +150,37 @@ func TestWaitingBigTransactionsLetSmallerOnesPass(t *testing.T) {
 			}
 			admitOps(t, r, nil, putOf(2<<20))(nil)
 		})
+	}
+}
+
+func TestNearlyFullDisksAdmitClaims(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, own := range []bool{true, false} {
+			r, disk := newAdmitter(20<<20), &fakeDisk{}
+			r.cfg.Disk = disk
+			disk.full.Store(own)
+			r.disks.quorumFull.Store(!own)
+			take := kv.Op{Kind: kv.OpTake, Key: "q", TTL: time.Hour}
+			extend := kv.Op{Kind: kv.OpPut, Key: "q/_held/a", KeepValue: true, TTL: time.Hour}
+			admitOps(t, r, nil, take)(nil)
+			admitOps(t, r, nil, append(kv.Job{Queue: "q", ID: "a"}.Finish().Else, extend)...)(nil)
+			admitOps(t, r, kv.ErrDiskFull, kv.Op{Kind: kv.OpEnqueue, Key: "q"})
+			admitOps(t, r, kv.ErrDiskFull, kv.Op{Kind: kv.OpPut, Key: extend.Key})
+			admitOps(t, r, kv.ErrDiskFull, extend, kv.Op{Kind: kv.OpTxn, Txn: &kv.Txn{Else: []kv.Op{putOf(1)}}})
+			r.disks.own = func() int64 { return 0 }
+			admitOps(t, r, kv.ErrDiskFull, take)
+		}
+	})
+}
+
+func TestWriteWithoutAHoldIsEstimatedOnlyForForwarding(t *testing.T) {
+	for id, want := range map[string]int64{"n1": 0, "n2": 1 << 10} {
+		r, _, _ := newAsker(id)
+		r.costs = &fakeCosts{}
+		leader, _ := r.leadership.Leader()
+		w := (&Session{r: r}).begin(&backend.Call{}, kv.Txn{Then: []kv.Op{{Kind: kv.OpGet, Key: "a"}}}, nil)
+		if err := w.estimateFor(leader); err != nil || w.c.answerBytes != want {
+			t.Errorf("with the leader %s, the estimate is %d, want %d: %v", id, w.c.answerBytes, want, err)
+		}
 	}
 }

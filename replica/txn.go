@@ -153,16 +153,15 @@ func (w *write) Result(ctx context.Context) (kv.TxnResult, error) {
 			return kv.TxnResult{}, err
 		}
 	}
-	hold, returnsItems := w.call.Hold, readsValues(t)
-	if returnsItems {
-		expected, err := r.reserveResult(hold, t)
-		if err != nil {
+	hold := w.call.Hold
+	reserves := hold != nil && readsValues(t)
+	if reserves {
+		if err := w.estimate(); err != nil {
 			return kv.TxnResult{}, err
 		}
-		w.c.answerBytes = expected
 	}
 	res, err := w.execute(ctx, txnRetryPolicy(t))
-	if returnsItems && hold != nil && hold.Resize(res.ItemBytes()) != nil {
+	if reserves && hold.Resize(res.ItemBytes()) != nil {
 		return kv.TxnResult{}, errDropped()
 	}
 	if got, want := len(res.Txn.Ops), len(t.Branch(res.Txn.Succeeded)); err == nil && got != want {
@@ -170,6 +169,20 @@ func (w *write) Result(ctx context.Context) (kv.TxnResult, error) {
 	}
 	r.skew().showResult(&res.Txn)
 	return res.Txn, err
+}
+
+// estimate notes the expected size of the result, and reserves it in the call's hold, if there is one.
+func (w *write) estimate() (err error) {
+	w.c.answerBytes, err = w.s.r.reserveResult(w.call.Hold, &w.c.txn)
+	return err
+}
+
+// estimateFor is estimate for a call without a hold. It needs the size only to forward the write to leader.
+func (w *write) estimateFor(leader kv.LeaderInfo) error {
+	if w.call.Hold != nil || w.s.r.leads(leader) || !readsValues(&w.c.txn) {
+		return nil
+	}
+	return w.estimate()
 }
 
 // execute makes attempts until the transaction is decided, or may not be retried.
@@ -183,6 +196,9 @@ func (w *write) execute(ctx context.Context, how retryPolicy) (res fsm.Result, e
 			return false, err
 		}
 		return r.tryLeader(ctx, func(ctx context.Context, leader kv.LeaderInfo) error {
+			if err := w.estimateFor(leader); err != nil {
+				return err
+			}
 			attempt, err := w.s.authorize(ctx, w.allowed, &w.c)
 			if err == nil {
 				res, err = r.send(ctx, leader, attempt, w.trace)

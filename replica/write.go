@@ -229,7 +229,7 @@ const resultCopies = 2
 // nil. The size is estimated from this node's data: the state machine can't ask the budget, because it must never wait
 // and must decide alike on all nodes. The caller resizes h to the real result, and drops the result if that fails.
 func (r *Replica) reserveResult(h *budget.Hold, t *kv.Txn) (int64, error) {
-	expected, err := r.fsm.ReturnedBytes(t)
+	expected, err := r.costs.ReturnedBytes(t)
 	switch {
 	case errors.Is(err, kv.ErrCorruption):
 		return 0, notApplied(err)

@@ -61,6 +61,24 @@ func NewJobName(j kv.Job) JobName {
 	return f
 }
 
+// appendJobID begins an object with the id of a job.
+func appendJobID(dst []byte, id string) []byte {
+	var f idForm
+	f.ID, f.IDBase64 = split(id)
+	object, _ := Marshal(f) // strings always marshal
+	return append(dst, object[:len(object)-1]...)
+}
+
+func (f idForm) id() string { return cmp.Or(string(f.ID), string(f.IDBase64)) }
+
+// setJobID makes f the result of r.JobID. r must have its ModRevision.
+func (f idForm) setJobID(r *kv.OpResult) {
+	r.Number = jobkey.Number(f.id())
+	if r.JobID() != f.id() {
+		r.Item = &kv.Item{Key: f.id()}
+	}
+}
+
 // AppendJob appends the response to a request that has taken j. next is used as in AppendItem.
 func AppendJob(dst []byte, j kv.Job, next func([]byte) []byte) []byte {
 	f := jobForm{JobName: NewJobName(j), Fence: j.Fence, Attempt: j.Attempt}
@@ -96,7 +114,7 @@ func NewQueueStatus(s kv.QueueStatus) QueueStatus {
 func (f QueueStatus) Status() kv.QueueStatus {
 	holders := mapped(f.Holders, func(h holderForm) kv.JobHolder {
 		return kv.JobHolder{
-			ID: cmp.Or(string(h.ID), string(h.IDBase64)), Worker: cmp.Or(string(h.Worker), string(h.WorkerBase64)),
+			ID: h.id(), Worker: cmp.Or(string(h.Worker), string(h.WorkerBase64)),
 			Fence: h.Fence, Attempt: h.Attempt, Lease: kv.LeaseID(h.Lease), ExpiresAt: h.ExpiresAt,
 		}
 	})

@@ -6,7 +6,6 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
-	"github.com/settkv/sett/internal/base/jobkey"
 	"github.com/settkv/sett/kv"
 )
 
@@ -38,7 +37,7 @@ func appendOpResult(dst []byte, op *kv.Op, r *kv.OpResult, next func([]byte) []b
 		dst = strconv.AppendBool(append(dst, `{"created":`...), r.Created)
 		dst = appendUint(dst, `,"mod_revision":`, uint64(r.ModRevision))
 	case kv.OpEnqueue:
-		dst = appendUint(dst, `{"id":"`+r.JobID()+`","mod_revision":`, uint64(r.ModRevision))
+		dst = appendUint(appendJobID(dst, r.JobID()), `,"mod_revision":`, uint64(r.ModRevision))
 	case kv.OpTouch:
 		dst = appendUint(dst, `{"mod_revision":`, uint64(r.ModRevision))
 	case kv.OpIncr:
@@ -108,7 +107,7 @@ func parseOpResult(data []byte, op *kv.Op, r *kv.OpResult) error {
 		return err
 	}
 	var f struct {
-		ID          string      `json:"id"`
+		idForm
 		Created     bool        `json:"created"`
 		ModRevision kv.Revision `json:"mod_revision"`
 		Deleted     uint64      `json:"deleted"`
@@ -123,7 +122,7 @@ func parseOpResult(data []byte, op *kv.Op, r *kv.OpResult) error {
 	r.Created, r.ModRevision, r.Deleted, r.Number, r.More = f.Created, f.ModRevision, f.Deleted, f.Value, f.More
 	r.Items = append(r.Items, f.Items...) // nil if there are none
 	if op.Kind == kv.OpEnqueue {
-		r.Number = jobkey.Number(f.ID)
+		f.setJobID(r)
 	}
 	if counts(op) {
 		r.Count = f.Count

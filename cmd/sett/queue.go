@@ -49,16 +49,7 @@ func (a *app) queueAddCommand() *cobra.Command {
 	})
 }
 
-// jobTTLFlag adds the flag --ttl, which sets ttl.
-func jobTTLFlag(cmd *cobra.Command, ttl *time.Duration) {
-	text := cmd.Flags().String("ttl", "", "return the job to its queue after this time (default 30s)")
-	prepare(cmd, func([]string) (err error) {
-		if cmd.Flags().Changed("ttl") {
-			*ttl, err = positiveDuration("--ttl", *text)
-		}
-		return err
-	})
-}
+const jobTTLUsage = "return the job to its queue after this time (default 30s)"
 
 func (a *app) queueTakeCommand() *cobra.Command {
 	var o client.TakeOptions
@@ -69,7 +60,7 @@ func (a *app) queueTakeCommand() *cobra.Command {
 fence and the number of the attempt. The rest is its value. The exit code is 3 if there
 is no job within --wait.`,
 	}
-	jobTTLFlag(cmd, &o.TTL)
+	ttlFlag(cmd, &o.TTL, jobTTLUsage)
 	fs := cmd.Flags()
 	fs.Var((*nonEmpty)(&lease), "lease", "return the job when the lease with this id ends, instead of after --ttl")
 	fs.StringVar(&wait, "wait", "", "how long to wait; 0 only tries (default --timeout if that is given, else forever)")
@@ -128,7 +119,7 @@ func (a *app) queueExtendCommand() *cobra.Command {
 	var ttl time.Duration
 	extend := func(ctx context.Context, q client.Queue, job kv.Job) error { return q.Extend(ctx, job, ttl) }
 	cmd := a.heldJobCommand("extend", "extended", "Keep a job for longer", extend)
-	jobTTLFlag(cmd, &ttl)
+	ttlFlag(cmd, &ttl, jobTTLUsage)
 	return cmd
 }
 

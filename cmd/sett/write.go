@@ -22,7 +22,7 @@ func (a *app) putCommand() *cobra.Command {
 		Use: "put KEY [VALUE]", Aliases: []string{"set"}, Short: "Store a value (default: from standard input)", Args: cobra.RangeArgs(1, 2),
 		Long: "Store a value.\n\n" + valueHelp,
 	}
-	ttlFlag(cmd, &o.TTL, "expire the key after this time, such as 30s or 7d (default never)")
+	keyTTLFlag(cmd, &o.TTL, "expire the key after this time, such as 30s or 7d (default never)")
 	cmd.Flags().Var((*nonEmpty)(&lease), "lease", "delete the key when the lease with this id ends")
 	cmd.Flags().StringVar(&o.ContentType, "content-type", "", "media type to store with the value")
 	cmd.Flags().BoolVar(&o.IfAbsent, "if-absent", false, "only if the key does not exist")
@@ -46,10 +46,15 @@ func (a *app) putCommand() *cobra.Command {
 	})
 }
 
+// keyTTLFlag is ttlFlag for a key. Unlike a job's claim, a key may last forever, so the flag also takes never.
+func keyTTLFlag(cmd *cobra.Command, ttl *time.Duration, usage string) {
+	ttlFlag(cmd, ttl, usage)
+	config.DeclareLimit(cmd.Flags(), "ttl")
+}
+
 // ttlFlag adds an optional --ttl, which sets ttl.
 func ttlFlag(cmd *cobra.Command, ttl *time.Duration, usage string) {
 	text := cmd.Flags().String("ttl", "", usage)
-	config.DeclareLimit(cmd.Flags(), "ttl")
 	prepare(cmd, func([]string) (err error) {
 		if cmd.Flags().Changed("ttl") { // FinishFlags has cleared it for never, off and their like
 			*ttl, err = positiveDuration("--ttl", *text)
@@ -170,7 +175,7 @@ func counterFlags(cmd *cobra.Command) *kv.Counter {
 	}
 	cmd.Flags().Func("min", "change nothing and exit with 4 if the sum is less than this `int`", bound(&c.Min))
 	cmd.Flags().Func("max", "change nothing and exit with 4 if the sum is more than this `int`", bound(&c.Max))
-	ttlFlag(cmd, &c.TTL, "if the key is new, expire it after this time, such as 30s or 7d (default never)")
+	keyTTLFlag(cmd, &c.TTL, "if the key is new, expire it after this time, such as 30s or 7d (default never)")
 	return &c
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 )
 
 // The key of a job is the name of its queue, one of these directories, and its id. They have one length, so all keys of
@@ -21,12 +22,15 @@ const Any = "/_"
 // ClaimType is the content type of a claim.
 const ClaimType = "application/vnd.sett.claim"
 
-// The greatest lengths of a queue's name, a job's id and a worker's name.
+// The greatest lengths of a queue's name, an id that Sett chooses, and a worker's name.
 const (
 	MaxQueueBytes  = 256
-	MaxIDBytes     = 128
+	MaxIDBytes     = 64
 	MaxWorkerBytes = 128
 )
+
+// MaxCrowded is the number of queues whose names the state machine keeps because they have many claims.
+const MaxCrowded = 64
 
 // NewIDBytes is the greatest length of a result of ID.
 const NewIDBytes = 22
@@ -37,6 +41,23 @@ func ID(rev uint64, n int64) string {
 		return fmt.Sprintf("%016x", rev)
 	}
 	return fmt.Sprintf("%016x-%05x", rev, n)
+}
+
+// After returns id with a short prefix that makes it sort after last. It adds none if id does so already. A higher id
+// needs no longer prefix to sort after the result, and the result is valid UTF-8 if last is.
+func After(last, id string) string {
+	n := 0
+	for last[:n]+id <= last {
+		r, size := utf8.DecodeRuneInString(last[n:])
+		switch {
+		case r < 'z':
+			return last[:n] + "z" + id
+		case r > 'z' && r != utf8.RuneError && utf8.ValidRune(r+1) && id <= last[n+size:]:
+			return last[:n] + string(r+1) + id
+		}
+		n += size
+	}
+	return last[:n] + id
 }
 
 // Number returns the n of a result of ID.

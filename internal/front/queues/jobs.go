@@ -19,16 +19,18 @@ import (
 )
 
 // Release returns the transaction that frees a job, if its worker still has it.
-func Release(j kv.Job) kv.Txn { return onClaim(j, kv.Op{Kind: kv.OpDelete}) }
-
-// Extend returns the transaction that lets the claim of a job end after ttl, if its worker still has it.
-func Extend(j kv.Job, ttl time.Duration) kv.Txn {
-	return onClaim(j, kv.Op{Kind: kv.OpPut, KeepValue: true, TTL: ttl})
+func Release(j kv.Job) kv.Txn {
+	return kv.Txn{If: []kv.Cond{j.Claim().Held()}, Then: []kv.Op{{Kind: kv.OpDelete, Key: j.Claim().Key}}}
 }
 
-func onClaim(j kv.Job, op kv.Op) kv.Txn {
-	op.Key = j.Claim().Key
-	return kv.Txn{If: []kv.Cond{j.Claim().Held()}, Then: []kv.Op{op}}
+// Extend returns the transaction that lets the claim of a job end after ttl, if its worker still has it.
+func Extend(j kv.Job, ttl time.Duration) kv.Txn { return renew(j, ttl, 0) }
+
+// renew returns the transaction that gives a claim a ttl or a lease, if its worker could finish the job.
+func renew(j kv.Job, ttl time.Duration, lease kv.LeaseID) kv.Txn {
+	t := j.Finish()
+	t.Then = []kv.Op{{Kind: kv.OpPut, Key: j.Claim().Key, KeepValue: true, TTL: ttl, Lease: lease}}
+	return t
 }
 
 // writtenAt returns the condition that rev has written key last. With 0 the key must be absent.
@@ -62,13 +64,14 @@ func setAside(ctx context.Context, s gate.Session, j kv.Job) error {
 		return err
 	}
 	id := j.ID
-	if other.ModRevision != 0 && !bytes.Equal(other.Value, it.Value) { // an id can repeat, as after an import
-		suffix := fmt.Sprintf("-%d", j.Fence)
-		id = id[:min(len(id), jobkey.MaxIDBytes-len(suffix))] + suffix
+	if other.ModRevision != 0 && !bytes.Equal(other.Value, it.Value) { // a user's own id can repeat
+		id += fmt.Sprintf("-%d", j.Fence)
+		if len(id) > jobkey.MaxIDBytes { // the key may be at its limit
+			id = jobkey.ID(uint64(j.Fence), 0) + "-dead"
+		}
 	}
 	t := j.Finish(copyTo(dead+id, &it))
 	t.If = append(t.If, writtenAt(j.Key(), j.Fence))
-	t.Else = []kv.Op{{Kind: kv.OpTxn, Txn: new(Release(j))}}
 	_, err = s.Txn(ctx, t)
 	return err
 }

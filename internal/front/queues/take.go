@@ -3,8 +3,6 @@ package queues
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"time"
 
 	"github.com/settkv/sett/internal/base/jobkey"
@@ -66,6 +64,7 @@ func (t *taker) write(ctx context.Context, txn kv.Txn) (res kv.TxnResult, err er
 // claim makes the first free job that has attempts left t.job, without its value.
 func (t *taker) claim(ctx context.Context) error {
 	take := kv.Op{Kind: kv.OpTake, Key: t.Queue, Value: []byte(t.Worker), TTL: t.TTL, Lease: t.Lease}
+	take.By = int64(t.Attempts)
 	for ctx.Err() == nil {
 		res, err := t.write(ctx, kv.Txn{Then: []kv.Op{take}, Once: t.Once})
 		if err != nil {
@@ -74,17 +73,16 @@ func (t *taker) claim(ctx context.Context) error {
 		_, _, id := jobkey.Split(res.Ops[0].Item.Key)
 		t.job = kv.Job{Queue: t.Queue, ID: id, Fence: res.Revision, Attempt: res.Ops[0].Count}
 		switch {
-		case t.Attempts != 0 && t.job.Attempt > t.Attempts:
+		case res.Ops[0].More:
 		case res.Replayed:
 			return t.takeOver(ctx)
 		default:
 			return nil
 		}
-		if err := t.s.Step(func(s gate.Session) error { return setAside(ctx, s, t.job) }); err != nil {
-			return t.fail(ctx, err)
-		}
-		if t.Once.Key != "" { // all copies go through the same keys, and so reach the same job
-			t.Once.Key = fmt.Sprintf("%x", gate.Digest([]byte("next job"), []byte(t.Once.Key)))
+		// If a quota or a full disk rejects the move, takes pass the job until its claim ends, and then try again.
+		err = t.s.Step(func(s gate.Session) error { return setAside(context.WithoutCancel(ctx), s, t.job) })
+		if err != nil && isTransient(err) {
+			return err
 		}
 	}
 	return ctx.Err()
@@ -92,7 +90,7 @@ func (t *taker) claim(ctx context.Context) error {
 
 // takeOver writes the claim of an earlier copy again, with its full time.
 func (t *taker) takeOver(ctx context.Context) error {
-	res, err := t.write(ctx, onClaim(t.job, kv.Op{Kind: kv.OpPut, KeepValue: true, TTL: t.TTL, Lease: t.Lease}))
+	res, err := t.write(ctx, renew(t.job, t.TTL, t.Lease))
 	switch {
 	case err != nil: // the client may not know of the earlier copy, because the node retries too
 		return errUndelivered(err)
@@ -115,9 +113,6 @@ func (t *taker) errLost() error {
 // deliver returns the claimed job with its value.
 func (t *taker) deliver(ctx context.Context) (kv.Job, error) {
 	it, err := t.s.Get(ctx, t.job.Key(), kv.ReadOptions{Consistency: kv.Stale, Revision: t.rev, MinRevision: t.rev})
-	if errors.Is(err, kv.ErrNotFound) { // it was deleted between two copies
-		err = t.errLost()
-	}
 	err = cmp.Or(ctx.Err(), err)
 	if err != nil {
 		return kv.Job{}, t.fail(ctx, err)

@@ -3,6 +3,7 @@ package queues_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -20,10 +21,11 @@ import (
 // rig is a gate in front of a real node. It is the backend of that gate, so that tests can count and interleave takes.
 type rig struct {
 	*replica.Session
-	t       *testing.T
-	gate    *gate.Gate
-	waiters queues.Waiters
-	takes   atomic.Int64
+	t           *testing.T
+	gate        *gate.Gate
+	waiters     queues.Waiters
+	maxKeyBytes int
+	takes       atomic.Int64
 	// afterClaim runs once, after the next take that finds a job.
 	afterClaim atomic.Pointer[func()]
 	// These are the numbers of the next such operations that fail.
@@ -33,7 +35,7 @@ type rig struct {
 func newRig(t *testing.T) *rig {
 	t.Parallel()
 	n := testnode.Start(t)
-	r := &rig{Session: n.Replica().Own(), t: t}
+	r := &rig{Session: n.Replica().Own(), t: t, maxKeyBytes: int(n.Replica().Settings().MaxKeyBytes)}
 	login := func(context.Context, string) (backend.Session, error) { return r, nil }
 	r.gate = gate.New(gate.Config{Store: n.Replica(), Login: login})
 	return r
@@ -277,4 +279,95 @@ func TestFinishKeepsAJobThatWasPutAgain(t *testing.T) {
 		t.Error("the worker has lost its claim")
 	}
 	r.want(<-done, "new", 3)
+}
+
+func (r *rig) put(key, value string) {
+	r.succeeds(kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: key, Value: []byte(value)}}})
+}
+
+func (r *rig) remove(key string) { r.succeeds(kv.Txn{Then: []kv.Op{{Kind: kv.OpDelete, Key: key}}}) }
+
+// spend uses up the first attempt of the next job.
+func (r *rig) spend(value string) kv.Job {
+	r.t.Helper()
+	job := r.want(r.take(r.t.Context(), queues.Request{}), value, 1)
+	r.succeeds(queues.Release(job))
+	return job
+}
+
+func (r *rig) status() kv.QueueStatus {
+	s, err := queues.Status(r.t.Context(), r.session(r.t.Context()), "q", 10)
+	check.Must(r.t, err)
+	return s
+}
+
+func TestJobWithTheLongestKeyIsTakenAndSetAside(t *testing.T) {
+	r := newRig(t)
+	id := strings.Repeat("i", r.maxKeyBytes-len("q/_jobs/"))
+	for _, value := range []string{"first", "second"} {
+		r.put("q/_jobs/"+id, value)
+		r.spend(value)
+		r.add("next")
+		r.succeeds(r.want(r.take(t.Context(), queues.Request{Attempts: 1}), "next", 1).Finish())
+	}
+	if s := r.status(); s.Dead != 2 || s.Waiting+s.Taken != 0 {
+		t.Errorf("the status is %+v", s)
+	}
+}
+
+func TestTakePassesAJobThatCannotBeSetAside(t *testing.T) {
+	r, ctx := newRig(t), t.Context()
+	once := queues.Request{Attempts: 1}
+	check.Must(t, r.SetQuota(ctx, kv.DirectoryQuota{Directory: "q/_dead/", Quota: kv.Quota{Keys: 1}}, &kv.Trace{}))
+	r.put("q/_dead/old", "")
+	r.add("spent", "a")
+	spent := r.spend("spent")
+	r.succeeds(r.want(r.take(ctx, once), "a", 1).Finish())
+	if s := r.status(); s.Dead != 1 || s.Waiting+s.Taken != 1 {
+		t.Errorf("at the quota, the status is %+v", s)
+	}
+	r.remove("q/_dead/old")
+	r.remove(spent.Claim().Key) // as its expiry does
+	if got, s := r.take(ctx, once), r.status(); !queues.IsEmpty(got.err) || s.Dead != 1 || s.Waiting+s.Taken != 0 {
+		t.Errorf("below the quota, took %+v, and the status is %+v", got, s)
+	}
+}
+
+func TestWorkerLosesAJobThatWasDeleted(t *testing.T) {
+	r := newRig(t)
+	for name, txn := range map[string]func(kv.Job) kv.Txn{
+		"finish": func(j kv.Job) kv.Txn { return j.Finish() },
+		"extend": func(j kv.Job) kv.Txn { return queues.Extend(j, time.Hour) },
+	} {
+		for _, replaced := range []bool{false, true} {
+			r.add("old")
+			job := r.want(r.take(t.Context(), queues.Request{}), "old", 1)
+			r.remove(job.Key())
+			if replaced {
+				r.put(job.Key(), "new")
+			}
+			if r.succeeds(txn(job)) {
+				t.Fatalf("%s has succeeded; replaced: %v", name, replaced)
+			}
+			if replaced {
+				r.want(r.take(t.Context(), queues.Request{}), "new", 1)
+			}
+		}
+	}
+}
+
+// The Go client withdraws a take by using up its idempotency key.
+func TestTakeThatHasSetAJobAsideCanBeWithdrawn(t *testing.T) {
+	r := newRig(t)
+	r.add("spent")
+	spent, done := r.spend("spent"), make(chan outcome, 1)
+	r.wait(t.Context(), queues.Request{Attempts: 1, Once: kv.Idempotency{Key: "k"}}, done)
+	withdraw := queues.Release(spent)
+	withdraw.Once = kv.Idempotency{Key: "k", Request: [32]byte{1}}
+	r.succeeds(withdraw)
+	r.add("a")
+	if got := <-done; !errors.Is(got.err, kv.ErrConflict) {
+		t.Errorf("the withdrawn take has ended with %+v", got)
+	}
+	r.want(r.take(t.Context(), queues.Request{}), "a", 1)
 }

@@ -78,6 +78,9 @@ func writeOp(b *strings.Builder, o *kv.Op) {
 	default:
 		fmt.Fprintf(b, " %v %q", o.Kind, o.Key)
 	}
+	if o.Kind == kv.OpTake && o.By != 0 {
+		fmt.Fprintf(b, " attempts %d", o.By)
+	}
 	switch {
 	case o.Counter != nil:
 		writeCounter(b, o.Counter)

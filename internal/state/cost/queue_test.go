@@ -18,8 +18,9 @@ import (
 func TestCostBoundsWhatQueuesWrite(t *testing.T) {
 	t.Parallel()
 	m, queue := testfsm.New(t), strings.Repeat("q", jobkey.MaxQueueBytes)
+	id := strings.Repeat("\x00", kv.MaxKeyBytesBound-len(queue+jobkey.Jobs))
 	m.Write(kv.Op{
-		Kind: kv.OpPut, Key: queue + jobkey.Jobs + strings.Repeat("\x00", jobkey.MaxIDBytes), TTL: time.Hour,
+		Kind: kv.OpPut, Key: queue + jobkey.Jobs + id, TTL: time.Hour,
 		Value: make([]byte, mvcc.InlineBytes), ContentType: strings.Repeat("t", command.MaxContentTypeBytes),
 	})
 	take := kv.Op{Kind: kv.OpTake, Key: queue, Value: make([]byte, jobkey.MaxWorkerBytes), TTL: time.Hour}

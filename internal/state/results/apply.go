@@ -55,7 +55,7 @@ func (t *Table) Apply(c *Command, run func() (command.Result, error)) (res comma
 		return command.Result{Err: f.rejection, Txn: kv.TxnResult{Revision: t.state.Rev}}, 0, err
 	}
 	res, err = run()
-	if err != nil || res.Err != nil && temporary(res.Err) {
+	if err != nil || res.Err != nil && temporary(res.Err) || command.GaveNoJob(&res) {
 		return res, 0, err // not stored, because the client retries with the same key
 	}
 	o := &Record{Request: c.Once.Request, Decided: t.state.Clock, Body: command.EncodeResult(&res), Owner: c.Owner}
@@ -71,7 +71,7 @@ func (t *Table) Apply(c *Command, run func() (command.Result, error)) (res comma
 
 // temporary reports whether a retry of a rejected command must be decided again.
 func temporary(e *kv.Error) bool {
-	return e.Code == kv.CodeOverloaded || e.Code == kv.CodeStandby || e.Reason == kv.ReasonNoJob
+	return e.Code == kv.CodeOverloaded || e.Code == kv.CodeStandby
 }
 
 // found is what the table has for a command.

@@ -89,6 +89,25 @@ func BenchmarkScan(b *testing.B) {
 			r.Close()
 		}
 	})
+	for name, scan := range map[string]func(*Reader, ScanOptions) *Iterator{
+		"20 keys": (*Reader).Scan, "20 keys, far beyond the spans": (*Reader).ScanCached,
+	} {
+		b.Run(name, func(b *testing.B) {
+			b.ReportAllocs()
+			r := read(b, e)
+			var key string
+			for b.Loop() {
+				it := scan(r, ScanOptions{Start: fmt.Appendf(nil, "d%07d", rand.Intn(benchKeys-20)), End: []byte("e")})
+				for range 20 {
+					if !it.Next() {
+						b.Fatal(key, it.Err())
+					}
+					key = it.KeyString()
+				}
+				it.Close()
+			}
+		})
+	}
 	b.Run("first key again and again", func(b *testing.B) {
 		b.ReportAllocs()
 		r := read(b, e)

@@ -41,7 +41,7 @@ type Iterator struct {
 	stored []byte // the last value, with its checksum
 	value  []byte
 
-	spans *spanScan // reads for an iterator of ScanCached, which has no cursor itself
+	spans *spanScan // nil unless the iterator is from ScanCached
 }
 
 // Scan returns an iterator that is positioned before the first key of the range. Next returns false after an error,
@@ -90,6 +90,9 @@ func (it *Iterator) Seek(key []byte) {
 	}
 	it.from = append(it.from[:0], key...)
 	it.placed = false
+	if it.spans != nil {
+		it.spans.seek()
+	}
 }
 
 // position updates from and returns it.
@@ -245,7 +248,7 @@ func (it *Iterator) Key() []byte { return it.key }
 
 // KeyString returns the current key as a string. That of a cached key costs no allocation.
 func (it *Iterator) KeyString() string {
-	if it.spans != nil {
+	if it.spans != nil && it.spans.how == fromMemory {
 		return it.spans.key
 	}
 	return string(it.key)

@@ -2,12 +2,16 @@ package engine
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"pgregory.net/rapid"
 
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/internal/testing/property"
 )
 
@@ -212,6 +216,11 @@ func TestSpansKeepAPartOfTooMuchData(t *testing.T) {
 			t.Fatalf("the spans have %d rows, and space for 250", rows)
 		}
 	}
+	for i := range entries { // the spans grow beyond the limit, but none is too big
+		entries[i] = put(fmt.Sprint(i), strings.Repeat("v", 350))
+	}
+	commitAll(t, e, "", entries...)
+	checkSpans(t, &e.spans)
 }
 
 func TestQueueLeavesNoTrailOfSpans(t *testing.T) {
@@ -224,5 +233,84 @@ func TestQueueLeavesNoTrailOfSpans(t *testing.T) {
 	}
 	if n := e.spans.spans.Len(); n > 10 {
 		t.Errorf("20 keys have %d spans", n)
+	}
+}
+
+// A load reads a whole span, which has the rows of many short scans.
+func TestShortScansOfTooMuchDataLoadLittle(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	const keys, scans, length = 15_000, 5000, 20
+	e := open(t, freshDir(t))
+	row := spanRow{"00000", strings.Repeat("v", 100)}
+	e.spans.limit = keys * row.bytes() / 10
+	var entries []entry
+	for i := range keys {
+		entries = append(entries, put(fmt.Sprintf("%05d", i), row.value))
+	}
+	commitAll(t, e, "", entries...)
+	r := read(t, e)
+	scanFrom := func(first, n int) (inMemory bool) {
+		it := r.ScanCached(ScanOptions{Start: fmt.Appendf(nil, "%05d", first), End: []byte("z")})
+		defer it.Close()
+		for ; n > 0 && it.Next(); n-- {
+		}
+		return it.spans.how == fromMemory
+	}
+	scanFrom(0, keys)
+	scanFrom(0, keys)
+	loaded, hits := 0, 0
+	e.spans.borrow = func(bytes int64) { loaded += max(0, int(bytes)) }
+	rnd := rand.New(rand.NewPCG(1, 1))
+	for range scans {
+		if scanFrom(rnd.IntN(keys-length), length) {
+			hits++
+		}
+	}
+	t.Logf("%d scans: %d from memory; loaded the rows of %d", scans, hits, loaded/(length*row.bytes()))
+	if loaded > hits*length*row.bytes() {
+		t.Error("the loads have read more rows than the cache has served")
+	}
+	for first := range 3 {
+		n := 0
+		for ; n < scans && !scanFrom(first*keys/3, length); n++ {
+		}
+		if n == scans {
+			t.Error("a range that is read again and again is never loaded")
+		}
+	}
+}
+
+func TestCachedScansBesideCommitsAreNeverTorn(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	e := open(t, freshDir(t))
+	e.spans.limit, e.spans.spanBytes = 4000, 300
+	e.batchBytes = 2000 // most commits have parts
+	var scanners sync.WaitGroup
+	var scans atomic.Int64
+	const enough = 3000
+	defer scanners.Wait()
+	defer scans.Store(enough)
+	for range 3 {
+		scanners.Go(func() {
+			for scans.Add(1) < enough && !t.Failed() {
+				r := read(t, e)
+				if got, want := scanCached(t, r), scan(t, r, ScanOptions{}); !slices.Equal(got, want) {
+					t.Errorf("got %q, want %q", got, want)
+				}
+				r.Close()
+			}
+		})
+	}
+	for n := 0; scans.Load() < enough && !t.Failed(); n++ {
+		w := begin(t, e)
+		for i := n % 3; i < 50; i += 1 + n%5 {
+			write(w, entry{fmt.Sprint(i), fmt.Sprint(n), (i+n)%11 == 0})
+		}
+		if n%7 != 0 {
+			must(t, w.Commit(nil))
+		}
+		w.Discard()
 	}
 }

@@ -198,3 +198,40 @@ func TestCachesHideNoRot(t *testing.T) {
 		}
 	}
 }
+
+// The pieces of both restores have the same names, and their values the same size.
+func TestCachedListsFollowRestoresAndTheirUndo(t *testing.T) {
+	t.Parallel()
+	m := newRestorable(t)
+	inPiece := func(s string) string { return strings.Repeat(s, 2*mvcc.InlineBytes) }
+	want := func(s string) {
+		t.Helper()
+		for range 3 {
+			if got := m.currentValues(); len(got) != 2 || got["short"] != s || got["long"] != inPiece(s) {
+				t.Fatalf("got %.5q, want %q", got, s)
+			}
+		}
+	}
+	var rev kv.Revision
+	for i, s := range []string{"a", "b"} {
+		rev = m.restore(uint64(i+1), itemOf("long", inPiece(s)), itemOf("short", s)).Revision
+		want(s)
+	}
+	if _, err := m.takeBack(onlyRevision(rev)); err != nil {
+		t.Fatal(err)
+	}
+	want("a")
+}
+
+func TestValuesAroundOnePieceAreReadWhole(t *testing.T) {
+	t.Parallel()
+	m, value := newMachine(t), strings.Repeat("v", mvcc.PieceBytes-2)
+	m.mustTxn(put("k", value))
+	for range 3 {
+		value += "+"
+		m.mustTxn(kv.Op{Kind: kv.OpAppend, Key: "k", Value: []byte("+")})
+		if got := m.currentValues()["k"]; got != value {
+			t.Errorf("a value of %d bytes is read with %d", len(value), len(got))
+		}
+	}
+}

@@ -2,6 +2,7 @@ package raftstore
 
 import (
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -9,13 +10,25 @@ import (
 // entryOverhead is the memory of an entry besides its data and extensions, in bytes.
 const entryOverhead = 128
 
+// Beyond minCacheBytes, an append drops the entries that are older than maxCacheAge. Only a follower that lags still
+// needs them, and each byte in the cache costs two of the process's memory.
+const (
+	minCacheBytes = 4 << 20
+	maxCacheAge   = 2 * time.Second
+)
+
+type cachedEntry struct {
+	raft.Log
+	added time.Time
+}
+
 // cache holds the newest entries of the log without a gap. Replication and the state machine read recent entries from it.
 // It is bounded in bytes: raft's own LogCache bounds the number of entries, and drops all of them at each compaction.
 type cache struct {
 	limit int64
 
 	mu      sync.RWMutex
-	entries []raft.Log // entries[head:] are cached
+	entries []cachedEntry // entries[head:] are cached
 	head    int
 	bytes   int64
 }
@@ -31,7 +44,7 @@ func (c *cache) get(index uint64, out *raft.Log) bool {
 	cached := c.entries[c.head:]
 	ok := len(cached) > 0 && index >= cached[0].Index && index <= cached[len(cached)-1].Index
 	if ok {
-		*out = cached[index-cached[0].Index]
+		*out = cached[index-cached[0].Index].Log
 	}
 	return ok
 }
@@ -46,11 +59,12 @@ func (c *cache) append(logs []*raft.Log) {
 	if n := len(c.entries); n == c.head || logs[0].Index != c.entries[n-1].Index+1 {
 		c.clearLocked()
 	}
+	now := time.Now()
 	for _, l := range logs {
-		c.entries = append(c.entries, *l)
+		c.entries = append(c.entries, cachedEntry{*l, now})
 		c.bytes += entryBytes(l)
 	}
-	for c.bytes > c.limit && c.head < len(c.entries) {
+	for c.bytes > c.limit || c.bytes > minCacheBytes && now.Sub(c.entries[c.head].added) > maxCacheAge {
 		c.popLocked()
 	}
 }
@@ -66,8 +80,8 @@ func (c *cache) keep(b bounds) {
 		c.popLocked()
 	}
 	for n := len(c.entries); n > c.head && c.entries[n-1].Index > b.last; n = len(c.entries) {
-		c.bytes -= entryBytes(&c.entries[n-1])
-		c.entries[n-1] = raft.Log{}
+		c.bytes -= entryBytes(&c.entries[n-1].Log)
+		c.entries[n-1] = cachedEntry{}
 		c.entries = c.entries[:n-1]
 	}
 }
@@ -79,8 +93,8 @@ func (c *cache) clearLocked() {
 // popLocked removes the oldest entry. It moves the slice down once half of it is empty, so that its memory shrinks with
 // the cache.
 func (c *cache) popLocked() {
-	c.bytes -= entryBytes(&c.entries[c.head])
-	c.entries[c.head] = raft.Log{}
+	c.bytes -= entryBytes(&c.entries[c.head].Log)
+	c.entries[c.head] = cachedEntry{}
 	c.head++
 	if c.head >= 256 && c.head*2 >= len(c.entries) {
 		n := copy(c.entries, c.entries[c.head:])

@@ -82,8 +82,14 @@ func TestLogThatLacksAppliedEntriesNeedsARecovery(t *testing.T) {
 	if err := check(); !errors.Is(err, errLost) {
 		t.Errorf("the check of a start: %v", err)
 	}
-	failOn(t, Recover(t.Context(), cfg.DataDir, nil))
-	failOn(t, check())
+	var warnings []string
+	r := Recovery{Dir: cfg.DataDir, Warn: func(message string) { warnings = append(warnings, message) }}
+	for range 2 { // the second recovery loses nothing
+		failOn(t, errors.Join(r.Preview(), r.Run(t.Context()), check()))
+		if len(warnings) != 2 || warnings[0] != warnings[1] || !strings.Contains(warnings[0], "gives up") {
+			t.Errorf("the preview and the recovery have warned: %q", warnings)
+		}
+	}
 	n := openAlone(t, cfg)
 	defer stopNode(t, n)
 	if got := request(t, n, http.MethodGet, ""); got != "200 old" {

@@ -47,24 +47,74 @@ func LastEntry(dir string, keys [][]byte) (term, index uint64, err error) {
 	return term, index, errors.Join(unusable(err), logs.Close())
 }
 
+// Recovery has the arguments of Recover and ForceNewCluster, for a program that shows their warnings itself.
+type Recovery struct {
+	Dir            string
+	EncryptionKeys [][]byte
+	// Warn is called before writes are given up that the node had applied. By default it logs to slog.Default().
+	Warn func(message string)
+}
+
+// Preview gives the warning that Run would give, and changes nothing in the data directory.
+func (r Recovery) Preview() error {
+	f, err := lockSurvivor(r.Dir)
+	if err != nil {
+		return err
+	}
+	defer f.close()
+	store, err := snapshot.OpenReadOnly(f.path(stateName), r.EncryptionKeys)
+	if err != nil {
+		return unusable(err)
+	}
+	err = f.redo(store, r.EncryptionKeys)
+	if errors.Is(err, errLost) {
+		r.warnOfLoss(store.Engine().Reached().Index)
+		err = nil
+	}
+	return errors.Join(unusable(err), store.Close())
+}
+
+// warnOfLoss reports that neither the data nor the log reaches the last applied entry.
+func (r Recovery) warnOfLoss(applied uint64) {
+	message := fmt.Sprintf("this node had applied the entries up to %d, but its Raft log can't bring back the last of "+
+		"them: a recovery gives up their acknowledged writes. The directories %s and %s are of different moments, as "+
+		"in a copy of a running node. Another node, or the original of the copy, may have these writes",
+		applied, raftName, stateName)
+	if r.Warn != nil {
+		r.Warn(message)
+		return
+	}
+	slog.Default().Warn("recovery", "warning", message) //nolint:forbidigo // it belongs to the embedding program
+}
+
 // Recover makes the stopped node of the data directory dir a cluster of one, with all entries of its log and a new cluster
 // id. It is for a cluster that has lost its quorum permanently. If it is interrupted, it can be run again. keys are the directory's
 // encryption keys (see config.ReadKeyFile).
 func Recover(ctx context.Context, dir string, keys [][]byte) error {
-	n, err := openSurvivor(ctx, dir, keys)
+	return Recovery{Dir: dir, EncryptionKeys: keys}.Run(ctx)
+}
+
+// Run is Recover.
+func (r Recovery) Run(ctx context.Context) error {
+	n, err := openSurvivor(ctx, r.Dir, r.EncryptionKeys)
 	if err != nil {
 		return err
 	}
-	return errors.Join(unusable(n.recoverAlone(ctx)), n.closeSurvivor())
+	return errors.Join(unusable(n.recoverAlone(ctx, r)), n.closeSurvivor())
 }
 
 // ForceNewCluster is Recover for a setting that stays in place across restarts. It does nothing, and returns false, if dir
 // has no data of a cluster, or if its node is the only member already.
 func ForceNewCluster(ctx context.Context, dir string, keys [][]byte) (recovered bool, err error) {
-	if st, err := cluster.OpenState(dir); err == nil && !st.Started() {
+	return Recovery{Dir: dir, EncryptionKeys: keys}.Force(ctx)
+}
+
+// Force is ForceNewCluster.
+func (r Recovery) Force(ctx context.Context) (recovered bool, err error) {
+	if st, err := cluster.OpenState(r.Dir); err == nil && !st.Started() {
 		return false, nil
 	}
-	n, err := openSurvivor(ctx, dir, keys)
+	n, err := openSurvivor(ctx, r.Dir, r.EncryptionKeys)
 	if err != nil {
 		return false, err
 	}
@@ -77,17 +127,20 @@ func ForceNewCluster(ctx context.Context, dir string, keys [][]byte) (recovered 
 		return r.ServerID != n.identity.ServerID && r.Number != 0 && r.HTTPAddr == "" && !r.Removed
 	})
 	if err == nil && (!alone || unstarted || n.dir.checkLostWrites() != nil) {
-		err = n.recoverAlone(ctx)
+		err = n.recoverAlone(ctx, r)
 		recovered = err == nil
 	}
 	return recovered, errors.Join(unusable(err), n.closeSurvivor())
 }
 
-func (n *Node) recoverAlone(ctx context.Context) error {
+func (n *Node) recoverAlone(ctx context.Context, r Recovery) error {
 	if err := n.fsm.Scrub(ctx); err != nil { // the directory may be a copy of a running node's
 		return fmt.Errorf("verify the data: %w", err)
 	}
 	steps, err := n.recoverySteps()
+	if _, last, missing := n.fsm.Missing(); missing && err == nil {
+		r.warnOfLoss(last) // a step removes the evidence
+	}
 	for _, step := range steps {
 		if err = step(); err != nil {
 			break

@@ -110,8 +110,10 @@ The recovered cluster has a new id, so it rejects nodes with data of the old one
 		if err != nil {
 			return err
 		}
+		warn := func(message string) { fmt.Fprintln(a.err, "sett: warning:", message) }
+		recovery := node.Recovery{Dir: dir, EncryptionKeys: keys, Warn: warn}
 		if yes {
-			err := node.Recover(cmd.Context(), dir, keys)
+			err := recovery.Run(cmd.Context())
 			if err == nil {
 				fmt.Fprintln(a.out, "This node is a cluster of one: start it. Then start the others with empty data directories "+
 					"and without bootstrap-expect, and they join it.\n"+neverOldData)
@@ -123,6 +125,9 @@ The recovered cluster has a new id, so it rejects nodes with data of the old one
 			fmt.Fprintf(a.out, "The last log entry has term %d and index %d.\nCompare all nodes that are left: the newest entry has "+
 				"the highest term, and of equal terms the highest index. Run this again with --yes on that node only.\n"+
 				"Writes that only the lost nodes had are lost then. If a majority of the voters can still be started, do that instead.\n", term, index)
+			if err := recovery.Preview(); err != nil {
+				warn(fmt.Sprint("could not compare the Raft log with the data: ", err))
+			}
 		}
 		return err
 	}

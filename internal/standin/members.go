@@ -49,7 +49,8 @@ func forceNewCluster(ctx context.Context, c config.Config, log *slog.Logger) err
 	if err != nil {
 		return err
 	}
-	recovered, err := node.ForceNewCluster(ctx, c.DataDir, keys)
+	warn := func(message string) { log.Warn("--force-new-cluster loses writes", "warning", message) }
+	recovered, err := node.Recovery{Dir: c.DataDir, EncryptionKeys: keys, Warn: warn}.Force(ctx)
 	if recovered {
 		log.Warn("--force-new-cluster has made this member a cluster of one; remove the flag before you add members")
 	}

@@ -240,7 +240,8 @@ func TestQueueLeavesNoTrailOfSpans(t *testing.T) {
 func TestShortScansOfTooMuchDataLoadLittle(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	const keys, scans, length = 15_000, 5000, 20
+	const keys = 15_000
+	const scans, length = 5000, 20
 	e := open(t, freshDir(t))
 	row := spanRow{"00000", strings.Repeat("v", 100)}
 	e.spans.limit = keys * row.bytes() / 10

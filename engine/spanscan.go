@@ -70,7 +70,8 @@ func (s *spanScan) begin(from string) error {
 		return err
 	}
 	if s.how == fromMemory { // otherwise the cursor is there
-		it.from, it.passed, it.placed = append(it.from[:0], from...), false, false
+		it.from = append(it.from[:0], from...)
+		it.passed, it.placed = false, false
 	}
 	r.mu.Unlock()
 	how, found, rows := s.cache.find(from, r.at.seq)

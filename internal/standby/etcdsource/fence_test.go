@@ -2,6 +2,8 @@ package etcdsource
 
 import (
 	"errors"
+	"net"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -10,6 +12,7 @@ import (
 
 	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/testing/procs"
 )
 
 func checked(t *testing.T, s *Source, standby string, number uint64) pair.Fence {
@@ -74,11 +77,21 @@ func TestUnfenceLiftsNoLaterOrForeignFence(t *testing.T) {
 	}
 }
 
+func servePeers(t *testing.T, cluster string) *fakeMember {
+	l, err := net.Listen("tcp", procs.Addrs(t, 1)[0])
+	check.Must(t, err)
+	t.Cleanup(func() { l.Close() })
+	go http.Serve(l, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("X-Etcd-Cluster-ID", cluster)
+	}))
+	return &fakeMember{url: "http://" + l.Addr().String(), stop: func() { l.Close() }}
+}
+
 func TestRetireNeedsEveryPortToRefuse(t *testing.T) {
 	t.Parallel()
 	e := newEtcd(t)
-	peer := e.serve(2)
-	first, second := e.add(1), e.add(2, peer.url)
+	peer, unrelated := servePeers(t, "c1"), servePeers(t, "c2")
+	first, second := e.add(1, unrelated.url), e.add(2, peer.url)
 	s := openAt(t, first.url)
 	f := checked(t, s, "a", 1)
 	check.Must(t, raise(t, s, f))

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"net/url"
 	"os"
 	"slices"
@@ -107,7 +108,7 @@ func (s *Source) reach(ctx context.Context, l *pb.Member, all []*pb.Member) (m m
 	}
 	local := !slices.ContainsFunc(m.Addresses, isRemote)
 	for _, u := range l.PeerURLs { // a firewall may hide them, and a single member often names localhost
-		if at, err := s.knock(ctx, hostOf(u)); err == nil && (local || isRemote(at)) {
+		if at, err := s.knock(ctx, hostOf(u)); err == nil && (local || isRemote(at)) && s.servesPeers(ctx, u) {
 			m.Addresses = append(m.Addresses, at)
 		}
 	}
@@ -116,6 +117,26 @@ func (s *Source) reach(ctx context.Context, l *pb.Member, all []*pb.Member) (m m
 	}
 	m.Machine, err = os.Hostname()
 	return m, err
+}
+
+// servesPeers reports whether the source is at a peer URL. A single member never uses its own, so that may be a default
+// which leads to another program. A URL with TLS is no default, and would need a peer's certificate.
+func (s *Source) servesPeers(ctx context.Context, u string) bool {
+	if strings.HasPrefix(u, "https://") {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.patience.request)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, u+"/members", nil)
+	if err != nil {
+		return false
+	}
+	res, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
+	if err != nil {
+		return false
+	}
+	defer res.Body.Close()
+	return res.Header.Get("X-Etcd-Cluster-ID") == fmt.Sprintf("%x", s.client.ClusterID())
 }
 
 // identify checks that the member id responds at a URL, and returns its IP:PORT.

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/settkv/sett/scripts/conformance/rig"
@@ -282,7 +283,18 @@ func testAbort(t *testing.T, etcd string) {
 	p.must("switch", "--abort")
 	p.source.must(change("after/"))
 	want := p.awaitEqual()
-	p.must("switch", "--yes", "--run", p.source.killLine())
+
+	// After SIGTERM, etcd refuses new clients, and serves the open streams for some seconds.
+	renewals, err := pb.NewLeaseClient(p.source.client().ActiveConnection()).LeaseKeepAlive(t.Context())
+	rig.Must(t, err)
+	renew := func() error {
+		return errors.Join(renewals.Send(&pb.LeaseKeepAliveRequest{ID: 1}), failure(renewals.Recv()))
+	}
+	rig.Must(t, renew())
+	p.must("switch", "--yes", "--run", fmt.Sprint("kill ", member.Pid()))
+	if renew() == nil {
+		t.Error("etcd responds to renewals after the switch")
+	}
 	rig.Must(t, has(p.standby, want))
 }
 

@@ -21,6 +21,9 @@ const (
 	waysOn = "run sett standby switch again to finish, or sett standby switch --abort to give the source its writes back"
 )
 
+// errDone is the result of a step that has failed although the switch was completed.
+var errDone = errors.New("the switch is done, and this cluster takes writes")
+
 // Cluster is a client of a standby.
 type Cluster interface {
 	Standby(ctx context.Context) (kv.StandbyStatus, error)
@@ -96,7 +99,10 @@ func (o *Operator) Switch(ctx context.Context) (Result, error) {
 		st, err = o.finish(ctx, st, back)
 	}
 	if err != nil {
-		return Result{}, o.unfinished(ctx, err)
+		if err := o.unfinished(ctx, err); !errors.Is(err, errDone) {
+			return Result{}, err
+		}
+		return o.done(context.WithoutCancel(ctx))
 	}
 	res := Result{Status: st, Sentence: "switched: this cluster takes writes"}
 	if fresh {
@@ -192,7 +198,7 @@ func (o *Operator) unfinished(ctx context.Context, cause error) error {
 	switch st, err := o.Cluster.Standby(ctx); {
 	case err != nil:
 	case st.Phase == kv.StandbyNone:
-		return fmt.Errorf("%w; but the switch is done, and this cluster takes writes", cause)
+		return errDone
 	case st.Phase == kv.StandbyFollowing && !pending:
 		return fmt.Errorf("%w; the source is not fenced, and this cluster is still its standby", cause)
 	case st.Phase == kv.StandbyDrained || st.Phase == kv.StandbyPromoting:
@@ -210,7 +216,7 @@ func (o *Operator) Abort(ctx context.Context) (Result, error) {
 	if st.Phase != kv.StandbyNone {
 		st, err = o.step(ctx, kv.Switch{Step: kv.SwitchAbort})
 		if err != nil {
-			return Result{}, o.unfinished(ctx, err)
+			return Result{}, fmt.Errorf("the abort failed: %w", o.unfinished(ctx, err))
 		}
 	}
 	if st.Phase == kv.StandbyNone {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"net/http/httptest"
 	"regexp"
 	"slices"
 	"strings"
@@ -31,7 +32,7 @@ var (
 )
 
 // routeCases has each method of each route. HEAD is as GET. Where a route takes a name, the test sends "nobody", and as a key or a lock "k".
-func routeCases(backup string) map[string]routeCase {
+func routeCases(backup, source string) map[string]routeCase {
 	need := func(r ...kv.Permission) []kv.Permission { return r }
 	members, auth, debug := need(kv.PermissionMembers), need(kv.PermissionAuth), need(kv.PermissionDebug)
 	sum := strings.Repeat("ab", 32)
@@ -103,7 +104,7 @@ func routeCases(backup string) map[string]routeCase {
 		"DELETE /v1/auth/tokens/{name}":         {need: auth},
 		"POST /v1/auth/enable":                  {need: auth, body: `{"sha256":"` + sum + `"}`},
 		"GET /v1/standby":                       {},
-		"PUT /v1/standby":                       {need: auth, body: `{"kind":"sett","endpoints":[]}`},
+		"PUT /v1/standby":                       {need: auth, body: `{"kind":"sett","endpoints":["` + source + `"]}`},
 		"POST /v1/standby/switch":               {need: auth, body: `{"step":"check"}`},
 		"GET /v1/status":                        {},
 		"GET /v1/snapshot":                      {need: need(kv.PermissionSnapshots)},
@@ -222,7 +223,9 @@ func TestEveryRouteNeedsItsPermission(t *testing.T) {
 			admin("GET", "/v1/pins", ""), admin("GET", "/v1/auth/policies", ""), admin("GET", "/v1/auth/tokens", ""))
 	}
 
-	all := routeCases(admin("GET", "/v1/snapshot", ""))
+	noSource := httptest.NewServer(http.NotFoundHandler())
+	defer noSource.Close()
+	all := routeCases(admin("GET", "/v1/snapshot", ""), noSource.URL)
 	r := c.Nodes[0].Running().Replica()
 	routes := httpapi.New(httpapi.Config{ID: "n1", Store: r}).Routes()
 	for _, route := range slices.Sorted(maps.Keys(routes)) {

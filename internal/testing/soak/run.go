@@ -136,7 +136,7 @@ func (r *run) playTurns(ctx context.Context) error {
 	err := r.playClusters(ctx)
 	switch {
 	case ctx.Err() != nil:
-		err = ctx.Err()
+		err = errors.Join(ctx.Err(), err) // it says what the run was waiting for
 	case err != nil:
 		r.say("VIOLATION in round %d: %v", r.round, err)
 		err = errViolation

@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -27,6 +28,7 @@ const (
 	httpProbes   figure = "writes and renewals through HTTP that only one site took"
 	etcdProbes   figure = "writes and renewals through etcd's API that only one site took"
 	failedProbes figure = "writes and renewals that a site did not take"
+	movedRetries figure = "increments that were repeated at the other site"
 )
 
 var errStandbyRead = errors.New("a standby has served the read, so it may be old")
@@ -74,18 +76,18 @@ func (p *sites) startTraffic(ctx context.Context) (*traffic, error) {
 	w, viaHTTP := crowd{c, sett}, httpLeases{p.run}
 	lock := &mutex{name: c.prefix + "mutex", hold: 2 * time.Second, rest: 100 * time.Millisecond}
 	var clients atomic.Int64
-	for i, s := range []*site{p.source, p.standby} {
+	for _, s := range []*site{p.source, p.standby} {
 		wg.Go(func() { t.probe(ctx, s, httpProbes, t.viaHTTP) })
 		wg.Go(func() { t.probe(ctx, s, etcdProbes, t.viaEtcd) })
 		seed := p.rng.Uint64()
 		wg.Go(func() { l.registers.RegisterWorker(ctx, on, rand.New(rand.NewPCG(seed, 0)), &clients) })
 		wg.Go(func() { l.trios.TrioWorker(ctx, on, rand.New(rand.NewPCG(seed, 1)), &clients) })
-		wg.Go(func() { w.countUp(ctx, on, int64(i+1)) })
 		repeat(func() { c.relock(ctx, sett, lock) })
 		repeat(func() { c.contend(ctx, contender{httpTenures, viaHTTP, c.lockByHTTP}) })
 	}
 	repeat(func() { c.keepOld(ctx, viaHTTP) })
-	wg.Go(func() { p.increment(ctx, l) })
+	wg.Go(func() { w.countUp(ctx, on, 1) })
+	wg.Go(func() { t.countAcross(ctx) })
 	w.startQueue(ctx, wg)
 	return t, nil
 }
@@ -121,6 +123,29 @@ func (t *traffic) send(ctx context.Context, node int, h histories.Request) (hist
 		err = errStandbyRead
 	}
 	return got, err
+}
+
+// countAcross counts up under idempotency keys until ctx ends. After a switch it repeats the last acknowledged step.
+func (t *traffic) countAcross(ctx context.Context) {
+	for done, last := 0, t.writable.Load(); sleep.For(ctx, crowdPause); {
+		at, step := t.writable.Load(), done+1
+		if at != last {
+			step = max(done, 1)
+		}
+		n, want := at.nodes[rand.IntN(at.voters)], strconv.Itoa(step)
+		url := n.URL + "/v1/kv/" + t.prefix + "counter?op=incr&timeout=2s"
+		got, err := blackbox.Call(ctx, http.MethodPost, url, "", "Idempotency-Key", t.prefix+want)
+		switch {
+		case err != nil:
+			continue
+		case strings.TrimSpace(string(got)) != want:
+			t.violate("increment %s of a counter through %s gave %q", want, n.ID, got)
+			return
+		case step == done:
+			t.count(movedRetries)
+		}
+		done, last = step, at
+	}
 }
 
 // prober writes a key through a node. For an empty key it renews the lease.

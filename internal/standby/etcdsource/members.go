@@ -27,7 +27,7 @@ type member struct {
 	// URLs are its own client URLs at which it has responded.
 	URLs []string `json:"urls"`
 	// Addresses has each IP:PORT of those and of its peer URLs that has accepted a connection. After SIGTERM, etcd
-	// closes its client port first, renews leases on open connections for seconds, and closes its peer port last.
+	// closes its client port first, may renew leases on open connections for seconds, and closes its peer port last.
 	Addresses []string `json:"addresses"`
 	// Machine is the name of the host that has reached it, if it has done so only on loopback.
 	Machine string `json:"machine,omitzero"`

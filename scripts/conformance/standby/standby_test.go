@@ -264,11 +264,13 @@ func testWrongSource(t *testing.T, etcd string) {
 }
 
 func testAbort(t *testing.T, etcd string) {
-	p := newPair(newEtcd(t, etcd, 1, ""), 1)
+	source := newEtcd(t, etcd, 1, "")
+	member := source.Nodes[0]
+	member.Env = append(member.Env, "ETCD_LISTEN_CLIENT_HTTP_URLS="+member.URL) // old releases ignore it
+	p := newPair(source, 1)
 	p.source.must(change("before/"))
 	p.follow()
 	// A member that is only paused keeps the standby from taking writes.
-	member := p.source.Nodes[0]
 	pause := fmt.Sprint("kill -STOP ", member.Pid())
 	command := rig.Spawn(t, p.command(sett(t), "standby", "switch", "--yes", "--run", pause))
 	p.awaitProblem("still accepts connections")
@@ -284,7 +286,7 @@ func testAbort(t *testing.T, etcd string) {
 	p.source.must(change("after/"))
 	want := p.awaitEqual()
 
-	// After SIGTERM, etcd refuses new clients, and serves the open streams for some seconds.
+	// After SIGTERM, an etcd with a separate port for HTTP refuses new clients, but serves open streams for seconds.
 	renewals, err := pb.NewLeaseClient(p.source.client().ActiveConnection()).LeaseKeepAlive(t.Context())
 	rig.Must(t, err)
 	renew := func() error {

@@ -76,7 +76,7 @@ func routeCases(backup, source string) map[string]routeCase {
 		"POST /v1/queues/{name}/take":           {need: keyPermissions[:3], query: "timeout=0&ttl=1h"},
 		"POST /v1/queues/{name}/finish":         {need: need(kv.PermissionRead, kv.PermissionDelete), query: "id=a&fence=1"},
 		"POST /v1/queues/{name}/release":        {need: need(kv.PermissionRead, kv.PermissionDelete), query: "id=a&fence=1"},
-		"POST /v1/queues/{name}/extend":         {need: keyPermissions[:2], query: "id=a&fence=1"},
+		"POST /v1/queues/{name}/extend":         {need: keyPermissions[:3], query: "id=a&fence=1"},
 		"POST /v1/queues/{name}/retry":          {need: keyPermissions[:3], query: "id=a"},
 		"POST /v1/compact":                      {need: members, body: `{"revision":1}`},
 		"GET /v1/pins":                          {need: members},

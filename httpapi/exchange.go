@@ -240,7 +240,7 @@ func (x *exchange) WriteHeader(status int) {
 			h[name] = value
 		}
 	}
-	httprules.MarkStandby(h, x.s.gate.Store().StandbyPhase())
+	httprules.MarkStandby(x.s.gate, h, x.r)
 	x.s.site.AddCORSHeaders(h, x.r)
 	if x.mayDescribe(status) {
 		x.describe()

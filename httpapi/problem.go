@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/settkv/sett/internal/front/listener"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -95,6 +96,9 @@ func (x *exchange) writeProblem(err error) {
 	}
 	if p.Status == http.StatusServiceUnavailable && x.s.cfg.Store.Absent() != nil {
 		h.Set("Connection", "close") // behind a load balancer, only a new connection can reach another node
+	}
+	if c := listener.ConnOf(x.r); c != nil && e.Code == kv.CodeStandby {
+		c.Misdirected.Store(true)
 	}
 	if x.body.unread() {
 		x.rejectBody()

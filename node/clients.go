@@ -14,6 +14,7 @@ import (
 	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/internal/front/listener"
 	"github.com/settkv/sett/internal/front/tracing"
+	"github.com/settkv/sett/kv"
 )
 
 // serveClients starts the front ends, with at most conns connections together.
@@ -49,6 +50,23 @@ func (n *Node) serveClients(ports listeners, conns int, memory *budget.Budget) {
 		}
 	})
 	n.serveEtcd(ports.etcd, shared)
+	n.wg.Go(func() { n.watchRetirement(shared) })
+}
+
+// watchRetirement tells the gate of each switch that makes this cluster the standby, until the gate drains.
+func (n *Node) watchRetirement(g *gate.Gate) {
+	for wasSource := false; ; {
+		r, _, changed := n.fsm.Standby()
+		if wasSource && r.Phase == kv.StandbyFollowing && r.Final != 0 {
+			g.Retire()
+		}
+		wasSource = r.Phase == kv.StandbyNone || r.Phase == kv.StandbyFenced
+		select {
+		case <-changed:
+		case <-g.Draining.Done():
+			return
+		}
+	}
 }
 
 // openTraces starts the export of traces, if the environment asks for it. A wrong variable doesn't keep the node from starting,

@@ -142,6 +142,7 @@ func (s *Server) serve(ctx context.Context, x *exchange) (err error) {
 	m, start, admitted := x.method, time.Now(), false
 	defer func() {
 		x.conn.Finish(admitted)
+		x.conn.noteRejection(err)
 		if err = x.etcdError(err); errors.Is(err, rpctypes.ErrGRPCInvalidAuthToken) && x.request.Token == "" {
 			err = rpctypes.ErrGRPCUserEmpty // clients log in after this error
 		}

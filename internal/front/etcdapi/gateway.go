@@ -110,7 +110,7 @@ func (s *Server) serveHTTP(w http.ResponseWriter, r *http.Request) {
 			panic(http.ErrAbortHandler) // a client that doesn't read could keep a response, and so the headers, waiting
 		}
 	}
-	httprules.MarkStandby(w.Header(), s.cfg.Store.StandbyPhase())
+	httprules.MarkStandby(s.gate, w.Header(), r)
 	switch {
 	case isGRPC(r):
 		s.serveFramed(w, r)

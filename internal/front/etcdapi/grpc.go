@@ -114,6 +114,7 @@ func (s *Server) serveGRPC(m *method, st grpc.ServerStream) error {
 	if phase := s.cfg.Store.StandbyPhase(); phase != kv.StandbyNone {
 		_ = st.SetHeader(metadata.Pairs(httprules.HeaderStandby, string(phase))) // it fails if the client is gone
 	}
+	defer s.dismiss(x.conn)
 	return s.serveCall(ctx, x)
 }
 

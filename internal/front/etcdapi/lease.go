@@ -167,6 +167,7 @@ func (ls leaseService) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) erro
 		case err := <-finished:
 			busy = false
 			if err != nil {
+				exchangeOf(ctx).conn.noteRejection(err)
 				return ls.s.interruption(ctx, err)
 			}
 		}

@@ -96,6 +96,7 @@ type Gate struct {
 	ration  bucket         // of audit records that no other limit bounds
 	omitted atomic.Int64   // records beyond the ration since the last one within it
 
+	tenure        atomic.Pointer[tenure]
 	activity      activity
 	top           top.Recorder
 	etcdSnapshots chan struct{} // has an element for each
@@ -119,6 +120,7 @@ func New(cfg Config) *Gate {
 	g.Draining, g.Drain = context.WithCancel(context.Background())
 	g.Scratch, g.etcdSnapshots = cfg.Scratch, make(chan struct{}, maxEtcdSnapshots)
 	g.stalls.need = g.need
+	g.tenure.Store(newTenure(time.Time{}))
 	return g
 }
 

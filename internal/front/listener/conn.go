@@ -27,6 +27,10 @@ type Conn struct {
 	share    share
 	release  func() // idempotent
 
+	Opened time.Time
+	// Misdirected is set once a standby has rejected a write of the connection.
+	Misdirected atomic.Bool
+
 	ledger atomic.Pointer[ledger] // nil unless the connection uses HTTP/2
 	active atomic.Bool            // over HTTP/1: a request has complete headers and no response
 	// known is closed by endCount, once the connection has carried a valid token over HTTP/2, or is closed.
@@ -47,6 +51,7 @@ type Conn struct {
 
 func (l *Listener) newConn(nc net.Conn, release func()) *Conn {
 	c := &Conn{Conn: nc, socket: nc, l: l, share: share{memory: &l.Pool.Headers}, release: sync.OnceFunc(release), known: make(chan struct{})}
+	c.Opened = time.Now()
 	if l.usesTLS(nc) {
 		c.Conn = newTLSConn(nc, l.TLS, l.Pool.cfg.ProgressTimeout)
 	}

@@ -19,6 +19,11 @@ func HTTP2Conn(r *http.Request) *Conn {
 	if r.ProtoMajor < 2 {
 		return nil
 	}
+	return ConnOf(r)
+}
+
+// ConnOf returns the connection of a request, or nil if it has passed no Listener.
+func ConnOf(r *http.Request) *Conn {
 	c, _ := r.Context().Value(connKey{}).(*Conn)
 	return c
 }

@@ -46,6 +46,7 @@ type Request struct {
 func Acquire(ctx context.Context, s gate.Session, r Request) (kv.Claim, error) {
 	r.Limit = cmp.Or(r.Limit, 1)
 	w := &waiter{Request: r, s: s, claim: kv.Claim{Key: Key(r.Name, r.Lease), Lease: r.Lease, Value: r.Value}}
+	w.tenure = s.Tenure()
 	if r.Lease == 0 {
 		return kv.Claim{}, kv.NoLease(0)
 	}
@@ -82,10 +83,13 @@ func (w *waiter) stay(ctx context.Context) (kv.Claim, error) {
 	if !isOutage(err) { // else the attempt would delay the client's retry on another node
 		held, failed = w.leave(context.WithoutCancel(ctx))
 	}
-	if isOutage(failed) {
+	moved := errors.Is(failed, kv.ErrStandby)
+	if isOutage(failed) || moved {
 		w.s.Detach(w.leaveAfterOutage)
 	}
 	switch {
+	case moved:
+		return kv.Claim{}, errMoved()
 	case failed != nil:
 		return kv.Claim{}, failed
 	case held:
@@ -99,6 +103,9 @@ func (w *waiter) stay(ctx context.Context) (kv.Claim, error) {
 func (w *waiter) leaveAfterOutage(ctx context.Context, s gate.Session) {
 	w.s = s
 	for sleep.For(ctx, outagePause) {
+		if s.Fenced() { // an abort gives the writes back
+			continue
+		}
 		if _, err := w.leave(ctx); !isOutage(err) {
 			return
 		}
@@ -115,6 +122,8 @@ type waiter struct {
 	stamp kv.Revision
 	// blockers are the claims that the last successful look has found ahead. A node that stops serves no further reads.
 	blockers []kv.Claim
+	// tenure is older than the claim. After it, this cluster can't remove the claim, and may miss its turn.
+	tenure context.Context
 }
 
 // get returns a key at rev, or the zero item if it is absent.
@@ -160,6 +169,9 @@ func (w *waiter) wait(ctx context.Context) error {
 	life, end := context.WithCancelCause(life)
 	defer end(nil)
 	defer context.AfterFunc(ctx, func() { end(nil) })()
+	if !w.Patient {
+		defer context.AfterFunc(w.tenure, func() { end(errMoved()) })()
+	}
 	defer time.AfterFunc(w.Wait, func() { end(w.errHeld()) }).Stop()
 	for {
 		if err = w.awaitChange(life, blockers, rev); err == nil {
@@ -268,6 +280,11 @@ func checkLease(ctx context.Context, s gate.Session, id kv.LeaseID) error {
 
 func (w *waiter) errHeld() error {
 	return failure(kv.CodeConflict, kv.ReasonLockHeld, "%+.64q is held by another lease, and was not free within %s; retry, or wait longer", w.Name, kv.FormatDuration(w.Wait))
+}
+
+func errMoved() error {
+	return kv.Errorf(kv.CodeNotReady, "a switch has ended this cluster's writes, and the lease may still be in the "+
+		"queue; retry or release at the cluster that takes writes")
 }
 
 func errLost() error {

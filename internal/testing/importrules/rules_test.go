@@ -146,7 +146,7 @@ var ours = map[string][]string{
 	// Counts the busiest prefixes, keys and clients.
 	"internal/front/top": {"kv", "internal/base/sleep"},
 	// The rules about proxies, tokens and browsers that both ports share.
-	"internal/front/httprules": {"kv", "internal/front/gate"},
+	"internal/front/httprules": {"kv", "internal/front/gate", "internal/front/listener"},
 	// Exports the calls of the gate as traces.
 	"internal/front/tracing": {"kv", "wire", "internal/front/gate", "internal/base/seldom"},
 	// The front end for etcd's clients.

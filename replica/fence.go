@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"time"
 
 	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/kv"
@@ -11,6 +12,9 @@ import (
 
 // maxStandbys bounds the standbys whose fences a record remembers.
 const maxStandbys = 1000
+
+// maxClockGap bounds the difference between the clocks of two clusters that switch.
+const maxClockGap = 5 * time.Second
 
 // Obey carries out the order of a standby that switches, for this module. It is idempotent.
 func (s *Session) Obey(ctx context.Context, o pair.Order, w *kv.Trace) (pair.Receipt, error) {
@@ -53,18 +57,31 @@ func (r *Replica) checkWayBack(ctx context.Context, o pair.Order) error {
 	if o.Step != kv.SwitchCheck && o.Step != kv.SwitchDrain {
 		return nil
 	}
+	var head pair.Head
+	asked := time.Now()
 	back, err := r.cfg.OpenSource(*o.Fence.Back, o.Fence.Standby)
 	if err == nil {
 		defer back.Close()
 		if o.Step == kv.SwitchCheck {
-			_, err = back.Head(ctx)
+			head, err = back.Head(ctx)
 		}
 	}
 	if err != nil {
 		return kv.NotApplied(kv.CodeConflict, "the source must follow the standby after the switch, but its node %s "+
 			"can't: %s; check the endpoints and the credentials of the way back", r.cfg.ID, kv.AsError(err).Msg)
 	}
-	return nil
+	return r.checkClock(head.Time, time.Since(asked))
+}
+
+// checkClock returns an error if a switch would change the time that keys, jobs and tokens have left. theirs is a
+// reading of the standby's clock that is at most age old, or zero.
+func (r *Replica) checkClock(theirs time.Time, age time.Duration) error {
+	now, ok := r.fsm.TimeOfDay()
+	if ahead := theirs.Sub(now); !ok || theirs.IsZero() || ahead <= maxClockGap && ahead >= -maxClockGap-age {
+		return nil
+	}
+	return kv.NotApplied(kv.CodeConflict, "the standby's clock shows %s and the source's %s, so keys and jobs would "+
+		"expire at the wrong time; correct the clocks", theirs.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 }
 
 // followsAnother reports whether r is the record of a standby.

@@ -58,7 +58,7 @@ func (s *Session) Supply(ctx context.Context, q pair.Query, w *kv.Trace) (pair.F
 			"back in time; find out which of them has the right data", rev, q.Revision)
 	}
 	f := &feed{
-		guard: guard{session: s, allowed: actsAsStandby}, part: q.Part, confirmed: time.Now(),
+		guard: guard{session: s, allowed: actsAsStandby}, part: q.Part, confirmed: time.Now(), held: time.Now(),
 		files: s.r.fsm.Supply(q, s.r.cfg.ID, backend.CallOf(ctx).Hold),
 	}
 	if err := f.open(ctx); err != nil {
@@ -76,7 +76,7 @@ type feed struct {
 	written   bool
 	more      bool
 	confirmed time.Time
-	// release ends the hold on the history that was taken at the time held. It may be nil.
+	// release ends the hold on the history that was taken at the time held. If it is nil, the feed began then.
 	release func()
 	held    time.Time
 }
@@ -91,7 +91,10 @@ func (f *feed) open(ctx context.Context) error {
 	case pair.PartCopy:
 		f.hold(h.Revision)
 	case pair.PartChanges:
-		f.hold(h.Base)
+		// A stuck standby connects again and again, which must not keep compacted history for ever.
+		if h.Base >= f.session.r.fsm.Info().Oldest || time.Since(f.held) >= unreadJournals {
+			f.hold(h.Base)
+		}
 	}
 	return nil
 }

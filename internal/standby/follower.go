@@ -141,6 +141,8 @@ func (f *Follower) revision() kv.Revision {
 type link struct {
 	src pair.Source
 	rec pair.Record
+	// warm is set once src has supplied all its results, so that only new ones remain.
+	warm atomic.Bool
 }
 
 // sourceOf returns the open source of rec, or nil.
@@ -159,7 +161,7 @@ func (f *Follower) openSource(rec pair.Record) error {
 	f.closeSource()
 	src, err := f.cfg.Open(rec.Source, rec.SourceID)
 	if err == nil {
-		f.link.Store(&link{src, rec})
+		f.link.Store(&link{src: src, rec: rec})
 	}
 	return err
 }

@@ -19,12 +19,28 @@ func (j *job) mirrorResults(ctx context.Context) error {
 	if !ok {
 		return nil
 	}
-	return src.Results(ctx, func(rev kv.Revision, some []pair.Result) error {
+	err := src.Results(ctx, func(rev kv.Revision, some []pair.Result) error {
 		for j.revision() < rev {
 			if !sleep.For(ctx, replayPause) {
 				return ctx.Err()
 			}
 		}
 		return j.store.AddResults(ctx, j.rec.Version, some)
+	})
+	if err == nil {
+		j.link.Load().warm.Store(true)
+	}
+	return err
+}
+
+// awaitResults waits for a leader's first copy of the results. There may be millions, and a drain has no time for them.
+func (f *Follower) awaitResults(ctx context.Context) error {
+	return f.awaitWork(ctx, func() bool {
+		l := f.link.Load()
+		if l == nil {
+			return false
+		}
+		_, hasResults := l.src.(pair.ResultSource)
+		return !hasResults || l.warm.Load()
 	})
 }

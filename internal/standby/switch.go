@@ -100,6 +100,9 @@ func (f *Follower) prepare(
 	p := purpose{Step: step, Source: back, After: rec.Fence}
 	fence, err := f.errands.join(ctx, p, func(ctx context.Context) (pair.Fence, error) {
 		fence, err := f.checkFence(ctx, back)
+		if err == nil {
+			err = f.awaitResults(ctx)
+		}
 		if err == nil && step == kv.SwitchCheck {
 			err = f.awaitComparison(ctx)
 		}
@@ -116,12 +119,17 @@ func (f *Follower) prepare(
 
 func (f *Follower) awaitComparison(ctx context.Context) error {
 	ticket := f.drawn.Add(1)
+	return f.awaitWork(ctx, func() bool { return f.served.Load() >= ticket })
+}
+
+// awaitWork waits for a task of the phase following. It fails if a problem lasts, or the copy has a fault.
+func (f *Follower) awaitWork(ctx context.Context, done func() bool) error {
 	return f.await(ctx, func(r pair.Record) (bool, error) {
 		if problem, age := f.view.problem(); age > checkPatience {
 			return false, refuse("%s", problem)
 		}
 		// The record is read again, because a comparison is stored before it serves its ticket.
-		return f.served.Load() >= ticket || r.Phase != kv.StandbyFollowing, checkCopy(f.record())
+		return done() || r.Phase != kv.StandbyFollowing, checkCopy(f.record())
 	})
 }
 

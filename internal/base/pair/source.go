@@ -3,6 +3,7 @@ package pair
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/settkv/sett/kv"
 )
@@ -33,6 +34,8 @@ type Revision struct {
 type Head struct {
 	ClusterID string
 	Revision  kv.Revision
+	// Time is the time of day by the cluster's clock. It is zero for etcd, whose keys have no expiry times.
+	Time time.Time
 }
 
 // Setup is the state of a source that has no revisions, except for its leases.

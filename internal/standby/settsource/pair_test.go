@@ -312,7 +312,7 @@ func TestExpiryStaysEqualWhenAClockIsCorrected(t *testing.T) {
 	put("copied")
 	b.follow(a, a.url)
 	for i, s := range sites {
-		ahead[i].Store(int64(-time.Hour) * int64(i+1))
+		ahead[i].Store(int64(-time.Hour))
 		await(t, func() error {
 			if s.node.FSM().Corrections().Skew() == 0 {
 				return errors.New("the clock is not corrected")
@@ -320,7 +320,9 @@ func TestExpiryStaysEqualWhenAClockIsCorrected(t *testing.T) {
 			return nil
 		})
 		put(fmt.Sprint("during ", i))
-		await(t, func() error { return b.step(kv.SwitchCheck) })
+		if s == b { // the clocks agree again
+			await(t, func() error { return b.step(kv.SwitchCheck) })
+		}
 		put(fmt.Sprint("after ", i))
 		b.awaitEqual(a)
 	}

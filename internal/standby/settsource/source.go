@@ -52,7 +52,7 @@ func (s *Source) Close() { s.link.transport.CloseIdleConnections() }
 // Head implements pair.Source.
 func (s *Source) Head(ctx context.Context) (pair.Head, error) {
 	h, _, err := s.link.describe(ctx, pair.Query{Part: pair.PartHead})
-	return pair.Head{ClusterID: h.ClusterID, Revision: h.Revision}, err
+	return pair.Head{ClusterID: h.ClusterID, Revision: h.Revision, Time: h.CreatedAt}, err
 }
 
 // Count implements pair.Source.

@@ -1,0 +1,150 @@
+package settsource_test
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/base/pair"
+	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/node"
+)
+
+// reply has the status of a response, and whether it ends its connection.
+type reply struct {
+	status int
+	closes bool
+}
+
+// connect returns a plain client of HTTP that keeps its connection. It returns the zero reply after an error.
+func (s *site) connect() func(method, path string) reply {
+	c := &http.Client{Transport: &http.Transport{}, Timeout: patience}
+	s.t.Cleanup(c.CloseIdleConnections)
+	return func(method, path string) reply {
+		res, err := c.Do(must(http.NewRequestWithContext(s.t.Context(), method, s.url+path, nil))(s.t))
+		if err != nil {
+			return reply{}
+		}
+		defer res.Body.Close()
+		io.Copy(io.Discard, res.Body)
+		return reply{res.StatusCode, res.Close}
+	}
+}
+
+func TestStandbyEndsOnlyConnectionsThatWantTheSource(t *testing.T) {
+	a, b := startTwo(t)
+	a.put("k", "v")
+	b.follow(a, a.url)
+	atSource, atStandby := a.connect(), b.connect()
+	if atSource("GET", "/v1/kv/k").closes || atStandby("GET", "/v1/kv/k").closes {
+		t.Error("a reader has lost its connection")
+	}
+	if got := atStandby("PUT", "/v1/kv/k"); got != (reply{http.StatusConflict, true}) {
+		t.Errorf("a write at the standby: %+v", got)
+	}
+	b.steps(kv.SwitchCheck, kv.SwitchDrain, kv.SwitchPromote)
+	await(t, func() error {
+		if got := atSource("GET", "/v1/kv/k"); got != (reply{http.StatusOK, true}) {
+			return fmt.Errorf("a read at the old source: %+v", got)
+		}
+		return nil
+	})
+}
+
+func TestWaiterLearnsThatASwitchMayHaveKeptItsClaim(t *testing.T) {
+	a, b := startTwo(t)
+	b.follow(a, a.url)
+	b.steps(kv.SwitchCheck)
+	awaitClaims := func(s *site, want uint64) {
+		await(t, func() error {
+			if got := s.node.FSM().Info().Keys; got != want {
+				return fmt.Errorf("%d claims, want %d", got, want)
+			}
+			return nil
+		})
+	}
+	ask := func(timeout string) <-chan reply {
+		lease := must(a.Grant(t.Context(), time.Hour, client.OnceOptions{}))(t).ID
+		send, got := a.connect(), make(chan reply, 1)
+		go func() { got <- send("POST", fmt.Sprintf("/v1/locks/l?lease=%s&timeout=%s", lease, timeout)) }()
+		return got
+	}
+	<-ask("0")
+	patient := ask("never")
+	awaitClaims(a, 2)
+	hasty := ask("2s")
+	awaitClaims(a, 3)
+	b.steps(kv.SwitchDrain)
+	if got := <-hasty; got.status != http.StatusServiceUnavailable && a.node.FSM().Info().Keys == 3 {
+		t.Errorf("a waiter that could not leave: %+v", got)
+	}
+	b.steps(kv.SwitchAbort)
+	awaitClaims(a, 2)
+	b.steps(kv.SwitchCheck, kv.SwitchDrain, kv.SwitchPromote)
+	if got := <-patient; got.status != http.StatusServiceUnavailable {
+		t.Errorf("a waiter at the old source: %+v", got)
+	}
+	awaitClaims(b, 2)
+}
+
+func TestCheckNeedsClocksThatAgree(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	a := start(t)
+	for _, ahead := range []time.Duration{-time.Minute, time.Second, time.Minute} {
+		b := start(t, func(_ *config.Config, o *node.Options) {
+			o.WallClock = func() time.Time { return time.Now().Add(ahead) }
+		})
+		b.follow(a, a.url)
+		if err := b.step(kv.SwitchCheck); ahead == time.Second {
+			check.Must(t, err)
+		} else if !strings.Contains(fmt.Sprint(err), "correct the clocks") {
+			t.Errorf("%v ahead: %v", ahead, err)
+		}
+	}
+}
+
+func TestOldResultsAreCopiedBeforeThePause(t *testing.T) {
+	a, b := startTwo(t)
+	var served atomic.Bool
+	b.follow(a, a.proxy(func(_ http.ResponseWriter, r *http.Request) bool {
+		if r.URL.Query().Get("part") == string(pair.PartResults) && sleep.For(r.Context(), 2*time.Second) {
+			served.Store(true)
+		}
+		return true
+	}, nil))
+	b.steps(kv.SwitchCheck)
+	if !served.Load() {
+		t.Error("the check has left all results to the drain")
+	}
+}
+
+func TestStuckStandbyKeepsNoCompactedHistory(t *testing.T) {
+	t.Parallel()
+	a := start(t)
+	s, stuck := a.source(way(a.url)), a.put("k", "1")
+	earlier := a.node.FSM().Hold(stuck-1, time.Hour) // as of an earlier connection
+	for range 5 {
+		a.put("k", "2")
+	}
+	must(a.node.Replica().Own().Compact(t.Context(), a.put("k", "3"), &kv.Trace{}))(t)
+	must(revisions(t, s, stuck, stuck+1))(t)
+	earlier()
+	await(t, func() error {
+		must(a.node.FSM().Trim(t.Context()))(t)
+		if _, err := revisions(t, s, stuck, stuck+1); !errors.Is(err, pair.ErrGap) {
+			return fmt.Errorf("the history is still there: %v", err)
+		}
+		return nil
+	})
+}

@@ -125,6 +125,9 @@ func (f *FSM) Standby() (pair.Record, kv.Revision, <-chan struct{}) {
 // StandbyPhase returns the phase of the cluster's record.
 func (f *FSM) StandbyPhase() kv.StandbyPhase { return f.pub.Load().role.Phase }
 
+// NeedsCertificate reports whether the cluster is a standby whose clients must show a certificate, as at its source.
+func (f *FSM) NeedsCertificate() bool { return f.pub.Load().role.NeedsCertificate }
+
 // AwaitsCopy reports whether the cluster is a standby without its first copy. Reads of keys and leases fail then.
 func (f *FSM) AwaitsCopy() bool { return f.pub.Load().role.Blank }
 

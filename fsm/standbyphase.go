@@ -102,8 +102,11 @@ func (b *batch) enterRole(next role) {
 		b.endRestore()
 	}
 	if next.takesWrites() {
-		next.Record = command.WithoutSecrets(next.Record)
 		next.Blank, next.Recovered = false, false
+		next.NeedsCertificate = false
+	}
+	if next.takesWrites() && next.Forced.IsZero() {
+		next.Record = command.WithoutSecrets(next.Record)
 	}
 	if next.takesWrites() && !m.role.takesWrites() {
 		next.Resumed.At, next.Resumed.Clock = [2]uint64{b.at.Index, b.at.Sub}, b.f.state.Clock
@@ -134,6 +137,9 @@ func (b *batch) force(above kv.Revision) Result {
 	if !next.Blank && (next.takesRevisions() || next.Recovered) {
 		b.skipRevisions(max(min(above, kv.MaxRestoredCount), b.f.state.Rev+lostRevisions))
 		next.Resumed.Forced = [2]uint64{b.at.Index, b.at.Sub}
+	}
+	if !next.Blank && next.takesRevisions() {
+		next.Forced = codec.TimeOf(b.f.state.Clock)
 	}
 	next.Phase = kv.StandbyNone
 	b.enterRole(next)

@@ -3368,8 +3368,8 @@ components:
         needs_certificate: {type: boolean, description: the node serves no client without a certificate}
         standby:
           type: object
-          description: absent if the cluster takes writes
-          required: [phase, kind, source_id, lag_ms]
+          description: absent if the cluster takes writes, unless its source has returned after a forced switch
+          required: [kind, source_id, lag_ms]
           additionalProperties: false
           properties:
             phase: {$ref: "#/components/schemas/StandbyPhase"}

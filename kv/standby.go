@@ -72,7 +72,7 @@ type StandbyStatus struct {
 
 // StandbyState is a node's summary of the StandbyStatus. Every token may read it.
 type StandbyState struct {
-	Phase    StandbyPhase `json:"phase"`
+	Phase    StandbyPhase `json:"phase,omitzero"`
 	Kind     SourceKind   `json:"kind"`
 	SourceID string       `json:"source_id"`
 	// LagMS also grows while this node has no leader.

@@ -164,6 +164,9 @@ func (r *Replica) clock() time.Time {
 // expire or be revoked during a big write or a restore.
 func (s *Session) allow(ctx context.Context, allowed func(*Session) error) (*Session, error) {
 	check := func() (*Session, error) {
+		if !s.own && s.r.tooOpen() {
+			return nil, retryLater(kv.CodeNotReady, tooOpenAdvice)
+		}
 		now, err := s.now()
 		if err == nil {
 			err = allowed(now)

@@ -126,7 +126,7 @@ func obey(r pair.Record, rev kv.Revision, o pair.Order) (*pair.Record, error) {
 		r.Copied, r.Final = true, rev
 	default:
 		switch {
-		case raised || own && o.Step == kv.SwitchCheck:
+		case raised && o.Step != kv.SwitchCheck: // a clone of the standby would check, and then raise the same fence
 			return nil, nil
 		case r.Phase == kv.StandbyFenced:
 			return reject("the source is fenced for a switch to the cluster %s; finish or abort that one", r.Fence.Standby)

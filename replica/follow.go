@@ -35,6 +35,20 @@ func (r *Replica) standbyState() kv.StandbyState {
 	return kv.StandbyState{}
 }
 
+const tooOpenAdvice = "the source of this standby serves only clients with a certificate, and this node asks for " +
+	"none; start it with tls-client-ca"
+
+// tooOpen reports whether this node of a standby would admit clients that the source rejects. It then serves nobody.
+func (r *Replica) tooOpen() bool { return !r.cfg.NeedsCertificate && r.fsm.NeedsCertificate() }
+
+// certificateCheck returns a failed check of readiness while tooOpen, and otherwise none.
+func (r *Replica) certificateCheck() []kv.Check {
+	if !r.tooOpen() {
+		return nil
+	}
+	return []kv.Check{{Name: "standby", Detail: tooOpenAdvice}}
+}
+
 // Standby returns the leader's view of the standby. Causes can name keys, so they need kv.PermissionSnapshots.
 func (s *Session) Standby(ctx context.Context, w *kv.Trace) (kv.StandbyStatus, error) {
 	if s.r.FeatureLevel() < followLevel {

@@ -132,7 +132,7 @@ func (s *Session) prepare(ctx context.Context, allowed func(*Session) error, o k
 	if err == nil {
 		err = s.r.prepare(ctx, o, w)
 	}
-	if err == nil && !now.current() {
+	if err == nil && (!now.current() || s.r.tooOpen()) {
 		_, err = s.allow(ctx, allowed)
 	}
 	return err

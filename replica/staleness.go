@@ -25,6 +25,11 @@ func (r *Replica) checkAge(ctx context.Context, most time.Duration) error {
 	if at == nil {
 		return notReady(notCaughtUp + "; retry on another node, or wait")
 	}
+	const param = "the maximum staleness"
+	if most > 0 && r.StandbyPhase() != kv.StandbyNone && r.standbyState().LagMS > most.Milliseconds() {
+		return notReady("this standby may lag behind its source by more than "+param+"; see sett standby status").
+			MarkParam("max_staleness", param)
+	}
 	if most <= 0 || time.Since(*at) <= most {
 		return nil
 	}
@@ -32,7 +37,6 @@ func (r *Replica) checkAge(ctx context.Context, most time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	if err := r.catchUp(ctx); err != nil || time.Since(*r.caughtUp.Load()) > most {
-		const param = "the maximum staleness"
 		e := notReady("this node may lag by more than "+param+"; retry on another node").MarkParam("max_staleness", param)
 		e.Err = err
 		return e

@@ -38,7 +38,7 @@ waits until that is verified.`
 		if !*now {
 			return saveFile(cmd, args)
 		}
-		return conn.stream(conn.backupNow)
+		return conn.save(conn.backupNow)
 	}
 }
 

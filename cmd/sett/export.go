@@ -61,7 +61,8 @@ can't hold.`,
 		}
 		return nil
 	})
-	return a.streamCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
+	conn := a.connectionFlags(cmd)
+	run := func(ctx context.Context, cl *client.Client, args []string) error {
 		var res client.ExportResult
 		export := func(w io.Writer) (err error) {
 			switch format {
@@ -99,7 +100,11 @@ can't hold.`,
 			return conn.printResult(revisionOutput{uint64(res.Revision)}, res.Revision, fmt.Sprintf("exported revision %d for etcd", res.Revision))
 		}
 		return conn.printResult(countOutput{res.Count, uint64(res.Revision)}, res.Count, fmt.Sprintf("exported %d keys of revision %d", res.Count, res.Revision))
-	})
+	}
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		return conn.save(func(ctx context.Context, cl *client.Client) error { return run(ctx, cl, args) })
+	}
+	return cmd
 }
 
 // exportLines writes lines of JSON.

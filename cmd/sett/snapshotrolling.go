@@ -61,7 +61,7 @@ otherwise it must finish within the history's retention.`,
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return err
 		}
-		return conn.stream(func(ctx context.Context, cl *client.Client) error {
+		return conn.save(func(ctx context.Context, cl *client.Client) error {
 			r := backups.Rolling{
 				Cluster: conn.surveyor(cl), Dir: dir, Secret: secret, Keep: keep, Progress: a.backupProgress,
 			}

@@ -65,7 +65,7 @@ standard output or a pipe.`,
 		if err != nil {
 			return err
 		}
-		return conn.stream(func(ctx context.Context, cl *client.Client) error {
+		return conn.save(func(ctx context.Context, cl *client.Client) error {
 			s := backups.Save{
 				Client: cl, Query: kv.BackupQuery{Since: base.Revision, ReadOptions: reading}, BaseFile: since, BaseCluster: base.ClusterID,
 				Secret: secret, Rate: perSecond, Progress: a.backupProgress,

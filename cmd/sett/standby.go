@@ -11,6 +11,7 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/cli/contexts"
+	"github.com/settkv/sett/internal/cli/survey"
 	"github.com/settkv/sett/internal/cli/switchover"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
@@ -63,6 +64,20 @@ func (c *connection) noteStandby(cl *client.Client) {
 		role = "fenced by its standby, and takes no writes"
 	}
 	fmt.Fprintf(c.app.err, "sett: this cluster is %s; see sett standby status\n", role)
+}
+
+// save is like stream, for a command that saves the data. It fails afterwards on a standby that needs attention, or a
+// nightly job would save the same old data unnoticed.
+func (c *connection) save(fn func(context.Context, *client.Client) error) error {
+	return c.stream(func(ctx context.Context, cl *client.Client) error {
+		if err := fn(ctx, cl); err != nil {
+			return err
+		}
+		if err := survey.CheckStandby(ctx, cl); err != nil {
+			return fmt.Errorf("the data is saved, but may be out of date: %w", err)
+		}
+		return nil
+	})
 }
 
 // peerFlags say how the nodes of one cluster of Sett reach another.

@@ -84,6 +84,7 @@ func TestStandbyFollowsAClosedClusterAndSwitches(t *testing.T) {
 	west.run("put k new", exitUnavailable, "standby")
 	west.run("standby status -o json", exitDone, `^\{"phase":"following","kind":"sett"`)
 	allSay(west, exitDone, "is a standby|^following")
+	west.do("backup DIR/sound")
 
 	east.run("standby switch --yes", exitOther, "to the standby")
 	west.run("standby switch", exitUsage, "(?s)1 key was equal.*give --yes")
@@ -106,6 +107,8 @@ func TestStandbyFollowsAClosedClusterAndSwitches(t *testing.T) {
 	check.Must(t, node.Process.Signal(syscall.SIGTERM))
 	east.await("standby status", "could not")
 	allSay(east, exitOther, "standby")
+	east.run("backup DIR/stuck", exitOther, "(?s)^saved.*may be out of date")
+	east.run("export", exitOther, `(?s)"end":true.*may be out of date`)
 	container := operator{t, "", []string{"SETT_HTTP_ADDR=" + strings.TrimPrefix(from, "http://")}}
 	container.run("health", exitDone, "^ready")
 	east.await("standby switch --force --yes", "(?s)^forced.*after revision 4 are missing.*MUST STAY DOWN")

@@ -92,6 +92,9 @@ func (j *job) mirrorSetup(ctx context.Context) error {
 		if err := j.checkClosed(ctx, s); err != nil {
 			return err
 		}
+		if s.NeedsCertificate != j.rec.NeedsCertificate { // members that start later must know it too
+			return j.done(func(r *pair.Record) { r.NeedsCertificate = s.NeedsCertificate })
+		}
 	}
 	j.setup = &s
 	return nil

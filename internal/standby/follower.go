@@ -52,7 +52,10 @@ type Follower struct {
 	// change could otherwise drop it.
 	changing *semaphore.Weighted
 
-	// link is nil unless this node leads a standby. Only run changes it.
+	// returned is set while the source responds after a forced switch.
+	returned atomic.Bool
+
+	// link is nil unless this node leads a standby, or watches a lost source. Only run changes it.
 	link atomic.Pointer[link]
 
 	cancel context.CancelFunc
@@ -111,6 +114,8 @@ func (f *Follower) run(ctx context.Context) {
 
 	f.view.begin(rec)
 	switch {
+	case !rec.Forced.IsZero():
+		f.watchLost(turn, rec)
 	case !isStandby(rec):
 		f.closeSource()
 		<-turn.Done()

@@ -372,6 +372,11 @@ func (s *modelSource) Head(ctx context.Context) (pair.Head, error) {
 	})
 }
 
+func (s *modelSource) Probe(ctx context.Context) (string, bool) {
+	head, err := s.Head(ctx)
+	return head.ClusterID, err == nil || errors.Is(err, kv.ErrForbidden)
+}
+
 func (s *modelSource) Setup(ctx context.Context) (pair.Setup, error) {
 	return ask(ctx, s, "setup", func(w *world) (pair.Setup, error) { return w.setup, nil })
 }
@@ -504,7 +509,7 @@ func (s modelStore) CatchUp(ctx context.Context) error { return ctx.Err() }
 func (s modelStore) Change(ctx context.Context, r pair.Record) (pair.Record, error) {
 	err := s.propose(ctx, "change", r.Version, func() {
 		gone := s.retired || s.down && s.kind == kv.SourceEtcd
-		if r.Phase == kv.StandbyNone && (!s.equal() || !gone) {
+		if r.Phase == kv.StandbyNone && isStandby(s.rec) && (!s.equal() || !gone) {
 			s.Errorf("promoted at revision %d of %d; equal: %t, source gone: %t", s.rev, s.head(), s.equal(), gone)
 		}
 		r.Version++
@@ -518,7 +523,10 @@ func (s modelStore) Compared(ctx context.Context, version uint64, c kv.StandbyCo
 }
 
 func (s modelStore) Force(ctx context.Context, version uint64) error {
-	return s.propose(ctx, "force", version, func() { s.rec.Phase, s.rec.Version = kv.StandbyNone, version+1 })
+	return s.propose(ctx, "force", version, func() {
+		s.rec.Phase, s.rec.Version = kv.StandbyNone, version+1
+		s.rec.Forced = time.Now()
+	})
 }
 
 func (s modelStore) Copy(ctx context.Context, version uint64, from kv.BackupFiles) error {

@@ -34,6 +34,8 @@ func (f *Follower) Status() kv.StandbyStatus {
 	}
 	if rec.Phase == kv.StandbyFenced {
 		st.Problem = fencedAdvice
+	} else if f.returned.Load() {
+		st.Problem = returnedAdvice
 	}
 	if !isStandby(rec) {
 		return st
@@ -59,10 +61,10 @@ func (f *Follower) Status() kv.StandbyStatus {
 	return st
 }
 
-// State summarizes the Status without naming keys or addresses. It is zero in a cluster that takes writes.
+// State summarizes the Status without naming keys or addresses. It is zero in a sound cluster that takes writes.
 func (f *Follower) State() kv.StandbyState {
 	st := f.Status()
-	if st.Phase == kv.StandbyNone {
+	if st.Phase == kv.StandbyNone && st.Problem == "" {
 		return kv.StandbyState{}
 	}
 	s := kv.StandbyState{Phase: st.Phase, Kind: st.Kind, SourceID: st.SourceID, LagMS: st.Lag.Milliseconds()}
@@ -71,8 +73,8 @@ func (f *Follower) State() kv.StandbyState {
 	}
 	const see = ": see sett standby status"
 	switch {
-	case st.Phase == kv.StandbyFenced:
-		s.Warning = fencedAdvice
+	case st.Phase == kv.StandbyNone || st.Phase == kv.StandbyFenced:
+		s.Warning = st.Problem
 	case st.Phase != kv.StandbyFollowing:
 		s.Warning = "a switch is not finished, so perhaps neither cluster takes writes" + see
 	case f.record().Stopped != "":

@@ -3,7 +3,6 @@ package standby
 import (
 	"cmp"
 	"context"
-	"errors"
 	"time"
 
 	"github.com/settkv/sett/internal/base/pair"
@@ -17,8 +16,6 @@ const (
 	// A step fails if the lag stays too high for lagPatience, and a check if a problem lasts for checkPatience.
 	lagPatience   = 3 * time.Second
 	checkPatience = 10 * time.Second
-	// probeTimeout is how long the other cluster must be silent to count as lost.
-	probeTimeout = 3 * time.Second
 	// pollPause is the pause between two looks at the view. A change of the record ends it at once.
 	pollPause = 50 * time.Millisecond
 )
@@ -292,43 +289,4 @@ func (f *Follower) askAbort(ctx context.Context) error {
 		}
 		return r.Phase == kv.StandbyFollowing, nil
 	})
-}
-
-// force makes this cluster take writes, unless the other one responds. A standby without a copy shares no data with its
-// source, so force only ends its following.
-func (f *Follower) force(ctx context.Context) error {
-	rec := f.record()
-	if rec.Phase == kv.StandbyNone {
-		return nil
-	}
-	_, err := f.errands.join(ctx, purpose{Step: kv.SwitchForce}, func(ctx context.Context) (pair.Fence, error) {
-		if (rec.Copied || rec.Phase == kv.StandbyFenced) && f.responds(ctx, rec) {
-			return pair.Fence{}, refuse("the %s cluster %s still responds, so both would take writes: switch without "+
-				"--force, or stop all of its members first", rec.Source.Kind, rec.SourceID)
-		}
-		return pair.Fence{}, ctx.Err()
-	})
-	if err != nil {
-		return err
-	}
-	if err := f.store.Force(ctx, rec.Version); err != nil && f.record().Phase != kv.StandbyNone {
-		return err
-	}
-	f.log.Warn("this cluster was forced to take writes; the other one must stay down", "event", "standby-forced",
-		"other", rec.SourceID)
-	return nil
-}
-
-// responds reports whether the other cluster is alive, even if it rejects this one.
-func (f *Follower) responds(ctx context.Context, rec pair.Record) bool {
-	src, err := f.cfg.Open(rec.Source, rec.SourceID)
-	if err != nil {
-		return false
-	}
-	defer src.Close()
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	_, err = src.Head(ctx)
-	return err == nil || errors.Is(err, kv.ErrForbidden) || errors.Is(err, kv.ErrStandby) ||
-		kv.AsError(err).Code == kv.CodeUnauthenticated
 }

@@ -1,6 +1,10 @@
 package pair
 
-import "github.com/settkv/sett/kv"
+import (
+	"time"
+
+	"github.com/settkv/sett/kv"
+)
 
 // Record is the replicated role of a cluster. No backup has it.
 type Record struct {
@@ -25,6 +29,11 @@ type Record struct {
 	Recopy bool `json:"recopy,omitzero"`
 	// Failure says why the follower has aborted the last switch. The next check clears it.
 	Failure string `json:"failure,omitzero"`
+	// NeedsCertificate is set once the source and all members of the standby have demanded one from their clients.
+	NeedsCertificate bool `json:"needs_certificate,omitzero"`
+	// Forced is the time of a switch that has left the source unfenced. While it is set, the cluster keeps the
+	// credentials, and watches for the source's return.
+	Forced time.Time `json:"forced,omitzero"`
 }
 
 // Fence names one attempt to switch.

@@ -53,6 +53,9 @@ type Setup struct {
 // rejects every response of a cluster other than the one that it was opened for.
 type Source interface {
 	Head(ctx context.Context) (Head, error)
+	// Probe is the first call to a source with one endpoint. It reports whether a member runs there, even one without a
+	// quorum or one that rejects the standby. clusterID is empty if the member does not reveal it.
+	Probe(ctx context.Context) (clusterID string, alive bool)
 	// Setup returns the current setup. It is cheap while that does not change.
 	Setup(ctx context.Context) (Setup, error)
 	// Leases returns the ID, TTL and Owner of all current leases, by ID.

@@ -31,7 +31,7 @@ func CheckStandby(ctx context.Context, cl *client.Client) error {
 	}
 	status, err := cl.Status(ctx)
 	if err != nil {
-		return fmt.Errorf("the node is ready, but the state of the standby is unknown: %s", advice.Line(err))
+		return fmt.Errorf("the node responds, but the state of the standby is unknown: %s", advice.Line(err))
 	}
 	return standbyTrouble(&status)
 }

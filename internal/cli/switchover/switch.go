@@ -237,7 +237,7 @@ func (o *Operator) Force(ctx context.Context) (Result, error) {
 	case st.SourceID == "":
 		return o.done(ctx)
 	case st.Phase == kv.StandbyNone:
-		return Result{Status: st, Sentence: "nothing to do: this cluster takes writes"}, nil
+		return Result{Status: st, Sentence: "nothing to do: this cluster takes writes"}, Trouble(st)
 	case !st.Copied && st.Phase != kv.StandbyFenced:
 		outcome = "it has NONE of the keys of " + other(st)
 		o.say("This cluster stops following before its first copy, so %s.", outcome)

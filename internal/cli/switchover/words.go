@@ -32,10 +32,10 @@ func Line(st kv.StandbyStatus, now time.Time) string {
 // Trouble returns nil for an ordinary cluster, and for a standby that could replace its source.
 func Trouble(st kv.StandbyStatus) error {
 	switch {
-	case st.Phase == kv.StandbyNone:
-		return nil
 	case st.Problem != "":
 		return errors.New(st.Problem)
+	case st.Phase == kv.StandbyNone:
+		return nil
 	case st.Phase != kv.StandbyFollowing:
 		return errors.New("a switch is unfinished; at the standby, " + waysOn)
 	case st.Copy != nil || !st.Copied:

@@ -112,6 +112,8 @@ func (m *fakeMember) respond(ctx context.Context, r any, info *grpc.UnaryServerI
 		}
 		before := func(item *mvccpb.KeyValue) bool { return string(item.Key) < string(r.Key) }
 		return &pb.RangeResponse{Header: header, Kvs: slices.DeleteFunc(slices.Clone(e.items), before)}, nil
+	case *pb.StatusRequest:
+		return nil, rpctypes.ErrGRPCNoLeader
 	case *pb.MemberListRequest:
 		return &pb.MemberListResponse{Header: header, Members: e.members}, nil
 	case *pb.AlarmRequest:

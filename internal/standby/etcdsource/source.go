@@ -8,12 +8,15 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -86,6 +89,26 @@ func (s *Source) Head(ctx context.Context) (pair.Head, error) {
 		err = kv.NotApplied(kv.CodeForbidden, "%v", err)
 	}
 	return pair.Head{ClusterID: strconv.FormatUint(s.client.ClusterID(), 16), Revision: rev}, err
+}
+
+// Probe implements [pair.Source]. A request for the status needs no quorum.
+func (s *Source) Probe(ctx context.Context) (clusterID string, alive bool) {
+	conn := s.client.Conns()[0]
+	_, err := pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{})
+	if err == nil {
+		return strconv.FormatUint(s.client.ClusterID(), 16), true
+	}
+	silent := slices.Contains([]codes.Code{codes.Unavailable, codes.DeadlineExceeded, codes.Canceled}, status.Code(err))
+	if !silent || errors.Is(err, rpctypes.ErrGRPCNoLeader) || s.askedForCertificate.Load() {
+		return "", true
+	}
+	// gRPC hides why a handshake has failed. A switch allows no proxy, so any server of TLS here is etcd.
+	secure, err := new(tls.Dialer).DialContext(ctx, "tcp", conn.Address)
+	if err != nil {
+		return "", sourcetls.Rejected(err)
+	}
+	defer secure.Close()
+	return "", true
 }
 
 // Leases implements [pair.Source]. etcd's leases have no owner.

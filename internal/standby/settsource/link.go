@@ -41,6 +41,7 @@ type link struct {
 	cluster   atomic.Pointer[string] // nil until it is known
 	current   atomic.Int64           // the endpoint that is tried first
 	certified atomic.Bool            // a node has asked for the certificate
+	heard     atomic.Bool            // a node has sent an error, or has failed a handshake
 }
 
 func newLink(src kv.StandbySource, clusterID string) (*link, error) {
@@ -187,6 +188,10 @@ func (l *link) try(ctx context.Context, at int64, r request) (_ *response, e *kv
 	}
 	a, err := l.transport.RoundTrip(req) //nolint:bodyclose // response.Close closes it
 	if err != nil {
+		// In TLS 1.3, the rejection of a certificate can arrive as a broken connection.
+		if sourcetls.Rejected(err) || l.certified.Load() && life.Err() == nil {
+			l.heard.Store(true)
+		}
 		return nil, kv.Errorf(kv.CodeNotReady, "no response: %v", cmp.Or(context.Cause(life), err)), false
 	}
 	res.body = a.Body
@@ -211,10 +216,13 @@ func (l *link) judge(a *http.Response, body *response) (e *kv.Error, final bool)
 		return nil, false
 	case body.decode(&p) != nil || p.Code == "":
 		return kv.Errorf(kv.CodeNotReady, "the response %.64q is not from Sett's HTTP API", a.Status), false
-	case p.Code == kv.CodeNotFound:
+	}
+	l.heard.Store(true)
+	switch p.Code {
+	case kv.CodeNotFound:
 		return kv.Errorf(kv.CodeConflict, "this node serves no standby: upgrade all nodes of its cluster, to feature "+
 			"level 4, or check the path of the endpoint"), false
-	case p.Code == kv.CodeUnauthenticated:
+	case kv.CodeUnauthenticated:
 		return kv.Errorf(p.Code, "a standby needs a valid token or user of this cluster, with the permission auth"), false
 	}
 	return p.Err(), p.Code == kv.CodeConflict || p.Code == kv.CodeForbidden || p.Code == kv.CodeInvalidArgument

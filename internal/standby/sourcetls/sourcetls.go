@@ -3,6 +3,8 @@ package sourcetls
 
 import (
 	"crypto/tls"
+	"errors"
+	"net"
 	"sync/atomic"
 
 	"github.com/settkv/sett/internal/base/input"
@@ -29,4 +31,12 @@ func Config(src kv.StandbySource, shown *atomic.Bool) (cfg *tls.Config, err erro
 		own, err = read.KeyPair("cert", "key")
 	}
 	return cfg, err
+}
+
+// Rejected reports whether err comes from a running server that has failed the handshake, or has refused it.
+func Rejected(err error) bool {
+	_, distrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	_, plain := errors.AsType[tls.RecordHeaderError](err)
+	op, ok := errors.AsType[*net.OpError](err)
+	return distrusted || plain || ok && op.Op == "remote error"
 }

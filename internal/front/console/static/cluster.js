@@ -30,6 +30,7 @@ function standbyOf({health, leader}) {
 }
 
 function standbyNotice({phase, kind, source_id, lag_ms, compared_at, warning}) {
+  if (!phase) return notice("bad", sentence(warning));
   const other = `${kind === "sett" ? "Sett" : kind} ${source_id.slice(0, 8)}`;
   const role = phase === "fenced" ? `fenced by its standby, ${other}` : `a standby of ${other}`;
   const proof = compared_at ? `was equal at ${date(Date.parse(compared_at))}` : "has not been compared yet";
@@ -41,6 +42,7 @@ function summary({data, error}) {
   if (error) return [error.code === "unreachable" ? "Disconnected" : "Unknown", "bad"];
   if (!data.health.quorum) return ["No quorum", "bad"];
   const standby = standbyOf(data);
+  if (standby && !standby.phase) return ["Two writers", "bad"];
   if (standby?.warning) return [standby.phase === "fenced" ? "Fenced" : "Standby at risk", "bad"];
   if (!data.members.every(member => healthOf(data, member)[1] === "good")) return ["Degraded", "warn"];
   return [standby ? "Standby" : "Healthy", "good"];

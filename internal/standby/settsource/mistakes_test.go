@@ -1,0 +1,99 @@
+package settsource_test
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/internal/base/pair"
+	"github.com/settkv/sett/internal/standby/settsource"
+	"github.com/settkv/sett/kv"
+)
+
+func TestProbeFindsANodeThatCannotServe(t *testing.T) {
+	t.Parallel()
+	serve := func(begin func(http.Handler) *httptest.Server, body string) string {
+		s := begin(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			io.WriteString(w, body)
+		}))
+		t.Cleanup(s.Close)
+		return s.URL
+	}
+	for _, tt := range []struct {
+		name, url string
+		alive     bool
+	}{
+		{"no quorum", serve(httptest.NewServer, `{"code":"no-leader"}`), true},
+		{"an invalid certificate", serve(httptest.NewTLSServer, ""), true},
+		{"a proxy without nodes", serve(httptest.NewServer, "<html>"), false},
+	} {
+		s := must(settsource.Open(*way(tt.url), ""))(t)
+		if _, alive := s.Probe(t.Context()); alive != tt.alive {
+			t.Errorf("%s: alive is %t", tt.name, alive)
+		}
+		s.Close()
+	}
+}
+
+func TestCloneOfASwitchingStandbyCannotSwitch(t *testing.T) {
+	a, b := startTwo(t)
+	b.follow(a, a.url)
+	b.steps(kv.SwitchCheck, kv.SwitchDrain)
+	wantErr(t, "the clone's check", errOf(a.source(way(a.url)).CheckFence(t.Context(), b.record().Fence)), kv.ErrConflict)
+	b.steps(kv.SwitchCheck, kv.SwitchDrain, kv.SwitchPromote)
+}
+
+func TestForcedClusterSeesItsClosedSourceReturn(t *testing.T) {
+	a, b := startTwo(t)
+	a.close()
+	a.put("k", "v")
+	var down atomic.Bool
+	b.follow(a, a.breakable(&down))
+	read := func(most time.Duration) error {
+		o := kv.ReadOptions{Consistency: kv.Stale, MaxStaleness: most}
+		_, _, err := b.node.Replica().Own().Get(t.Context(), "k", o, nil, &kv.Trace{})
+		return err
+	}
+	wantErr(t, "a read within the lag", read(time.Hour), nil)
+	down.Store(true)
+	await(t, func() error {
+		if err := read(time.Second); err == nil || !strings.Contains(err.Error(), "behind its source") {
+			return errors.New("the maximum staleness ignores the source")
+		}
+		return nil
+	})
+	b.steps(kv.SwitchForce)
+	down.Store(false)
+	await(t, func() error {
+		if !strings.Contains(must(b.Status(t.Context()))(t).Standby.Warning, "BOTH") {
+			return errors.New("no warning")
+		}
+		return nil
+	})
+	ended := b.record()
+	ended.Forced = time.Time{}
+	if must(b.node.Replica().StandbyStore().Change(t.Context(), ended))(t).Source.Token != "" {
+		t.Error("the credentials outlast the watch")
+	}
+}
+
+func TestNodeWithoutClientCAServesNobody(t *testing.T) {
+	t.Parallel()
+	b, ctx := start(t), t.Context()
+	r, lost := b.node.Replica(), b.proxy(func(http.ResponseWriter, *http.Request) bool { return false }, nil)
+	closed := pair.Record{Phase: kv.StandbyFollowing, Source: *way(lost), SourceID: "a", NeedsCertificate: true}
+	closed = must(r.StandbyStore().Change(ctx, closed))(t)
+	wantErr(t, "a client", errOf(r.Session(ctx, "")), kv.ErrNotReady)
+	if !slices.ContainsFunc(r.Ready(), func(c kv.Check) bool { return !c.OK && c.Name == "standby" }) {
+		t.Error("the node is ready")
+	}
+	wantErr(t, "the end of the standby", r.StandbyStore().Force(ctx, closed.Version), nil)
+	b.put("k", "v")
+}

@@ -42,18 +42,24 @@ func (f *FSM) Manifest(b kv.Backup) (manifest.Manifest, error) {
 // manifestOf returns the manifest of im's revision, without ticks.
 func (f *FSM) manifestOf(im *mvcc.Image) (manifest.Manifest, error) {
 	p := f.pub.Load()
-	a := Access{p.access}
-	setup := &manifest.Setup{Settings: p.settings, Closed: a.Enabled(), Policies: a.Policies(), Tokens: a.Tokens()}
+	setup := p.setup()
 	for i := range setup.Tokens {
 		// The hash of a user with a password signs its logins. A reader of the backup must not be able to sign one.
 		if t := &setup.Tokens[i]; t.Password != "" {
 			t.Hash = [sha256.Size]byte{}
 		}
 	}
+	return dated(manifest.Manifest{Setup: setup, SetupSum: setup.Sum()}, im, p)
+}
+
+// setup returns a copy of the setup, with all its secrets.
+func (p *published) setup() *manifest.Setup {
+	a := Access{p.access}
+	setup := &manifest.Setup{Settings: p.settings, Closed: a.Enabled(), Policies: a.Policies(), Tokens: a.Tokens()}
 	for _, q := range p.sortedQuotas() {
 		setup.Quotas = append(setup.Quotas, manifest.Quota{Directory: []byte(q.Directory), Quota: q.Quota})
 	}
-	return dated(manifest.Manifest{Setup: setup, SetupSum: setup.Sum()}, im, p)
+	return setup
 }
 
 // dated adds the time of im's revision to m, and the log index of p.

@@ -57,7 +57,9 @@ func (s *Supplier) Next(ctx context.Context) (b manifest.Backup, more bool, err 
 	b.Backup = file
 	switch {
 	case s.q.Part == pair.PartSetup:
-		b.Manifest, err = s.f.manifestOf(im)
+		// Unlike a backup, a standby gets the hashes of users, who may have a token beside their password.
+		setup := p.setup()
+		b.Manifest, err = dated(manifest.Manifest{Setup: setup, SetupSum: setup.Sum()}, im, p)
 		if b.Manifest.SetupSum == s.q.Known {
 			b.Manifest.Setup = nil
 		}

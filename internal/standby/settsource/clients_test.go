@@ -148,3 +148,18 @@ func TestStuckStandbyKeepsNoCompactedHistory(t *testing.T) {
 		return nil
 	})
 }
+
+func TestUserKeepsOnlyItsNewestToken(t *testing.T) {
+	a, b := startTwo(t)
+	a.close()
+	b.follow(a, a.url)
+	old := "none"
+	for _, token := range []string{"first", "second"} {
+		check.Must(t, a.RotateToken(t.Context(), "alice", token))
+		b.steps(kv.SwitchCheck, kv.SwitchDrain, kv.SwitchPromote)
+		must(b.as(token).WhoAmI(t.Context()))(t)
+		wantErr(t, "the replaced token", errOf(b.as(old).WhoAmI(t.Context())), &kv.Error{Code: kv.CodeUnauthenticated})
+		a, b = b, a
+		old = token
+	}
+}

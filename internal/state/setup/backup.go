@@ -41,10 +41,11 @@ func Changes(s *manifest.Setup, now time.Time) (changes []kv.AccessChange) {
 			t.Policy = emptyPolicyName(s)
 			changes = append(changes, kv.AccessChange{SetPolicy: &kv.Policy{Name: t.Policy}})
 		}
-		if t.Password != "" { // no backup has its hash
+		hidden := t.Password != "" && t.Hash == (kv.Token{}).Hash // no backup has the hash of such a user
+		if hidden {
 			t.Hash = kv.RandomHash()
 		}
-		changes = append(changes, kv.AccessChange{SetToken: &t, KeepSecret: t.Password != ""})
+		changes = append(changes, kv.AccessChange{SetToken: &t, KeepSecret: hidden})
 	}
 	if s.Closed {
 		changes = append(changes, kv.AccessChange{Edit: &kv.AccessEdit{Kind: kv.EditEnable}})

@@ -27,7 +27,7 @@ func (s *Source) Follow(ctx context.Context, after kv.Revision, do func(pair.Rev
 	var ended error
 	err := s.client.Do(ctx, func(conn *etcdimport.Conn) error {
 		if ended != nil {
-			return nil
+			return nil //nolint:nilerr // Do has moved on to this endpoint, and the caller gets ended
 		}
 		newest, err := etcdimport.Newest(ctx, conn)
 		if err != nil {

@@ -28,6 +28,9 @@ import (
 // maxResponseBytes fits the largest value that a cluster can store.
 const maxResponseBytes = 2 * kv.MaxValueBytesBound
 
+// windowBytes bounds what arrives for a stream that is not being read.
+const windowBytes = 2 << 20
+
 var errOtherCluster = errors.New("it belongs to another cluster")
 
 // staleLogin has the codes with which the versions of etcd reject a token that is missing, has expired, or is older
@@ -73,6 +76,7 @@ func (c *Client) Connect(endpoint string) (*Conn, error) {
 	soon := backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 2, Jitter: 0.2, MaxDelay: time.Second}
 	conn.grpc, err = grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(security),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxResponseBytes)),
+		grpc.WithStaticStreamWindowSize(windowBytes), grpc.WithStaticConnWindowSize(8*windowBytes),
 		grpc.WithConnectParams(grpc.ConnectParams{Backoff: soon, MinConnectTimeout: 20 * time.Second}),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 30 * time.Second}))
 	return conn, err

@@ -27,6 +27,8 @@ type fakeEtcd struct {
 	// responses go to one watch, which begins at the revision in starts.
 	responses chan *pb.WatchResponse
 	starts    chan int64
+	// watch, if not nil, serves all watches instead.
+	watch func(start int64, stream pb.Watch_WatchServer) error
 
 	mu             sync.Mutex
 	id             uint64
@@ -151,6 +153,9 @@ func (m *fakeMember) Watch(stream pb.Watch_WatchServer) error {
 	}
 	if !r.GetCreateRequest().Fragment || metadata.ValueFromIncomingContext(stream.Context(), "hasleader") == nil {
 		m.etcd.t.Error("the watch does not ask for fragments and a leader")
+	}
+	if m.etcd.watch != nil {
+		return m.etcd.watch(r.GetCreateRequest().StartRevision, stream)
 	}
 	m.etcd.starts <- r.GetCreateRequest().StartRevision
 	for {

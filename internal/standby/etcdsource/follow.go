@@ -22,7 +22,7 @@ import (
 )
 
 // Follow implements [pair.Source]. If its member fails, the next call uses the next endpoint. It holds one fragment of
-// a response and one revision in memory.
+// a response, one revision, and the windows of its streams in memory.
 func (s *Source) Follow(ctx context.Context, after kv.Revision, do func(pair.Revision) error) error {
 	var ended error
 	err := s.client.Do(ctx, func(conn *etcdimport.Conn) error {
@@ -37,7 +37,7 @@ func (s *Source) Follow(ctx context.Context, after kv.Revision, do func(pair.Rev
 			return fmt.Errorf("etcd went back in time: it is at revision %d, and the standby at %d", newest, after)
 		}
 		w := watch{conn: conn, patience: s.patience, folder: folder{done: after, do: do}}
-		ended = w.run(ctx)
+		ended = w.run(ctx, newest)
 		return ended
 	})
 	return cmp.Or(ended, err)
@@ -50,52 +50,74 @@ type watch struct {
 	folder   folder
 	// awaited is the next revision while the watch waits for a response, and otherwise nil. Each wait has a new pointer.
 	awaited atomic.Pointer[kv.Revision]
+	// broken is set when the first connection has ended. gRPC connects again, but etcd may have been restored by then.
+	broken atomic.Bool
 }
 
-func (w *watch) run(ctx context.Context) error {
+var errEnded = errors.New("etcd has ended the watch")
+
+func (w *watch) run(ctx context.Context, newest kv.Revision) error {
 	ctx, cancel := context.WithCancelCause(ctx)
-	var guard sync.WaitGroup
-	guard.Go(func() { cancel(w.guard(ctx)) })
-	cancel(w.receive(ctx))
-	guard.Wait()
-	return context.Cause(ctx)
-}
-
-// receive returns only with an error.
-func (w *watch) receive(ctx context.Context) error {
-	w.awaited.Store(new(w.folder.done + 1))
-	stream, err := pb.NewWatchClient(w.conn).Watch(ctx)
+	defer cancel(nil)
+	idle, err := pb.NewWatchClient(w.conn).Watch(ctx)
 	if err != nil {
 		return err
 	}
+	var guards sync.WaitGroup
+	guards.Go(func() {
+		_, _ = idle.Recv() // it has no watch, so this returns when the connection ends
+		w.broken.Store(true)
+	})
+	guards.Go(func() { cancel(w.guard(ctx)) })
+	cancel(w.receive(ctx, newest))
+	guards.Wait()
+	return context.Cause(ctx)
+}
+
+// open watches the revisions after the given one on a new stream.
+func (w *watch) open(ctx context.Context, after kv.Revision) (pb.Watch_WatchClient, error) {
+	w.awaited.Store(new(w.folder.done + 1))
+	stream, err := pb.NewWatchClient(w.conn).Watch(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if w.broken.Load() {
+		return nil, w.conn.Blame(errors.New("the connection has ended"))
+	}
 	// Older releases of etcd serve the compacted revision without its deletes. So the watch begins one revision early.
 	all := []byte(etcdimport.AllKeys)
-	create := &pb.WatchCreateRequest{Key: all, RangeEnd: all, StartRevision: int64(max(w.folder.done, 1)), Fragment: true}
+	create := &pb.WatchCreateRequest{Key: all, RangeEnd: all, StartRevision: int64(max(after, 1)), Fragment: true}
 	// Recv returns the cause of a failure.
 	_ = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}})
+	return stream, nil
+}
+
+// next passes on the next response with events, in all its fragments. It returns the member's revision at that time.
+func (w *watch) next(ctx context.Context, stream pb.Watch_WatchClient) (kv.Revision, error) {
 	for continued := false; ; {
 		w.awaited.Store(new(w.folder.done + 1))
 		res, err := stream.Recv()
 		w.awaited.Store(nil)
 		switch {
 		case res.GetCompactRevision() != 0:
-			return compacted(w.folder.done + 1)
+			return 0, compacted(w.folder.done + 1)
 		case errors.Is(err, io.EOF) || res.GetCanceled():
-			return fmt.Errorf("etcd at %s ended the watch: %s", w.conn.Endpoint, cmp.Or(res.GetCancelReason(), "it stops"))
+			return 0, fmt.Errorf("%w at %s: %s", errEnded, w.conn.Endpoint, cmp.Or(res.GetCancelReason(), "it stops"))
 		case err != nil:
-			return err
+			return 0, err
 		case len(res.Events) == 0:
 			continue
 		}
-		if first := res.Events[0].GetKv().GetModRevision(); !continued && first < res.GetHeader().GetRevision() {
+		newest := res.GetHeader().GetRevision()
+		if first := res.Events[0].GetKv().GetModRevision(); !continued && first < newest {
 			if err := w.checkWhole(ctx, kv.Revision(first)); err != nil {
-				return err
+				return 0, err
 			}
 		}
-		if err := w.folder.take(res); err != nil {
-			return err
+		if err := w.folder.take(res); err != nil || !res.Fragment {
+			return kv.Revision(newest), err
 		}
-		continued = res.Fragment
+		continued = true
 	}
 }
 

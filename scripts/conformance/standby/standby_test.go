@@ -14,6 +14,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"golang.org/x/time/rate"
 
 	"github.com/settkv/sett/scripts/conformance/rig"
 )
@@ -36,7 +37,7 @@ func TestStandby(t *testing.T) {
 			etcd := etcdOf(t, version)
 			for name, test := range map[string]func(*testing.T, string){
 				"Switch": testSwitch, "Users": testUsers, "Restarts": testRestarts, "Gap": testGap,
-				"WrongSource": testWrongSource, "Abort": testAbort, "Disarmed": testDisarmed,
+				"WrongSource": testWrongSource, "Abort": testAbort, "Disarmed": testDisarmed, "Backlog": testBacklog,
 			} {
 				t.Run(name, func(t *testing.T) {
 					t.Parallel()
@@ -207,6 +208,21 @@ func testRestarts(t *testing.T, etcd string) {
 	p.must("switch", "--yes")
 	rig.Must(t, has(p.standby, want))
 	p.standby.must(put("a"))
+}
+
+// The standby needs several watches for what it has missed.
+func testBacklog(t *testing.T, etcd string) {
+	p := newPair(newEtcd(t, etcd, 1, ""), 1)
+	p.source.must(put("a"))
+	p.follow()
+	p.standby.kill()
+	c := p.source.client()
+	stop := load(t, 64, rate.Inf, func(ctx context.Context) { c.Put(ctx, noise(1), noise(3000)) })
+	rig.Await(t, "a backlog", func(ctx context.Context) error { return failure(c.Get(ctx, "a", clientv3.WithRev(4500))) })
+	stop()
+	p.standby.start()
+	p.awaitEqual()
+	p.wantHistory(2)
 }
 
 func testGap(t *testing.T, etcd string) {

@@ -1,0 +1,57 @@
+package etcdsource
+
+import (
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"testing"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"github.com/settkv/sett/internal/base/pair"
+	"github.com/settkv/sett/kv"
+)
+
+func TestBacklogIsReadByWatchesThatShareAPass(t *testing.T) {
+	t.Parallel()
+	const first, last = 10, 6000
+	for name, c := range map[string]struct{ batch, late int64 }{
+		"as etcd": {batch: 1000}, "a watch misses the pass": {1000, first + 3*stretch}, "smaller responses": {batch: 700},
+	} {
+		e := newEtcd(t)
+		var canceled atomic.Int64
+		var missed atomic.Bool
+		e.watch = func(start int64, stream pb.Watch_WatchServer) error {
+			e.with(func() { e.rev = last }) // so the first watch falls behind
+			end := start + c.batch
+			if last-start < minBacklog {
+				end = last + 1
+			}
+			if start == c.late && !missed.Swap(true) {
+				end = start
+			}
+			var list []string
+			for rev := start; rev < end; rev++ {
+				list = append(list, fmt.Sprint(rev, " a 2"))
+			}
+			res := events(list...)
+			res.Header.Revision = last
+			stream.Send(res)
+			if r, _ := stream.Recv(); r.GetCancelRequest() != nil {
+				canceled.Add(1)
+			}
+			return stream.Send(&pb.WatchResponse{Canceled: true})
+		}
+		done, next := errors.New("done"), kv.Revision(first)
+		err := openAt(t, e.add(1).url).Follow(t.Context(), first, func(r pair.Revision) error {
+			next++
+			if r.Number != next || r.Changes[0].Item.ModRevision != next || next == last {
+				return done
+			}
+			return nil
+		})
+		if !errors.Is(err, done) || next != last || c.late != 0 && canceled.Load() == 0 {
+			t.Errorf("%s: %v at revision %d, after %d canceled watches", name, err, next, canceled.Load())
+		}
+	}
+}

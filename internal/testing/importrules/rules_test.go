@@ -417,6 +417,9 @@ var oursInTests = map[string][]string{
 	"internal/state/cost":       {"fsm", "internal/testing/testfsm"},
 	"internal/state/leasetimer": {"fsm", "internal/testing/testfsm"},
 	"internal/state/mvcc":       {"fsm", "internal/testing/testfsm"},
+	"internal/state/maintenance": {
+		"internal/base/pair", "internal/state/codec", "internal/state/command", "internal/testing/testfsm",
+	},
 	"internal/state/integrity": {
 		"fsm", "internal/state/command", "internal/testing/crash", "internal/testing/testfsm", "snapshot",
 	},

@@ -32,6 +32,7 @@ type remembered struct {
 	user     string
 	revision uint64
 	end      time.Time
+	since    uint64 // of the user whose key has verified it
 }
 
 // Tokens makes and verifies the tokens of logins. It is safe for concurrent use.
@@ -79,7 +80,8 @@ func (t *Tokens) Verify(token string, named func(string) (kv.Token, bool), now t
 	t.mu.Lock()
 	r, ok := t.known[hash]
 	t.mu.Unlock()
-	if !ok || !now.Before(r.end) {
+	// The revision of a login at the other cluster of a pair can be above that of a later password here.
+	if current, _ := named(r.user); !ok || !now.Before(r.end) || current.Since != r.since {
 		if r, ok = t.parse(token, named, now); !ok {
 			return kv.Token{}, false
 		}
@@ -96,14 +98,15 @@ func (t *Tokens) Verify(token string, named func(string) (kv.Token, bool), now t
 
 func (t *Tokens) parse(token string, named func(string) (kv.Token, bool), now time.Time) (r remembered, ok bool) {
 	var c claims
+	var user kv.Token
 	_, err := jwt.ParseWithClaims(token, &c, func(*jwt.Token) (any, error) {
-		user, _ := named(c.Username)
+		user, _ = named(c.Username)
 		if t.keys == nil && user.Password == "" { // the Hash of another token is no secret: its holder has sent it
 			return nil, jwt.ErrTokenUnverifiable
 		}
 		return t.keysOf(user).public, nil
 	}, jwt.WithValidMethods([]string{t.keysOf(kv.Token{}).method.Alg()}), jwt.WithTimeFunc(func() time.Time { return now }))
-	r = remembered{c.Username, uint64(min(max(c.Revision, 0), 1<<62)), now.Add(t.ttl)}
+	r = remembered{c.Username, uint64(min(max(c.Revision, 0), 1<<62)), now.Add(t.ttl), user.Since}
 	if c.ExpiresAt != nil {
 		r.end = c.ExpiresAt.Time
 	}

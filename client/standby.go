@@ -3,6 +3,8 @@ package client
 import (
 	"context"
 	"net/http"
+	"net/url"
+	"strings"
 
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
@@ -39,6 +41,25 @@ func (c *Client) StandbyPhase() kv.StandbyPhase {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.phase
+}
+
+// CheckOldSource returns an error if the node at the first endpoint sees its old source run again after a forced
+// switch, or is not ready. Like Ready, it needs no token and does not retry.
+func (c *Client) CheckOldSource(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	defer cancel()
+	r := read("/readyz")
+	r.untimed, r.query = true, url.Values{"verbose": {"true"}}
+	a, v := c.attempt(ctx, 0, &r)
+	if v.err != nil {
+		return v.err
+	}
+	for line := range strings.Lines(string(a.body)) {
+		if warning, ok := strings.CutPrefix(line, "[+]old-source ok: "); ok {
+			return kv.Errorf(kv.CodeConflict, "%s", strings.TrimSpace(warning))
+		}
+	}
+	return nil
 }
 
 func (a *response) phase() kv.StandbyPhase { return kv.StandbyPhase(a.get(headerStandby)) }

@@ -91,6 +91,9 @@ func (f *FSM) beginBackup(q kv.BackupQuery, node string, im *mvcc.Image) (*backu
 			"the backup is of revision %d, so it cannot have the changes since revision %d", im.Rev, from)
 	case from < im.State.Compact:
 		return nil, im.State.Compacted(from)
+	case q.Since != 0 && q.Since == f.pub.Load().role.Recopied:
+		return nil, kv.Errorf(kv.CodeCompacted, "this cluster has copied revision %d from its source twice, so only a "+
+			"backup of a later revision can be a base", from)
 	}
 	release, ok := f.holds.take(from, maxBackup)
 	if !ok {

@@ -77,7 +77,7 @@ func (b *batch) setReplaced(list []replaced) {
 
 // restoreAt returns the cluster time and the author of the restore with the revision rev, if there is one.
 func (m *metadata) restoreAt(rev kv.Revision) (clock uint64, author string, ok bool) {
-	for _, r := range m.restored {
+	for _, r := range slices.Backward(m.restored) { // a standby can copy a revision twice
 		if r.Revision == rev {
 			return r.Clock, r.Author, true
 		}

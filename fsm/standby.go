@@ -128,6 +128,12 @@ func (f *FSM) StandbyPhase() kv.StandbyPhase { return f.pub.Load().role.Phase }
 // NeedsCertificate reports whether the cluster is a standby whose clients must show a certificate, as at its source.
 func (f *FSM) NeedsCertificate() bool { return f.pub.Load().role.NeedsCertificate }
 
+// LacksLogins reports whether the cluster is an open standby whose source demands a login.
+func (f *FSM) LacksLogins() bool {
+	p := f.pub.Load()
+	return p.role.LockedOut && !p.access.Enabled
+}
+
 // AwaitsCopy reports whether the cluster is a standby without its first copy. Reads of keys and leases fail then.
 func (f *FSM) AwaitsCopy() bool { return f.pub.Load().role.Blank }
 

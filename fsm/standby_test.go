@@ -313,6 +313,29 @@ func TestCopyAtTheSameRevisionEndsReadsOfTheOldData(t *testing.T) {
 	l.rejects(kv.CodeConflict, older[2])
 }
 
+func TestCopyAtTheSameRevisionEndsChainsOfBackups(t *testing.T) {
+	t.Parallel()
+	l := newStandby(t, sourceKey("wrong", 5, 5))
+	saved, _, err := l.Journal(10, "n1")
+	check.Must(t, err)
+	saved.Close()
+	l.pass(time.Second)
+	l.must(l.copyOf(10, sourceKey("right", 5, 5))...)
+	later, _, err := l.Journal(10, "n1")
+	check.Must(t, err)
+	later.Close()
+	if m := later.Manifest; m.Continues(10, saved.Manifest.Time) || !m.Continues(10, m.Time) {
+		t.Errorf("the journal must continue only a backup of the new copy: %v", m.Ticks)
+	}
+	b, err := l.Backup(kv.BackupQuery{Since: 10}, "n1")
+	if err == nil {
+		b.Close()
+	}
+	if !errors.Is(err, kv.ErrCompacted) {
+		t.Errorf("an incremental backup: %v", err)
+	}
+}
+
 func TestForceRaisesTheRevisionAndEndsLeases(t *testing.T) {
 	t.Parallel()
 	l := newStandby(t, leasedKey("lock", 5, 7, time.Hour))
@@ -398,7 +421,7 @@ func standbyJSON() []any {
 	record := pair.Record{
 		Version: 1, Phase: kv.StandbyDrained, Source: testSource, SourceID: "i", Copied: true, Fence: fence, Final: 2,
 		Fences: map[string]uint64{"s": 1}, Comparison: &comparison, Stopped: "s", Recopy: true, Failure: "f",
-		NeedsCertificate: true, Forced: codec.TimeOf(1),
+		NeedsCertificate: true, LockedOut: true, Forced: codec.TimeOf(1),
 	}
 	resumed := mvcc.Resumption{At: [2]uint64{1, 2}, Clock: 3, Forced: [2]uint64{4, 5}}
 	policy := command.Mirrored[kv.Policy]{Entry: kv.Policy{Name: "p"}, Own: true}

@@ -103,7 +103,7 @@ func (b *batch) enterRole(next role) {
 	}
 	if next.takesWrites() {
 		next.Blank, next.Recovered = false, false
-		next.NeedsCertificate = false
+		next.NeedsCertificate, next.LockedOut = false, false
 	}
 	if next.takesWrites() && next.Forced.IsZero() {
 		next.Record = command.WithoutSecrets(next.Record)

@@ -140,6 +140,19 @@ func (f *FSM) EachLease(visit func(l kv.Lease, void bool) bool) error {
 	})
 }
 
+// RestoredLeases returns the number of leases that can't be renewed, and the id of one. It is for this module.
+func (f *FSM) RestoredLeases() (n int, one kv.LeaseID, err error) {
+	err = f.reading(func(im *mvcc.Image) error {
+		return im.EachLease(0, func(id kv.LeaseID, l *mvcc.Lease) bool {
+			if l.Final {
+				n, one = n+1, id
+			}
+			return true
+		})
+	})
+	return n, one, err
+}
+
 // EndsReplay reports whether a command of a standby should end with the revision rev, so that its nodes can compare
 // their digests there.
 func EndsReplay(rev kv.Revision) bool { return rev%milestoneEvery == 0 }

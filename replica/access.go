@@ -393,6 +393,9 @@ func (g *guard) holds() bool {
 	if err == nil && now != g.session {
 		g.session, err = now, g.allowed(now)
 	}
+	if err == nil && !now.own {
+		err = now.r.withheld()
+	}
 	g.denied = err
 	return err == nil
 }

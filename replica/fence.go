@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -25,7 +26,7 @@ func (s *Session) Obey(ctx context.Context, o pair.Order, w *kv.Trace) (pair.Rec
 		return pair.Receipt{}, kv.NotApplied(kv.CodeConflict, "the standby %q wants the source %q, but this is the "+
 			"cluster %s; check the endpoints", o.Fence.Standby, o.Source, id)
 	}
-	if err := s.r.checkWayBack(ctx, o); err != nil {
+	if err := cmp.Or(s.r.checkWayBack(ctx, o), s.r.checkRestoredLeases(o)); err != nil {
 		return pair.Receipt{}, err
 	}
 	store := s.r.StandbyStore()
@@ -71,6 +72,22 @@ func (r *Replica) checkWayBack(ctx context.Context, o pair.Order) error {
 			"can't: %s; check the endpoints and the credentials of the way back", r.cfg.ID, kv.AsError(err).Msg)
 	}
 	return r.checkClock(head.Time, time.Since(asked))
+}
+
+// checkRestoredLeases rejects the check of a switch while leases of a restore are left.
+//
+// Invariant (one holder): the restore has dropped their claims, and a holder learns that from its failed renewal. The
+// standby would renew them.
+func (r *Replica) checkRestoredLeases(o pair.Order) error {
+	if o.Step != kv.SwitchCheck {
+		return nil
+	}
+	n, one, err := r.fsm.RestoredLeases()
+	if err != nil || n == 0 {
+		return err
+	}
+	return kv.NotApplied(kv.CodeConflict, "the source has restored leases, whose holders may not know that they have "+
+		"lost their locks (%d, such as %s); wait until they expire, or revoke them with their keys", n, one)
 }
 
 // checkClock returns an error if a switch would change the time that keys, jobs and tokens have left. theirs is a

@@ -49,6 +49,23 @@ func (r *Replica) certificateCheck() []kv.Check {
 	return []kv.Check{{Name: "standby", Detail: tooOpenAdvice}}
 }
 
+// sourceCheck reports a source that has returned after a forced switch. It passes, because this cluster must serve on.
+func (r *Replica) sourceCheck() []kv.Check {
+	if s := r.standbyState(); s.Phase == kv.StandbyNone && s.Warning != "" {
+		return []kv.Check{{Name: "old-source", OK: true, Detail: s.Warning}}
+	}
+	return nil
+}
+
+// withheld returns an error if this standby is open, and can't copy the tokens that its source demands.
+func (r *Replica) withheld() error {
+	if !r.fsm.LacksLogins() {
+		return nil
+	}
+	return kv.NotApplied(kv.CodeForbidden, "the source demands a login, and this standby has none, so it serves no "+
+		"data; run sett standby follow with the credentials of the source's administrator")
+}
+
 // Standby returns the leader's view of the standby. Causes can name keys, so they need kv.PermissionSnapshots.
 func (s *Session) Standby(ctx context.Context, w *kv.Trace) (kv.StandbyStatus, error) {
 	if s.r.FeatureLevel() < followLevel {

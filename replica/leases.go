@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/binary"
@@ -195,7 +196,7 @@ func (s *Session) onLeaseTimer(ctx context.Context, w *kv.Trace, do func(context
 	return s.r.whileServing(ctx, func(ctx context.Context) error {
 		return s.r.onLeader(ctx, atMostOnce, func(ctx context.Context, leader kv.LeaderInfo) error {
 			now, err := s.allow(ctx, anyCaller)
-			if err != nil {
+			if err := cmp.Or(err, s.r.withheld()); err != nil {
 				return err
 			}
 			w.By = leader.ID

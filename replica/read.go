@@ -135,6 +135,9 @@ func (s *Session) prepare(ctx context.Context, allowed func(*Session) error, o k
 	if err == nil && (!now.current() || s.r.tooOpen()) {
 		_, err = s.allow(ctx, allowed)
 	}
+	if err == nil && !s.own {
+		err = s.r.withheld()
+	}
 	return err
 }
 

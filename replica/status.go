@@ -71,7 +71,7 @@ func (r *Replica) Ready() []kv.Check {
 	disk := cluster.DiskCheck(r.cfg.Disk.Full())
 	disk.OK = true
 	return slices.Concat([]kv.Check{{Name: "running", OK: stopped == "", Detail: stopped}}, membership,
-		[]kv.Check{leader, caughtUp, disk}, r.takeoverCheck(), r.certificateCheck())
+		[]kv.Check{leader, caughtUp, disk}, r.takeoverCheck(), r.certificateCheck(), r.sourceCheck())
 }
 
 const notCaughtUp = "this node has not caught up with the cluster since it started"

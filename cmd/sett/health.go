@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -91,6 +92,9 @@ func (c *connection) probe(ctx context.Context, cl *client.Client, live bool) (e
 	if !live && !ownNode {
 		if err := survey.CheckStandby(ctx, cl); err != nil {
 			return err
+		}
+		if err := cl.CheckOldSource(ctx); err != nil {
+			return errors.New(advice.Line(err))
 		}
 	}
 	return c.app.printf("%s\n", state)

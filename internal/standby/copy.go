@@ -3,6 +3,7 @@ package standby
 import (
 	"cmp"
 	"context"
+	"errors"
 	"reflect"
 	"strings"
 	"time"
@@ -82,7 +83,7 @@ func (j *job) mirrorSetup(ctx context.Context) error {
 	defer j.settingUp.Release(1)
 	s, err := j.src.Setup(ctx)
 	if err != nil || reflect.DeepEqual(j.setup, &s) {
-		return err
+		return j.noteLockout(err)
 	}
 	j.setup = nil
 	if err := j.store.SetSetup(ctx, j.rec.Version, s); err != nil {
@@ -92,12 +93,23 @@ func (j *job) mirrorSetup(ctx context.Context) error {
 		if err := j.checkClosed(ctx, s); err != nil {
 			return err
 		}
-		if s.NeedsCertificate != j.rec.NeedsCertificate { // members that start later must know it too
-			return j.done(func(r *pair.Record) { r.NeedsCertificate = s.NeedsCertificate })
+		if s.NeedsCertificate != j.rec.NeedsCertificate || j.rec.LockedOut { // members that start later must know it too
+			return j.done(func(r *pair.Record) { r.NeedsCertificate, r.LockedOut = s.NeedsCertificate, false })
 		}
 	}
 	j.setup = &s
 	return nil
+}
+
+// noteLockout returns err, which may be nil, or a verdict if it is the source's first rejection of the credentials.
+//
+// Invariant (as closed as the source): the tokens can't be copied then, so an open standby stops serving its data.
+func (j *job) noteLockout(err error) error {
+	e, ok := errors.AsType[*kv.Error](err)
+	if ok && !j.rec.LockedOut && (e.Code == kv.CodeUnauthenticated || e.Code == kv.CodeForbidden) {
+		return j.done(func(r *pair.Record) { r.LockedOut = true })
+	}
+	return err
 }
 
 // renewSetup compares the setup with the store's and with the members, even if it has not changed at the source.

@@ -43,7 +43,7 @@ func (j *job) readHead(ctx context.Context) error {
 	asked, own := time.Now(), j.revision() // first, because the standby may pass an older response
 	head, err := j.src.Head(ctx)
 	if err != nil {
-		return err
+		return j.noteLockout(err)
 	}
 	j.view.sawRevision(head.Revision)
 	switch {

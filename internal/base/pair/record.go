@@ -31,6 +31,8 @@ type Record struct {
 	Failure string `json:"failure,omitzero"`
 	// NeedsCertificate is set once the source and all members of the standby have demanded one from their clients.
 	NeedsCertificate bool `json:"needs_certificate,omitzero"`
+	// LockedOut is set from the source's rejection of the standby's credentials until its setup is copied again.
+	LockedOut bool `json:"locked_out,omitzero"`
 	// Forced is the time of a switch that has left the source unfenced. While it is set, the cluster keeps the
 	// credentials, and watches for the source's return.
 	Forced time.Time `json:"forced,omitzero"`

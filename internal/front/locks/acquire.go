@@ -169,9 +169,7 @@ func (w *waiter) wait(ctx context.Context) error {
 	life, end := context.WithCancelCause(life)
 	defer end(nil)
 	defer context.AfterFunc(ctx, func() { end(nil) })()
-	if !w.Patient {
-		defer context.AfterFunc(w.tenure, func() { end(errMoved()) })()
-	}
+	defer context.AfterFunc(w.tenure, func() { end(errMoved()) })()
 	defer time.AfterFunc(w.Wait, func() { end(w.errHeld()) }).Stop()
 	for {
 		if err = w.awaitChange(life, blockers, rev); err == nil {

@@ -85,10 +85,15 @@ func (s *Source) Close() { s.client.Close() }
 // Head implements [pair.Source]. It fails with kv.ErrForbidden if etcd rejects the user.
 func (s *Source) Head(ctx context.Context) (pair.Head, error) {
 	rev, err := etcdimport.Newest(ctx, s.client)
+	return pair.Head{ClusterID: strconv.FormatUint(s.client.ClusterID(), 16), Revision: rev}, asForbidden(err)
+}
+
+// asForbidden converts the errors with which etcd rejects a user. err may be nil.
+func asForbidden(err error) error {
 	if c := status.Code(err); c == codes.InvalidArgument || c == codes.Unauthenticated || c == codes.PermissionDenied {
-		err = kv.NotApplied(kv.CodeForbidden, "%v", err)
+		return kv.NotApplied(kv.CodeForbidden, "%v", err)
 	}
-	return pair.Head{ClusterID: strconv.FormatUint(s.client.ClusterID(), 16), Revision: rev}, err
+	return err
 }
 
 // Probe implements [pair.Source]. A request for the status needs no quorum.

@@ -23,7 +23,7 @@ type users struct {
 // same Access again, which the caller must not modify.
 func (s *Source) Setup(ctx context.Context) (pair.Setup, error) {
 	access, err := s.readUsers(ctx, func(etcdimport.AuthMark) bool { return true })
-	return pair.Setup{Access: access, NeedsCertificate: s.askedForCertificate.Load()}, err
+	return pair.Setup{Access: access, NeedsCertificate: s.askedForCertificate.Load()}, asForbidden(err)
 }
 
 // readUsers reads the users again, unless their mark is unchanged and trusted.

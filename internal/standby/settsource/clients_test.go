@@ -163,3 +163,47 @@ func TestUserKeepsOnlyItsNewestToken(t *testing.T) {
 		old = token
 	}
 }
+
+func TestPasswordEndsALoginOfTheOtherCluster(t *testing.T) {
+	a, b := startTwo(t)
+	ctx := t.Context()
+	a.close()
+	b.follow(a, a.url)
+	login := must(b.node.Replica().Login(ctx, "", "alice", "alice"))(t)
+	r := a.node.Replica()
+	must(r.Session(ctx, login))(t)
+	alice := kv.NewUser("alice", must(r.Own().HashPassword(ctx, "new"))(t)).WithPolicies("reader")
+	check.Must(t, a.ChangeAccess(ctx, kv.AccessChange{SetToken: &alice}))
+	wantErr(t, "the old login", errOf(r.Session(ctx, login)), &kv.Error{Code: kv.CodeUnauthenticated})
+}
+
+func TestOldSourceEndsAQueuedLockOfEtcd(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	a := start(t, func(c *config.Config, _ *node.Options) { c.EtcdAddr, c.EtcdAdvertise = "127.0.0.1:0", "127.0.0.1:0" })
+	b, statuses := start(t), make(chan int, 2)
+	b.follow(a, a.url)
+	for range 2 {
+		url, body := "http://"+a.node.EtcdAddr()+"/v3/lock/lock", strings.NewReader(`{"name":"bA=="}`)
+		req := must(http.NewRequestWithContext(t.Context(), http.MethodPost, url, body))(t)
+		go func() {
+			status := 0
+			if res, err := (&http.Client{Timeout: patience}).Do(req); err == nil {
+				status = res.StatusCode
+				res.Body.Close()
+			}
+			statuses <- status
+		}()
+	}
+	holder := <-statuses
+	await(t, func() error {
+		if a.node.FSM().Info().Keys != 2 {
+			return errors.New("nobody waits")
+		}
+		return nil
+	})
+	b.steps(kv.SwitchCheck, kv.SwitchDrain, kv.SwitchPromote)
+	if waiter := <-statuses; holder != http.StatusOK || waiter != http.StatusServiceUnavailable {
+		t.Errorf("the holder got %d, and the waiter %d", holder, waiter)
+	}
+}

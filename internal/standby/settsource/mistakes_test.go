@@ -1,6 +1,7 @@
 package settsource_test
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net/http"
@@ -11,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/internal/standby/settsource"
 	"github.com/settkv/sett/kv"
@@ -70,6 +72,7 @@ func TestForcedClusterSeesItsClosedSourceReturn(t *testing.T) {
 		return nil
 	})
 	b.steps(kv.SwitchForce)
+	wantErr(t, "a lost source", b.CheckOldSource(t.Context()), nil)
 	down.Store(false)
 	await(t, func() error {
 		if !strings.Contains(must(b.Status(t.Context()))(t).Standby.Warning, "BOTH") {
@@ -77,6 +80,7 @@ func TestForcedClusterSeesItsClosedSourceReturn(t *testing.T) {
 		}
 		return nil
 	})
+	wantErr(t, "a probe without a token", b.as("").CheckOldSource(t.Context()), kv.ErrConflict)
 	ended := b.record()
 	ended.Forced = time.Time{}
 	if must(b.node.Replica().StandbyStore().Change(t.Context(), ended))(t).Source.Token != "" {
@@ -96,4 +100,44 @@ func TestNodeWithoutClientCAServesNobody(t *testing.T) {
 	}
 	wantErr(t, "the end of the standby", r.StandbyStore().Force(ctx, closed.Version), nil)
 	b.put("k", "v")
+}
+
+func TestOpenStandbyOfAClosedSourceServesNoData(t *testing.T) {
+	a, b := startTwo(t)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	a.put("k", "v")
+	lease := must(a.Grant(ctx, time.Hour, client.OnceOptions{}))(t).ID
+	must(b.Follow(ctx, kv.StandbySource{Kind: kv.SourceSett, Endpoints: []string{a.url}}))(t)
+	b.awaitEqual(a)
+	watch := must(must(b.node.Replica().Session(ctx, ""))(t).Watch(ctx, kv.Watch{}))(t)
+	defer watch.Close()
+	a.close()
+	var err error
+	for err == nil {
+		_, err = watch.Next(ctx)
+	}
+	wantErr(t, "a running watch", err, kv.ErrForbidden)
+	send := b.connect()
+	for _, path := range []string{"kv/k", "kv/k?consistency=stale", "leases", "leases/" + lease.String()} {
+		if got := send("GET", "/v1/"+path); got.status != http.StatusForbidden {
+			t.Errorf("%s: %+v", path, got)
+		}
+	}
+	wantErr(t, "the history", errOf(b.History(ctx, "k", client.HistoryOptions{})), kv.ErrForbidden)
+	wantErr(t, "a backup", errOf(b.Backup(ctx, kv.BackupQuery{})), kv.ErrForbidden)
+	must(b.Standby(ctx))(t)
+	b.follow(a, a.url)
+	must(b.History(ctx, "k", client.HistoryOptions{}))(t)
+}
+
+func TestSwitchWaitsForRestoredLeases(t *testing.T) {
+	a, b := startTwo(t)
+	lease := must(a.Grant(t.Context(), time.Hour, client.OnceOptions{}))(t).ID
+	must(a.Put(t.Context(), "k", nil, client.WriteOptions{Lease: lease}))(t)
+	a.restore()
+	b.follow(a, a.url)
+	wantErr(t, "the check", b.step(kv.SwitchCheck), kv.ErrConflict)
+	wantErr(t, "the revocation", a.Revoke(t.Context(), lease, client.OnceOptions{}), nil)
+	b.steps(kv.SwitchCheck, kv.SwitchDrain, kv.SwitchPromote)
 }

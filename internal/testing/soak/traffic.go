@@ -75,6 +75,8 @@ func (p *sites) startTraffic(ctx context.Context) (*traffic, error) {
 	}
 	w, viaHTTP := crowd{c, sett}, httpLeases{p.run}
 	lock := &mutex{name: c.prefix + "mutex", hold: 2 * time.Second, rest: 100 * time.Millisecond}
+	// A disturbed switch outlasts a short tenure, so only this lock has a holder on both sides of it.
+	kept := &mutex{name: c.prefix + "kept-mutex", hold: time.Hour, rest: lock.rest}
 	var clients atomic.Int64
 	for _, s := range []*site{p.source, p.standby} {
 		wg.Go(func() { t.probe(ctx, s, httpProbes, t.viaHTTP) })
@@ -83,6 +85,7 @@ func (p *sites) startTraffic(ctx context.Context) (*traffic, error) {
 		wg.Go(func() { l.registers.RegisterWorker(ctx, on, rand.New(rand.NewPCG(seed, 0)), &clients) })
 		wg.Go(func() { l.trios.TrioWorker(ctx, on, rand.New(rand.NewPCG(seed, 1)), &clients) })
 		repeat(func() { c.relock(ctx, sett, lock) })
+		repeat(func() { c.relock(ctx, sett, kept) })
 		repeat(func() { c.contend(ctx, contender{httpTenures, viaHTTP, c.lockByHTTP}) })
 	}
 	repeat(func() { c.keepOld(ctx, viaHTTP) })

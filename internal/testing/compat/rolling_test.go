@@ -256,6 +256,7 @@ func upgradeFrom(t *testing.T, from release) {
 	}
 	if from.level >= 3 {
 		c.switchAwayAndBack(this)
+		c.wasStandby(c.Nodes[0])
 	}
 }
 

@@ -37,12 +37,12 @@ func (c *cluster) switchAwayAndBack(bin string) {
 	other.sett("policy", "put", "away", "--allow", "away=read")
 	other.sett("quota", "set", "away/", "--keys", "1")
 	c.sett("standby", "switch", "--yes")
-	c.wasStandby(c.Nodes[0])
 }
 
 // wasStandby checks the results of switchAwayAndBack.
 func (c *cluster) wasStandby(m *member) {
 	c.t.Helper()
+	c.mustPost(m, "/v1/leases/98/renew", "") // it has no key, and no renewal since the switch
 	c.mustPost(m, "/v1/leases/99/renew", "")
 	c.sett("policy", "get", "away")
 	if got := c.sett("get", "away"); got != "v" {

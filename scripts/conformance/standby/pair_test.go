@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"strings"
 	"testing"
@@ -44,7 +45,11 @@ func (p pair) run(args ...string) (string, error) {
 	cmd := p.command(sett(p.t), append([]string{"standby"}, args...)...)
 	process, err := procs.Start(cmd, p.t.TempDir()+"/output")
 	rig.Must(p.t, err)
-	defer time.AfterFunc(20*time.Minute, process.Kill).Stop()
+	limit := 3 * time.Minute // a stuck switch waits without end
+	if os.Getenv("STANDBY_MEASURE") != "" {
+		limit = 20 * time.Minute
+	}
+	defer time.AfterFunc(limit, process.Kill).Stop()
 	err = process.Wait()
 	return process.Output(), err
 }

@@ -189,7 +189,7 @@ func testRestarts(t *testing.T, etcd string) {
 	rig.Await(t, "a write", func(ctx context.Context) error { return p.source.try(ctx, 2, "", "", put("silent")) })
 	p.awaitEqual()
 	first.Kill()
-	p.fails("can't reach the member", "switch", "--yes", "--run", "true")
+	p.fails("can't reach the member", "switch", "--yes", "--run", "false")
 
 	p.source.kill()
 	p.source.start().must(change("etcd/"))
@@ -273,7 +273,7 @@ func testWrongSource(t *testing.T, etcd string) {
 	p.source.start()
 	p.awaitProblem("back in time")
 	p.source.must(change("overtaken/"))
-	p.fails("back in time", "switch", "--yes", "--run", "true")
+	p.fails("back in time", "switch", "--yes", "--run", "false")
 	rig.Must(t, has(p.standby, want))
 	p.follow("--discard")
 	p.awaitEqual()

@@ -102,7 +102,9 @@ func TestAdministrationCanBeRetried(t *testing.T) {
 	}
 
 	// The third promotion is that of the added node, once it has caught up.
-	want := map[string]int{"cluster-formed": 5, "member-demoted": 2, "member-promoted": 3, "settings-changed": 1, "member-removed": 2, "member-added": 1}
+	want := map[string]int{
+		"member-demoted": 2, "member-promoted": 3, "settings-changed": 1, "member-removed": 2, "member-added": 1,
+	}
 	event := regexp.MustCompile(` event=([a-z-]+)`)
 	c.Await(30*time.Second, "each change to be logged once", func() error {
 		events := map[string]int{}
@@ -111,6 +113,7 @@ func TestAdministrationCanBeRetried(t *testing.T) {
 				events[string(m[1])]++
 			}
 		}
+		delete(events, "cluster-formed") // a slow founder gets its configuration from the leader instead
 		if !maps.Equal(events, want) {
 			return fmt.Errorf("logged %v, want %v", events, want)
 		}

@@ -214,6 +214,8 @@ func TestEveryOperationNeedsAPermission(t *testing.T) {
 			continue
 		case "RevisionAt": // it tells only a revision, as every response does
 			continue
+		case "Standby": // like the status; it hides the causes of problems
+			continue
 		case "Roster": // etcd's clients find their endpoints in it
 			continue
 		}

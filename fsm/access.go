@@ -63,7 +63,7 @@ func (b *batch) changeAccess(c kv.AccessChange) Result {
 	case r.Err != nil:
 	case d.locksOut():
 		r = rejected(kv.CodeConflict, command.MsgLastAdministrator)
-	case b.f.metadata.role.isStandby():
+	case b.f.metadata.role.IsStandby():
 		r.Err = b.claimAccess(d)
 	}
 	if r.Err == nil {

@@ -54,7 +54,7 @@ func (b *batch) recoverCluster(id string) Result {
 		b.set(metaMembers+id, nil)
 	}
 	m.records = map[string]kv.MemberRecord{} // readers hold the old map
-	if next := *m.role; next.isStandby() {   // its revisions are the source's, which supplies the lost ones again
+	if next := *m.role; next.IsStandby() {   // its revisions are the source's, which supplies the lost ones again
 		next.Recovered = true
 		b.enterRole(next)
 		b.skipAccessRevisions(lostAccessChanges)

@@ -80,7 +80,7 @@ func (b *batch) applyRestore(d *codec.Decoder) (res Result, err error) {
 	}
 	f, s := b.f, &b.f.state
 	c, r := command.DecodeRestore(d), f.metadata.restore
-	if r != nil && r.id != c.ID && c.Step == command.RestoreBegin && f.metadata.role.isStandby() {
+	if r != nil && r.id != c.ID && c.Step == command.RestoreBegin && f.metadata.role.IsStandby() {
 		b.endRestore() // the copy of an earlier leader
 		r = nil
 	}
@@ -146,7 +146,7 @@ func (r *restoring) ends() uint64 { return r.touched + restoreIdle }
 func (b *batch) switchTo(r *restoring, c command.Restore) (kv.Restored, *kv.Error) {
 	f, s := b.f, &b.f.state
 	next := restored{ID: c.ID, Keys: r.keys, SHA256: c.SHA256}
-	exact, copies := c.Step == command.RestoreExact, f.metadata.role.isStandby()
+	exact, copies := c.Step == command.RestoreExact, f.metadata.role.IsStandby()
 	b.endRestore()
 	if n := len(f.metadata.restored); n > 0 && !copies {
 		if last := f.metadata.restored[n-1]; last.SHA256 == next.SHA256 && last.Revision == s.Rev && (!exact || c.Rev == s.Rev) {

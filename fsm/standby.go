@@ -33,11 +33,10 @@ type role struct {
 }
 
 func (r *role) takesWrites() bool { return r.Phase == kv.StandbyNone }
-func (r *role) isStandby() bool   { return !r.takesWrites() && r.Phase != kv.StandbyFenced }
 func (r *role) isDrained() bool {
 	return r.Phase == kv.StandbyDrained || r.Phase == kv.StandbyPromoting
 }
-func (r *role) takesRevisions() bool { return r.isStandby() && !r.isDrained() }
+func (r *role) takesRevisions() bool { return r.IsStandby() && !r.isDrained() }
 
 func always(*role) bool { return true }
 
@@ -47,15 +46,15 @@ var standbySteps = [...]struct {
 	apply   func(*batch, *codec.Decoder) (Result, error)
 }{
 	command.StandbyChange:   {always, deciding(codec.FromJSON[pair.Record], (*batch).changeRole)},
-	command.StandbyCompared: {(*role).isStandby, deciding(codec.FromJSON[kv.StandbyComparison], (*batch).compared)},
+	command.StandbyCompared: {(*role).IsStandby, deciding(codec.FromJSON[kv.StandbyComparison], (*batch).compared)},
 	command.StandbyForce:    {always, applying((*codec.Decoder).Revision, (*batch).force)},
 	command.StandbyCopy:     {(*role).takesRevisions, (*batch).applyRestore},
 	command.StandbyReplay:   {(*role).takesRevisions, deciding(command.DecodeRevisions, (*batch).replay)},
-	command.StandbyLeases:   {(*role).isStandby, deciding(command.DecodeLeases, (*batch).mirrorLeases)},
-	command.StandbyAccess:   {(*role).isStandby, applying(codec.FromJSON[command.Mirror], (*batch).mirrorAccess)},
-	command.StandbySettings: {(*role).isStandby, applying(codec.FromJSON[kv.ClusterSettings], (*batch).setSettings)},
-	command.StandbyQuota:    {(*role).isStandby, deciding(command.DecodeQuota, (*batch).setQuota)},
-	command.StandbyResults:  {(*role).isStandby, deciding(command.DecodeStoredResults, (*batch).adoptResults)},
+	command.StandbyLeases:   {(*role).IsStandby, deciding(command.DecodeLeases, (*batch).mirrorLeases)},
+	command.StandbyAccess:   {(*role).IsStandby, applying(codec.FromJSON[command.Mirror], (*batch).mirrorAccess)},
+	command.StandbySettings: {(*role).IsStandby, applying(codec.FromJSON[kv.ClusterSettings], (*batch).setSettings)},
+	command.StandbyQuota:    {(*role).IsStandby, deciding(command.DecodeQuota, (*batch).setQuota)},
+	command.StandbyResults:  {(*role).IsStandby, deciding(command.DecodeStoredResults, (*batch).adoptResults)},
 }
 
 func (b *batch) applyStandby(d *codec.Decoder) (Result, error) {
@@ -83,9 +82,9 @@ func (r *role) allows(c *command.Parsed) bool {
 	case command.KindExpire: // it removes only stored results; see expiryTime
 		return true
 	case command.KindAccess, command.KindPolicyIf: // see claimAccess
-		return r.isStandby()
+		return r.IsStandby()
 	case command.KindSettings, command.KindQuota, command.KindQuotaIf: // etcd has none to copy
-		return r.isStandby() && r.Source.Kind == kv.SourceEtcd
+		return r.IsStandby() && r.Source.Kind == kv.SourceEtcd
 	case command.KindRestore: // an abort tells a client whether its restore came before the fence
 		step := command.DecodeRestore(&codec.Decoder{Buf: c.Body}).Step
 		return step == command.RestoreAbort || step == command.RestoreForget

@@ -38,13 +38,13 @@ func (b *batch) changeRole(to pair.Record) (kv.TxnResult, error) {
 		return kv.TxnResult{}, err
 	}
 	switch {
-	case old.takesWrites() && next.isStandby():
+	case old.takesWrites() && next.IsStandby():
 		if err := b.checkEmpty(); err != nil {
 			return kv.TxnResult{}, err
 		}
 		next.Blank = true
 		b.ownAllAccess()
-	case old.Phase == kv.StandbyFenced && next.isStandby():
+	case old.Phase == kv.StandbyFenced && next.IsStandby():
 		b.setReplayed(b.f.state.Clock)
 	case old.Recovered && next.takesWrites():
 		return b.force(0).Txn, nil
@@ -57,14 +57,14 @@ func (b *batch) changeRole(to pair.Record) (kv.TxnResult, error) {
 //
 // Invariant (drained before promoted): only force makes a standby take writes without its source's last revision.
 func (r *role) checkChange(next *role, rev kv.Revision) error {
-	retires := r.Phase == kv.StandbyFenced && next.isStandby()
+	retires := r.Phase == kv.StandbyFenced && next.IsStandby()
 	var problem string
 	switch {
 	case next.Phase != r.Phase && !slices.Contains(nextPhases[r.Phase], next.Phase):
 		problem = "no step leads there"
-	case r.isStandby() && !r.Blank && (next.SourceID != r.SourceID || next.Source.Kind != r.Source.Kind):
+	case r.IsStandby() && !r.Blank && (next.SourceID != r.SourceID || next.Source.Kind != r.Source.Kind):
 		problem = "its data is that of " + r.other()
-	case next.isStandby() && next.Copied && !retires && !(r.isStandby() && r.Copied),
+	case next.IsStandby() && next.Copied && !retires && !(r.IsStandby() && r.Copied),
 		!next.Copied && (next.isDrained() || r.Phase == kv.StandbyFollowing && next.Phase == kv.StandbyDraining):
 		problem = "it has no whole copy of its source"
 	case (retires || next.isDrained()) && next.Final != rev:

@@ -10,7 +10,7 @@ import (
 
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/base/sleep"
-	commands "github.com/settkv/sett/internal/state/command"
+	format "github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/kv"
 )
 
@@ -52,7 +52,7 @@ func (r *Replica) admit(ctx context.Context, c command) (release func(error), er
 		return unclaimed, nil
 	}
 	switch worst := fsm.MaxCost(c.txn); {
-	case (full || quorumFull) && commands.OnlyClaims(&c.txn): // it waits for space, like a delete
+	case (full || quorumFull) && format.OnlyClaims(&c.txn): // it waits for space, like a delete
 	case worst.GrowthBytes > 0 && full:
 		return nil, r.errDiskFull("the leader's disk is nearly full: " +
 			"free space or delete keys; reads and deletes are still served")

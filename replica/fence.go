@@ -101,13 +101,8 @@ func (r *Replica) checkClock(theirs time.Time, age time.Duration) error {
 		"expire at the wrong time; correct the clocks", theirs.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 }
 
-// followsAnother reports whether r is the record of a standby.
-func followsAnother(r pair.Record) bool {
-	return r.Phase != kv.StandbyNone && r.Phase != kv.StandbyFenced
-}
-
 func retiredBy(r pair.Record, f pair.Fence) bool {
-	return followsAnother(r) && r.SourceID == f.Standby && r.Fences[f.Standby] == f.Number
+	return r.IsStandby() && r.SourceID == f.Standby && r.Fences[f.Standby] == f.Number
 }
 
 // obey returns the record that must replace r, which is that of revision rev. It returns nil if o changes nothing.
@@ -147,7 +142,7 @@ func obey(r pair.Record, rev kv.Revision, o pair.Order) (*pair.Record, error) {
 			return nil, nil
 		case r.Phase == kv.StandbyFenced:
 			return reject("the source is fenced for a switch to the cluster %s; finish or abort that one", r.Fence.Standby)
-		case followsAnother(r):
+		case r.IsStandby():
 			return reject("the source is itself a standby of the cluster %s, so it has no writes to hand over", r.SourceID)
 		case full:
 			return reject("%d other standbys have tried to switch with the source, which remembers no more", maxStandbys)

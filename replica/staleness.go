@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/base/sleep"
-	commands "github.com/settkv/sett/internal/state/command"
+	format "github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/kv"
 )
 
@@ -47,7 +47,7 @@ func (r *Replica) checkAge(ctx context.Context, most time.Duration) error {
 // catchUpToTake waits if t takes a job and this node lags. The node reads the job from its own data afterwards. If that
 // fails, other workers have waited for the job in vain, and it has lost an attempt.
 func (r *Replica) catchUpToTake(ctx context.Context, t *kv.Txn) error {
-	if !commands.IsTake(t) {
+	if !format.IsTake(t) {
 		return nil
 	}
 	if at := r.caughtUp.Load(); at != nil && time.Since(*at) <= 2*freshPeriod {

@@ -41,7 +41,7 @@ func (s *Session) prepareAsSource(ctx context.Context, w *kv.Trace) error {
 		return kv.NotApplied(kv.CodeConflict, "the cluster has feature level %d, and the source of a standby needs level "+
 			"%d; upgrade all its nodes", level, sourceLevel)
 	}
-	if record, _, _ := s.r.StandbyStore().Record(); followsAnother(record) && !record.Copied {
+	if record, _, _ := s.r.StandbyStore().Record(); record.IsStandby() && !record.Copied {
 		return retryLater(kv.CodeNotReady, "the cluster is a standby without a whole copy; wait until it has one")
 	}
 	return nil

@@ -116,7 +116,7 @@ func (f *Follower) run(ctx context.Context) {
 	switch {
 	case !rec.Forced.IsZero():
 		f.watchLost(turn, rec)
-	case !isStandby(rec):
+	case !rec.IsStandby():
 		f.closeSource()
 		<-turn.Done()
 	case !leads:
@@ -129,8 +129,6 @@ func (f *Follower) run(ctx context.Context) {
 		}
 	}
 }
-
-func isStandby(r pair.Record) bool { return r.Phase != kv.StandbyNone && r.Phase != kv.StandbyFenced }
 
 func (f *Follower) record() pair.Record {
 	rec, _, _ := f.store.Record()

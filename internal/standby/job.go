@@ -165,7 +165,7 @@ func (j *job) wentBack(format string, args ...any) error {
 	how := fmt.Sprintf(format, args...)
 	j.log.Error("the source went back in time, so the standby stops; see sett standby status", "evidence", how)
 	return &verdictError{bad: true, edit: func(r *pair.Record) error {
-		if isStandby(*r) {
+		if r.IsStandby() {
 			r.Stopped, r.Recopy = how, false
 		}
 		if switching(*r) {

@@ -509,7 +509,7 @@ func (s modelStore) CatchUp(ctx context.Context) error { return ctx.Err() }
 func (s modelStore) Change(ctx context.Context, r pair.Record) (pair.Record, error) {
 	err := s.propose(ctx, "change", r.Version, func() {
 		gone := s.retired || s.down && s.kind == kv.SourceEtcd
-		if r.Phase == kv.StandbyNone && isStandby(s.rec) && (!s.equal() || !gone) {
+		if r.Phase == kv.StandbyNone && s.rec.IsStandby() && (!s.equal() || !gone) {
 			s.Errorf("promoted at revision %d of %d; equal: %t, source gone: %t", s.rev, s.head(), s.equal(), gone)
 		}
 		r.Version++

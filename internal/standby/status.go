@@ -37,7 +37,7 @@ func (f *Follower) Status() kv.StandbyStatus {
 	} else if f.returned.Load() {
 		st.Problem = returnedAdvice
 	}
-	if !isStandby(rec) {
+	if !rec.IsStandby() {
 		return st
 	}
 	f.view.fill(&st)

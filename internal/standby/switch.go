@@ -156,7 +156,7 @@ func (f *Follower) checkFence(ctx context.Context, back *kv.StandbySource) (pair
 	var src pair.Source
 	var fence pair.Fence
 	err := f.await(ctx, func(r pair.Record) (bool, error) {
-		if !isStandby(r) {
+		if !r.IsStandby() {
 			return false, refuse("this cluster is no standby any more")
 		}
 		src, fence = f.sourceOf(r), f.nextFence(r, back)
@@ -259,10 +259,10 @@ func (f *Follower) askPromotion(ctx context.Context) error {
 		return err
 	}
 	return f.await(ctx, func(r pair.Record) (bool, error) {
-		if isStandby(r) && (r.Phase == kv.StandbyFollowing || r.Fence.Number != fence) {
+		if r.IsStandby() && (r.Phase == kv.StandbyFollowing || r.Fence.Number != fence) {
 			return false, errAborted(r)
 		}
-		return !isStandby(r), nil
+		return !r.IsStandby(), nil
 	})
 }
 
@@ -282,7 +282,7 @@ func (f *Follower) askAbort(ctx context.Context) error {
 	}
 	return f.await(ctx, func(r pair.Record) (bool, error) {
 		switch {
-		case !isStandby(r):
+		case !r.IsStandby():
 			return false, refuse("it is too late for an abort: the switch is complete, and this cluster takes the writes")
 		case switching(r) && r.Fence.Number != fence:
 			return false, refuse("the switch was aborted, but another command has begun a new one")

@@ -43,7 +43,7 @@ func (v *view) begin(rec pair.Record) {
 	defer v.mu.Unlock()
 	v.problems, v.copies = [tasks]problem{}, false
 	switch {
-	case !isStandby(rec):
+	case !rec.IsStandby():
 		v.began, v.current = time.Time{}, time.Time{}
 		v.heads, v.sourceRevision = nil, 0
 	case v.began.IsZero():
@@ -83,7 +83,7 @@ func (v *view) lag(rec pair.Record, own kv.Revision) time.Duration {
 	defer v.mu.Unlock()
 	v.reachLocked(own)
 	switch {
-	case !isStandby(rec) || rec.Phase == kv.StandbyDrained || rec.Phase == kv.StandbyPromoting:
+	case !rec.IsStandby() || rec.Phase == kv.StandbyDrained || rec.Phase == kv.StandbyPromoting:
 	case !v.current.IsZero():
 		return time.Since(v.current)
 	case rec.Comparison != nil:

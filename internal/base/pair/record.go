@@ -38,6 +38,9 @@ type Record struct {
 	Forced time.Time `json:"forced,omitzero"`
 }
 
+// IsStandby reports whether the cluster copies another one. A fenced source does not.
+func (r Record) IsStandby() bool { return r.Phase != kv.StandbyNone && r.Phase != kv.StandbyFenced }
+
 // Fence names one attempt to switch.
 type Fence struct {
 	// Standby is the id of the cluster that switches, and Number grows with each of its attempts.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/kv"
 )
 
@@ -33,7 +34,7 @@ func windowRoom(servers []cluster.ServerStatus) uint64 {
 // retentionIn returns the retention that holds in a phase. An endless one leaves compaction to a client such as
 // Kubernetes, which reaches only the source. So a standby uses the default instead.
 func retentionIn(phase kv.StandbyPhase, set time.Duration) time.Duration {
-	if set >= kv.HistoryRetentionBound && phase != kv.StandbyNone && phase != kv.StandbyFenced {
+	if set >= kv.HistoryRetentionBound && (pair.Record{Phase: phase}).IsStandby() {
 		return time.Hour
 	}
 	return set

@@ -19,8 +19,7 @@ func shellCommand(ctx context.Context, line string) *exec.Cmd {
 const shellWord = `(?:[^\s;&|<>()'"\x60\\]|\\.|'[^']*'|"[^"\x60(\\]*")+`
 
 // firstProgram matches the assignments at the start of a line, a shell if one follows, and the next word.
-var firstProgram = regexp.MustCompile(
-	`^\s*((?:\w+=(?:` + shellWord + `)?[\s;]+)*)((?:ba)?sh +)?(` + shellWord + `)(?:[\s;&|]|$)`)
+const firstProgram = `^\s*((?:\w+=(?:` + shellWord + `)?[\s;]+)*)((?:ba)?sh +)?(` + shellWord + `)(?:[\s;&|]|$)`
 
 // checkShellLine returns an error if line has a syntax error, or begins with a program that can't be run. It executes
 // no part of line.
@@ -28,7 +27,7 @@ func checkShellLine(ctx context.Context, line string, environ []string) error {
 	if out, err := exec.CommandContext(ctx, "/bin/sh", "-n", "-c", line).CombinedOutput(); err != nil {
 		return fmt.Errorf("%s (%w)", bytes.TrimSpace(out), err)
 	}
-	m := firstProgram.FindStringSubmatch(line)
+	m := regexp.MustCompile(firstProgram).FindStringSubmatch(line)
 	if m == nil {
 		return nil
 	}

@@ -60,7 +60,7 @@ func (n *Node) watchRetirement(g *gate.Gate) {
 		if wasSource && r.Phase == kv.StandbyFollowing && r.Final != 0 {
 			g.Retire()
 		}
-		wasSource = r.Phase == kv.StandbyNone || r.Phase == kv.StandbyFenced
+		wasSource = !r.IsStandby()
 		select {
 		case <-changed:
 		case <-g.Draining.Done():

@@ -168,7 +168,8 @@ func Parse(cmd []byte) (c Parsed, err error) {
 func Check(cmd []byte) (kv.Txn, error) {
 	t, err := Validate(cmd)
 	if err != nil {
-		return kv.Txn{}, kv.NotApplied(kv.CodeInvalidArgument, "another node has forwarded a malformed command: %v; run the same version of sett on all nodes", err)
+		return kv.Txn{}, kv.NotApplied(kv.CodeInvalidArgument,
+			"another node has forwarded a malformed command: %v; run the same version of sett on all nodes", err)
 	}
 	return t, nil
 }

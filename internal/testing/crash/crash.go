@@ -10,7 +10,7 @@ import (
 )
 
 // Copy copies the directory of a running database to to. The copy is what a crash at that moment would leave. Copy
-// starts again if files are created or deleted meanwhile.
+// starts again if files are created, written or deleted meanwhile, because it would otherwise mix two moments.
 func Copy(from, to string) error {
 	for {
 		before, err := files(from)
@@ -34,13 +34,24 @@ func Copy(from, to string) error {
 	}
 }
 
-func files(dir string) (names []string, err error) {
-	err = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
-		if path != dir && errors.Is(err, fs.ErrNotExist) {
+// version changes with each write to a file.
+type version struct {
+	path           string
+	size, modified int64
+}
+
+func files(dir string) (all []version, err error) {
+	err = filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+		var info fs.FileInfo
+		if err == nil {
+			info, err = entry.Info()
+		}
+		if err == nil {
+			all = append(all, version{path, info.Size(), info.ModTime().UnixNano()})
+		} else if path != dir && errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}
-		names = append(names, path)
 		return err
 	})
-	return names, err
+	return all, err
 }

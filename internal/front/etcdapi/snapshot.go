@@ -16,23 +16,27 @@ import (
 // quorumPatience is how long a snapshot waits for a quorum. An election takes less time, and clients wait 5 s.
 const quorumPatience = 3 * time.Second
 
-// catchUpForSnapshot waits until this node has all acknowledged writes, if it has a quorum. etcd's recovery from a lost
-// quorum begins with a snapshot of a survivor, so a snapshot must not depend on one.
-func (s *Server) catchUpForSnapshot(ctx context.Context) {
+// catchUpForSnapshot waits for all acknowledged writes, and returns the consistency that the snapshot still needs.
+// etcd's recovery from a lost quorum begins with a snapshot of a survivor, so a node without a leader needs none.
+func (s *Server) catchUpForSnapshot(ctx context.Context) kv.Consistency {
 	patient, cancel := context.WithTimeout(ctx, quorumPatience)
 	defer cancel()
 	// OwnAccess is a linearizable read that needs no permission.
-	if _, _, err := callOf(ctx).Session.OwnAccess(patient); err != nil && ctx.Err() == nil {
+	switch _, _, err := callOf(ctx).Session.OwnAccess(patient); {
+	case err == nil:
+	case s.hasLeader() || ctx.Err() != nil:
+		return kv.Linearizable
+	default:
 		s.cfg.Logger.Warn("no quorum has confirmed this node's data, so a snapshot may lack the newest writes",
 			"revision", s.cfg.Store.Revision(), "error", err)
 	}
+	return kv.Stale
 }
 
 // Snapshot sends a snapshot in etcd's format. The last message is its SHA-256.
 func (a adminService) Snapshot(_ *pb.SnapshotRequest, stream pb.Maintenance_SnapshotServer) error {
 	ctx := stream.Context()
-	a.catchUpForSnapshot(ctx)
-	snap, err := callOf(ctx).Session.EtcdSnapshot(ctx, kv.Stale)
+	snap, err := callOf(ctx).Session.EtcdSnapshot(ctx, a.catchUpForSnapshot(ctx))
 	// etcd's texts would hide the cause of these two errors. Callers without the permission for snapshots get its text from Admit.
 	switch {
 	case errors.Is(err, kv.ErrDiskFull):

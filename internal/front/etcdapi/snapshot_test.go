@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -111,6 +112,31 @@ func TestSurvivorOfALostQuorumGivesASnapshot(t *testing.T) {
 	defer cancel()
 	if _, err := native.EtcdSnapshot(brief); err == nil {
 		t.Error("a linearizable snapshot has succeeded without a quorum")
+	}
+}
+
+func TestLaggingMemberGivesNoOldSnapshot(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	leader, c := start(t, steady)
+	var stalls atomic.Bool
+	stalled, resume := context.WithCancel(t.Context())
+	defer resume()
+	n := startNode(t, steady, func(c *config.Config, o *node.Options) {
+		c.ID, c.Nonvoter = "n2", true
+		c.BootstrapExpect, c.Join = 0, []string{leader.GossipAddr()}
+		o.Phase = func(phase string, begin bool) {
+			if phase == "append" && begin && stalls.Load() {
+				<-stalled.Done()
+			}
+		}
+	})
+	lagging := connect(t, n)
+	stalls.Store(true)
+	wantPut(t, c, "a", nil)
+	defer time.AfterFunc(4*time.Second, resume).Stop() // a snapshot waits 3 s for a quorum
+	if _, src, err := saveSnapshot(t, lagging); err != nil || !src.Next() || src.Entry().Item.Key != "a" {
+		t.Errorf("the snapshot lacks an acknowledged write: %v", err)
 	}
 }
 

@@ -9,12 +9,16 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"time"
 
 	"github.com/settkv/sett/internal/front/etcdimport"
 	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/kv"
 )
+
+// A node without a leader may send an old snapshot, as etcd does, but must log that.
+var unconfirmedSnapshot = regexp.MustCompile(`a snapshot may lack the newest writes`)
 
 // checkSnapshot writes through one voter, takes a snapshot in etcd's format from another, and compares it with a listing at its
 // revision. A call that fails breaks no rule.
@@ -26,6 +30,7 @@ func (c *coordination) checkSnapshot(ctx context.Context) {
 		return
 	}
 	from := c.run.pick()
+	warning := c.run.nodes[from].watchLog(unconfirmedSnapshot)
 	stream, err := c.etcd[from].SnapshotWithVersion(ctx)
 	if err != nil {
 		return
@@ -36,7 +41,7 @@ func (c *coordination) checkSnapshot(ctx context.Context) {
 		return
 	}
 	got, err := readSnapshot(context.WithoutCancel(ctx), filepath.Join(c.run.dir, workDir, "snapshot.db"), data)
-	if err == nil && got.revision < uint64(put.Header.Revision) {
+	if err == nil && got.revision < uint64(put.Header.Revision) && warning() == "" {
 		err = fmt.Errorf("it has revision %d, but %d was acknowledged before", got.revision, put.Header.Revision)
 	}
 	if err == nil {

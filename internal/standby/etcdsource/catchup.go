@@ -3,6 +3,8 @@ package etcdsource
 import (
 	"context"
 	"errors"
+	"sync"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -19,6 +21,9 @@ const (
 	maxStretches = 32
 	// minBacklog is the number of revisions from which a watch is replaced by several.
 	minBacklog = 2 * stretch
+	// sendTime lets etcd begin all responses of a pass, because it sends that of a canceled watch without fragments. Its
+	// next pass comes after twice that time, or later.
+	sendTime = 50 * time.Millisecond
 )
 
 // receive returns only with an error. newest is the member's revision.
@@ -46,7 +51,7 @@ func (w *watch) receive(ctx context.Context, newest kv.Revision) error {
 func (w *watch) keepUp(ctx context.Context) error {
 	stream, err := w.open(ctx, w.folder.done)
 	for newest := w.folder.done; err == nil && newest < w.folder.done+minBacklog; {
-		newest, err = w.next(ctx, stream)
+		newest, err = w.next(ctx, stream, func() {})
 	}
 	return err
 }
@@ -61,19 +66,24 @@ func (w *watch) catchUp(ctx context.Context, n int) (err error) {
 			return err
 		}
 	}
-	if _, err := w.next(ctx, streams[0]); err != nil {
+	// The standby may take long for the first response. Meanwhile etcd would keep the whole backlog for each watch.
+	endSoon := sync.OnceFunc(func() { time.AfterFunc(sendTime, func() { endWatches(streams) }) })
+	if _, err := w.next(ctx, streams[0], endSoon); err != nil {
 		return err
 	}
-	// This spares etcd further passes. The responses of the last one still arrive.
-	end := &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{}}}
-	for _, stream := range streams {
-		_ = stream.Send(end) // Recv returns the cause of a failure
-	}
 	for i := 1; i < n && err == nil && begin(i) <= w.folder.done; i++ {
-		_, err = w.next(ctx, streams[i])
+		_, err = w.next(ctx, streams[i], func() {})
 	}
 	if errors.Is(err, errEnded) && len(w.folder.changes) == 0 { // that watch has missed the pass
 		return nil
 	}
 	return err
+}
+
+// endWatches spares etcd further passes. The responses of the last one still arrive. The streams may be closed.
+func endWatches(streams []pb.Watch_WatchClient) {
+	end := &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CancelRequest{CancelRequest: &pb.WatchCancelRequest{}}}
+	for _, stream := range streams {
+		_ = stream.Send(end) // Recv returns the cause of a failure
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -54,4 +55,29 @@ func TestBacklogIsReadByWatchesThatShareAPass(t *testing.T) {
 			t.Errorf("%s: %v at revision %d, after %d canceled watches", name, err, next, canceled.Load())
 		}
 	}
+}
+
+func TestBlockedStandbyEndsItsWatchesOfABacklog(t *testing.T) {
+	t.Parallel()
+	const first, watches = 10, 3
+	e, canceled := newEtcd(t), make(chan struct{}, watches)
+	e.rev = first + watches*stretch
+	e.watch = func(start int64, stream pb.Watch_WatchServer) error {
+		stream.Send(events(fmt.Sprint(start, " a 2"), fmt.Sprint(start+1, " a 2")))
+		if r, _ := stream.Recv(); r.GetCancelRequest() != nil {
+			canceled <- struct{}{}
+		}
+		return nil
+	}
+	err := openAt(t, e.add(1).url).Follow(t.Context(), first, func(pair.Revision) error {
+		for range watches {
+			select {
+			case <-canceled:
+			case <-time.After(20 * time.Second):
+				return errors.New("a watch goes on")
+			}
+		}
+		return errors.New("all have ended")
+	})
+	wantError(t, err, "all have ended")
 }

@@ -93,7 +93,8 @@ func (w *watch) open(ctx context.Context, after kv.Revision) (pb.Watch_WatchClie
 }
 
 // next passes on the next response with events, in all its fragments. It returns the member's revision at that time.
-func (w *watch) next(ctx context.Context, stream pb.Watch_WatchClient) (kv.Revision, error) {
+// It calls arrived before it passes on a fragment.
+func (w *watch) next(ctx context.Context, stream pb.Watch_WatchClient, arrived func()) (kv.Revision, error) {
 	for continued := false; ; {
 		w.awaited.Store(new(w.folder.done + 1))
 		res, err := stream.Recv()
@@ -108,6 +109,7 @@ func (w *watch) next(ctx context.Context, stream pb.Watch_WatchClient) (kv.Revis
 		case len(res.Events) == 0:
 			continue
 		}
+		arrived()
 		newest := res.GetHeader().GetRevision()
 		if first := res.Events[0].GetKv().GetModRevision(); !continued && first < newest {
 			if err := w.checkWhole(ctx, kv.Revision(first)); err != nil {

@@ -105,11 +105,16 @@ func (j *job) mirrorSetup(ctx context.Context) error {
 //
 // Invariant (as closed as the source): the tokens can't be copied then, so an open standby stops serving its data.
 func (j *job) noteLockout(err error) error {
-	e, ok := errors.AsType[*kv.Error](err)
-	if ok && !j.rec.LockedOut && (e.Code == kv.CodeUnauthenticated || e.Code == kv.CodeForbidden) {
+	if isLockout(err) && !j.rec.LockedOut {
 		return j.done(func(r *pair.Record) { r.LockedOut = true })
 	}
 	return err
+}
+
+// isLockout reports whether err is the source's rejection of the credentials.
+func isLockout(err error) bool {
+	e, ok := errors.AsType[*kv.Error](err)
+	return ok && (e.Code == kv.CodeUnauthenticated || e.Code == kv.CodeForbidden)
 }
 
 // renewSetup compares the setup with the store's and with the members, even if it has not changed at the source.

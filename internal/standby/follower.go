@@ -52,8 +52,8 @@ type Follower struct {
 	// change could otherwise drop it.
 	changing *semaphore.Weighted
 
-	// returned is set while the source responds after a forced switch.
-	returned atomic.Bool
+	// returned has a warning while the source responds after a forced switch, and is otherwise nil.
+	returned atomic.Pointer[string]
 
 	// link is nil unless this node leads a standby, or watches a lost source. Only run changes it.
 	link atomic.Pointer[link]

@@ -21,6 +21,9 @@ const (
 
 	returnedAdvice = "the old source runs again after a forced switch, so BOTH CLUSTERS MAY TAKE WRITES: stop all its " +
 		"members, and keep their data, because its newer writes are missing here"
+	// A rejection by etcd's API does not name the cluster, and a proxy may lead to this one by now.
+	lockoutAdvice = "a server at the old source's endpoints rejects the stored credentials: check whether it is the " +
+		"old source, because then BOTH CLUSTERS MAY TAKE WRITES, and its members must stop"
 )
 
 // force makes this cluster take writes, unless the other one responds. A standby without a copy shares no data with its
@@ -80,14 +83,20 @@ func (f *Follower) responds(ctx context.Context, member kv.StandbySource) bool {
 // watchLost notices the return of the source after a forced switch, and in the end drops its credentials. It does not
 // fence the source: after a drill, that is the cluster with the clients.
 func (f *Follower) watchLost(ctx context.Context, rec pair.Record) {
-	defer f.returned.Store(false)
+	defer f.returned.Store(nil)
 	for ok := true; ok; ok = sleep.For(ctx, returnPause) {
 		err := f.openSource(rec)
 		if err == nil {
 			_, err = f.sourceOf(rec).Head(ctx)
 		}
-		if back := err == nil; !f.returned.Swap(back) && back {
-			f.log.Error(returnedAdvice, "event", "standby-source-returned", "other", rec.SourceID)
+		var advice *string
+		if err == nil {
+			advice = new(returnedAdvice)
+		} else if isLockout(err) {
+			advice = new(lockoutAdvice)
+		}
+		if f.returned.Swap(advice) == nil && advice != nil {
+			f.log.Error(*advice, "event", "standby-source-returned", "other", rec.SourceID)
 		}
 		if err != nil && time.Since(rec.Forced) > returnTime {
 			_ = f.update(ctx, func(r *pair.Record) error { // the next round tries again

@@ -28,6 +28,8 @@ func TestReturnOfALostSourceIsReported(t *testing.T) {
 		w.with(func() { w.down = true })
 		w.ok(w.steps(kv.SwitchForce))
 		warns("", func() {})
+		warns("rejects the stored", func() { w.hook = func(string) error { return kv.ErrForbidden } })
+		warns("", func() { w.hook = nil })
 		warns("BOTH", func() { w.down = false })
 		warns("BOTH", func() { w.rec.Forced, w.rec.Version = time.Now().Add(-returnTime), w.rec.Version+1 })
 		warns("", func() { w.id = "rebuilt" })

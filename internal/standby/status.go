@@ -34,8 +34,8 @@ func (f *Follower) Status() kv.StandbyStatus {
 	}
 	if rec.Phase == kv.StandbyFenced {
 		st.Problem = fencedAdvice
-	} else if f.returned.Load() {
-		st.Problem = returnedAdvice
+	} else if advice := f.returned.Load(); advice != nil {
+		st.Problem = *advice
 	}
 	if !rec.IsStandby() {
 		return st

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/settkv/sett/internal/storage/dbdir"
@@ -18,6 +19,8 @@ type readers struct {
 	ring    Reader // ring.next is the oldest reader
 	revoked uint64
 	purged  uint64 // Badger's discard timestamp
+	// passedOn has the blocks of the last reader that called Resume, unless another one has taken them.
+	passedOn atomic.Pointer[tree.Recent]
 }
 
 func (rs *readers) init() { rs.ring.next, rs.ring.prev = &rs.ring, &rs.ring }
@@ -83,8 +86,9 @@ type Reader struct {
 	// more than most scans.
 	idle [2]*tree.Cursor
 	// recent is set after manyGets calls of Get, as in a scan of values that are stored apart from their keys.
-	gets   int
-	recent *tree.Recent
+	gets    int
+	recent  *tree.Recent
+	resumed bool
 }
 
 const manyGets = 16
@@ -120,6 +124,21 @@ func (r *Reader) Extend(maxAge time.Duration) {
 	r.maxAge = maxAge
 }
 
+// Resume makes r go on with the blocks that the last such reader has read. It suits a series of short readers whose
+// keys lie near each other. It has no effect after a Get.
+func (r *Reader) Resume() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.err != nil || r.gets > 0 {
+		return
+	}
+	r.gets, r.resumed = manyGets, true
+	r.recent = r.e.readers.passedOn.Swap(nil)
+	if r.recent == nil {
+		r.recent = new(tree.Recent)
+	}
+}
+
 // Close releases the reader and its iterators. It is idempotent.
 func (r *Reader) Close() { r.end(ErrClosed) }
 
@@ -132,8 +151,11 @@ func (r *Reader) end(reason error) {
 		return
 	}
 	r.err = reason
-	r.parkLocked()
 	rs := &r.e.readers
+	if r.resumed {
+		r.recent = rs.passedOn.Swap(r.recent)
+	}
+	r.parkLocked()
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	r.prev.next, r.next.prev = r.next, r.prev

@@ -124,6 +124,7 @@ func (f *FSM) withPrevious(events []*kv.Event, stored []storedValue, base kv.Rev
 		return nil
 	}
 	defer im.Close()
+	im.Reader.Resume() // values that were written together are often replaced together
 	events = slices.Clone(events)
 	for _, s := range stored {
 		e := events[s.event]

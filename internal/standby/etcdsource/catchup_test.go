@@ -10,6 +10,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/settkv/sett/internal/base/pair"
+	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/front/etcdimport"
 	"github.com/settkv/sett/kv"
 )
 
@@ -80,4 +82,33 @@ func TestBlockedStandbyEndsItsWatchesOfABacklog(t *testing.T) {
 		return errors.New("all have ended")
 	})
 	wantError(t, err, "all have ended")
+}
+
+// Only a new call of Follow checks that a restarted etcd has not gone back in time.
+func TestBacklogIsNotReadFromARestartedMember(t *testing.T) {
+	t.Parallel()
+	const first = 10
+	e := newEtcd(t)
+	e.watch = func(start int64, stream pb.Watch_WatchServer) error {
+		if start > first {
+			return errors.New("a second watch")
+		}
+		res := events("10 a 2", "11 a 2")
+		res.Header.Revision = first + 2*minBacklog
+		return stream.Send(res)
+	}
+	m := e.add(1)
+	s := openAt(t, m.url)
+	w := &watch{conn: s.client.Conns()[0], patience: s.patience}
+	w.folder = folder{done: first, do: func(pair.Revision) error {
+		m.stop()
+		e.serveAt(1, w.conn.Address)
+		for sleep.For(t.Context(), time.Millisecond) {
+			if _, err := etcdimport.Newest(t.Context(), w.conn); err == nil && w.broken.Load() {
+				break
+			}
+		}
+		return nil
+	}}
+	wantError(t, w.run(t.Context(), first), "the connection has ended")
 }

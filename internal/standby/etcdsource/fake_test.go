@@ -71,8 +71,10 @@ type fakeMember struct {
 }
 
 // serve serves the member id on a new address, which it does not advertise.
-func (e *fakeEtcd) serve(id uint64) *fakeMember {
-	l, err := net.Listen("tcp", procs.Addrs(e.t, 1)[0])
+func (e *fakeEtcd) serve(id uint64) *fakeMember { return e.serveAt(id, procs.Addrs(e.t, 1)[0]) }
+
+func (e *fakeEtcd) serveAt(id uint64, addr string) *fakeMember {
+	l, err := net.Listen("tcp", addr)
 	check.Must(e.t, err)
 	m := &fakeMember{etcd: e, id: id, url: "http://" + l.Addr().String()}
 	s := grpc.NewServer(grpc.UnaryInterceptor(m.respond))

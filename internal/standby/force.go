@@ -95,7 +95,7 @@ func (f *Follower) watchLost(ctx context.Context, rec pair.Record) {
 		} else if isLockout(err) {
 			advice = new(lockoutAdvice)
 		}
-		if f.returned.Swap(advice) == nil && advice != nil {
+		if old := f.returned.Swap(advice); advice != nil && (old == nil || *old != *advice) {
 			f.log.Error(*advice, "event", "standby-source-returned", "other", rec.SourceID)
 		}
 		if err != nil && time.Since(rec.Forced) > returnTime {

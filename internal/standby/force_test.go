@@ -30,6 +30,8 @@ func TestReturnOfALostSourceIsReported(t *testing.T) {
 		warns("", func() {})
 		warns("rejects the stored", func() { w.hook = func(string) error { return kv.ErrForbidden } })
 		warns("", func() { w.hook = nil })
+		warns("invalid certificate", func() { w.hook = func(string) error { return errHandshake } })
+		warns("", func() { w.hook = nil })
 		warns("BOTH", func() { w.down = false })
 		warns("BOTH", func() { w.rec.Forced, w.rec.Version = time.Now().Add(-returnTime), w.rec.Version+1 })
 		warns("", func() { w.id = "rebuilt" })

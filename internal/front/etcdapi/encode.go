@@ -3,6 +3,7 @@ package etcdapi
 import (
 	"bytes"
 	"encoding/base64"
+	"encoding/binary"
 	"encoding/json"
 	"io"
 	"slices"
@@ -124,14 +125,19 @@ func appendNumber(b []byte, field protowire.Number, n int64) []byte {
 	if n == 0 {
 		return b
 	}
-	return protowire.AppendVarint(protowire.AppendTag(b, field, protowire.VarintType), uint64(n))
+	return binary.AppendUvarint(appendTag(b, field, protowire.VarintType), uint64(n))
 }
 
 func appendBytes(b []byte, field protowire.Number, v []byte) []byte {
 	if len(v) == 0 {
 		return b
 	}
-	return protowire.AppendBytes(protowire.AppendTag(b, field, protowire.BytesType), v)
+	return append(binary.AppendUvarint(appendTag(b, field, protowire.BytesType), uint64(len(v))), v...)
+}
+
+// appendTag equals protowire.AppendTag, but the compiler inlines all of it.
+func appendTag(b []byte, field protowire.Number, t protowire.Type) []byte {
+	return binary.AppendUvarint(b, protowire.EncodeTag(field, t))
 }
 
 // isBigValue reports whether v, the value of f, has bytes that are too many to be copied.
@@ -162,7 +168,7 @@ func (e *pieceEncoder) nested(f protoreflect.FieldDescriptor, m protoreflect.Mes
 
 func (e *pieceEncoder) head(field protowire.Number, size int) {
 	e.reserve(protowire.SizeTag(field) + protowire.SizeVarint(uint64(size)))
-	e.buf = protowire.AppendVarint(protowire.AppendTag(e.buf, field, protowire.BytesType), uint64(size))
+	e.buf = binary.AppendUvarint(appendTag(e.buf, field, protowire.BytesType), uint64(size))
 }
 
 func (e *pieceEncoder) whole(m protoreflect.Message, size int) {

@@ -14,6 +14,8 @@ const (
 	// streamBytes is the memory of the buffers of a streamed range, and backupBytes that of a backup's frame and compressor.
 	streamBytes = 128 << 10
 	backupBytes = 4 << 20
+	// admitStepBytes is the least by which a big list grows its hold. Each step takes a lock that all responses share.
+	admitStepBytes = 16 << 10
 )
 
 // Scan reads a range for a response that the front end builds before it sends it. Each item stays admitted until End, so
@@ -99,6 +101,7 @@ type meteredScanner struct {
 	kv.Scanner
 	c           *Call
 	kept, limit int64
+	admitted    int64 // at least kept
 	err         error
 }
 
@@ -128,7 +131,15 @@ func (m *meteredScanner) keep(n int) error {
 			"max-inflight-bytes, and at most 3/8 of the node's memory, or less beside many watches); "+
 			"read the range in pages or as a stream", m.limit)
 	}
-	return m.c.admitResponseMemory(n)
+	if m.kept <= m.admitted {
+		return nil
+	}
+	more := m.kept - m.admitted
+	if m.kept > budget.SmallBytes {
+		more = max(more, admitStepBytes)
+	}
+	m.admitted += more // an error ends the scan
+	return m.c.Hold.Keep(more)
 }
 
 func (m *meteredScanner) Err() error { return cmp.Or(m.err, m.Scanner.Err()) }

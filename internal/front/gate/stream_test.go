@@ -21,6 +21,21 @@ func TestListMayTakeThreeEighthsOfTheMemory(t *testing.T) {
 	}
 }
 
+func TestListHoldsItsItemsAndAtMostAStepMore(t *testing.T) {
+	t.Parallel()
+	g := New(Config{MemoryBytes: 384 << 20})
+	l := &meteredScanner{c: &Call{g: g, Hold: g.Budget.Hold("")}}
+	var want int64
+	for i := range 1000 {
+		size := []int{3 * admitStepBytes, 0, 60, 5000, 5000, 5000, 5000}[i%7]
+		want += int64(size) + itemBytes
+		err := l.keep(size)
+		if held := g.Budget.ResponseBytes(); err != nil || held < want || held >= want+admitStepBytes {
+			t.Fatalf("%d items of %d bytes hold %d: %v", i+1, want, held, err)
+		}
+	}
+}
+
 func TestWatchesLowerTheLimitOfAResponse(t *testing.T) {
 	t.Parallel()
 	g := New(Config{MemoryBytes: 384 << 20})

@@ -108,7 +108,7 @@ type compaction struct {
 }
 
 // choose returns the compaction for j: all of level 0, or the table that overlaps the fewest of the next level. It has no
-// tables if there is nothing to do. It stays valid while the caller holds the levels.
+// tables if there is nothing to do. It stays valid while the caller holds the levels; level 0 also needs claim.
 func (in *opened) choose(j job) (c compaction) {
 	upper, lower := in.levels[j.level].List(), in.levels[j.level+1].List()
 	if j.inPlace {
@@ -186,7 +186,7 @@ func (t *Tree) compact(j job, b *table.Builder) (err error) {
 	in := t.open.Load()
 	j.level = in.hold(j)
 	defer in.release(j.level)
-	c := in.choose(j)
+	c := in.claim(j)
 	if len(c.tables()) == 0 {
 		return nil
 	}

@@ -79,22 +79,34 @@ func (t *Tree) flush(in *opened, task badgerhook.FlushTask, b *table.Builder) er
 	return in.levels[0].Delete(joined)
 }
 
-// holdRemnant returns the newest table of level 0 if it is small, and keeps compactions from it until release. It never
-// waits.
+// holdRemnant returns the newest table of level 0 if it is small and in no compaction, and keeps compactions from it
+// until release. It does not wait for a compaction.
 //
 // Little remains of a memtable without its tails. If each remnant became a table, every few of them would make a
-// compaction rewrite all of level 1. So a flush joins its remnant with the last one.
+// compaction rewrite all of level 1, and the remnants that arrive meanwhile would start the next one. So a flush joins
+// its remnant with the last one.
 func (in *opened) holdRemnant() (remnant []*sst.Table, release func()) {
-	top := in.levels[0]
-	select {
-	case top.compacting <- struct{}{}:
-	default:
-		return nil, func() {}
+	in.joining.Lock()
+	if all := in.levels[0].List(); len(all) > 0 {
+		if last := all[len(all)-1]; last.ID() > in.claimed && last.Size() < in.options.MaxTableSize/tailShare {
+			remnant = []*sst.Table{last}
+		}
 	}
-	if all := top.List(); len(all) > 0 && all[len(all)-1].Size() < in.options.MaxTableSize/tailShare {
-		remnant = all[len(all)-1:]
+	return remnant, in.joining.Unlock
+}
+
+// claim is choose, and keeps flushes from joining the chosen tables.
+func (in *opened) claim(j job) compaction {
+	if j.level > 0 {
+		return in.choose(j)
 	}
-	return remnant, func() { <-top.compacting }
+	in.joining.Lock()
+	defer in.joining.Unlock()
+	c := in.choose(j)
+	for _, t := range c.upper {
+		in.claimed = max(in.claimed, t.ID())
+	}
+	return c
 }
 
 // writeRemnant writes a memtable without its tails, together with the joined tables.

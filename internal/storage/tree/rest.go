@@ -2,8 +2,8 @@ package tree
 
 import "time"
 
-// All nodes of a cluster get the same garbage at the same moment. At full speed, their deep compactions would take a
-// CPU and the disk from every member of the quorum at once. No write waits for such a compaction, so it rests.
+// All nodes of a cluster get the same garbage at the same moment. At full speed, their compactions would take a CPU and
+// the disk from every member of the quorum at once. So a compaction rests until the levels above it fill up.
 const (
 	// restBytes is the amount of keys and values that a compaction reads between two rests.
 	restBytes = 1 << 20
@@ -11,7 +11,7 @@ const (
 	restFactor = 4
 	// maxRest bounds the rest after a stall of the disk or of the process.
 	maxRest = 200 * time.Millisecond
-	// upperBacklog is the fill of level 0 or 1 from which they are waiting for the deep levels.
+	// upperBacklog is the fill of level 0 or 1 from which writes may soon have to wait.
 	upperBacklog = 1.5
 )
 
@@ -26,7 +26,7 @@ type stint struct {
 func (o *output) read(bytes int) {
 	t, s := o.tree, &o.stint
 	s.bytes += bytes
-	if s.bytes < restBytes || o.level <= deepLevel {
+	if s.bytes < restBytes || o.flushes {
 		return
 	}
 	writes := t.writes.Load()

@@ -10,9 +10,11 @@ func TestCompactionRestsOnlyIfNothingWaitsForIt(t *testing.T) {
 	for name, c := range map[string]struct {
 		level, flushes    int
 		idle, full, rests bool
+		isFlush           bool
 	}{
 		"beside writes":      {level: deepLevel + 1, rests: true},
-		"holding level 1":    {level: deepLevel},
+		"holding level 0":    {level: 1, flushes: 2, rests: true},
+		"a flush":            {level: deepLevel, isFlush: true},
 		"an idle database":   {level: deepLevel + 1, idle: true},
 		"a nearly full disk": {level: deepLevel + 1, full: true},
 		"a backlog":          {level: deepLevel + 1, flushes: 3},
@@ -23,7 +25,7 @@ func TestCompactionRestsOnlyIfNothingWaitsForIt(t *testing.T) {
 			a.extend("p1", 0)
 			a.flush()
 		}
-		o := output{tree: a.tree, in: a.tree.open.Load(), level: c.level}
+		o := output{tree: a.tree, in: a.tree.open.Load(), level: c.level, flushes: c.isFlush}
 		o.read(restBytes)
 		o.stint.began = time.Now().Add(-time.Millisecond)
 		if !c.idle {

@@ -124,13 +124,19 @@ func TestFlushLeavesTheRemnantOfARunningCompaction(t *testing.T) {
 	a.extend("p1", 20)
 	a.flush()
 	meanwhile = sync.OnceFunc(func() {
-		a.extend("p1", 20)
-		a.flush()
-		if n := a.tree.LevelZero(); n != 2 {
-			t.Fatalf("%d tables on level 0", n)
+		for round := range 4 { // these remnants share a table of their own
+			a.put(fmt.Sprint("only", round), []byte("here"))
+			a.extend("p1", 20)
+			a.flush()
+			if n := a.tree.LevelZero(); n != 2 {
+				t.Fatalf("round %d: %d tables on level 0", round, n)
+			}
 		}
 	})
-	a.sink(1)
+	check.Must(t, a.tree.compact(job{newest: anyTable}, new(table.Builder)))
+	a.compare()
+	check.Must(t, a.db.Close())
+	a.open(opt)
 	a.compare()
 }
 

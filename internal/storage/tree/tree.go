@@ -230,6 +230,9 @@ type opened struct {
 	nextMemtable chan *skl.Skiplist // nil until allocateMemtable is called
 	wake         [2]chan struct{}   // of each compactor
 
+	joining sync.Mutex // held while a flush may replace a table of level 0; guards claimed
+	claimed uint64     // the highest id of a table of level 0 that a compaction has taken
+
 	changing    sync.Mutex // held while the manifest changes; guards the fields below
 	manifestErr error
 	traits      map[uint64]traits // by the id of the table

@@ -9,9 +9,10 @@ import (
 
 const (
 	// hugeHeapBytes is the part of the heap that gets huge pages. The runtime fills its lowest addresses first, so this is
-	// the part that it uses most. It also bounds the memory that half-empty huge pages can waste. It is doubled where
-	// memory is plenty: the heap of a busy node is a little bigger.
+	// the part that it uses most. It also bounds the memory that half-empty huge pages can waste. Where memory is
+	// plenty, the caches are added and the sum is doubled, as the garbage collector doubles it, up to maxHugeBytes.
 	hugeHeapBytes = 128 << 20
+	maxHugeBytes  = 1 << 30
 	// hugePieceBytes is the size of one allocation. The runtime clears all of an allocation if any of its pages was used
 	// before, so a single big one could become resident.
 	hugePieceBytes = 2 << 20
@@ -19,13 +20,13 @@ const (
 
 // adviseHugePages asks the kernel for huge pages for the start of the heap, unless memory is scarce. Many systems give them
 // only on request, and the runtime makes none. Untouched slices make it map the range; the advice outlasts them.
-func adviseHugePages() {
-	size, limit := hugeHeapBytes, debug.SetMemoryLimit(-1)
+func adviseHugePages(cacheBytes int64) {
+	size, limit := int64(hugeHeapBytes), debug.SetMemoryLimit(-1)
 	if limit < 3*hugeHeapBytes || strings.Contains(os.Getenv("GODEBUG"), "disablethp=1") {
 		return
 	}
 	if limit >= 8*hugeHeapBytes {
-		size *= 2
+		size = min(2*(size+cacheBytes), maxHugeBytes, limit/3)
 	}
 	pieces := make([][]byte, size/hugePieceBytes)
 	defer debug.FreeOSMemory()

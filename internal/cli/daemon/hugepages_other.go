@@ -2,4 +2,4 @@
 
 package daemon
 
-func adviseHugePages() {}
+func adviseHugePages(int64) {}

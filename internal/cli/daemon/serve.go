@@ -110,7 +110,7 @@ func Run(ctx context.Context, loaded *config.Loaded, o node.Options, opened func
 	}
 	LimitMemory(ctx, log)
 	node.FitDefaults(loaded)
-	adviseHugePages()
+	adviseHugePages(loaded.Config.Badger.BlockCacheBytes)
 	if addr := loaded.Config.DebugAddr; addr != "" {
 		debug, err := serveDebug(addr)
 		if err != nil {

@@ -249,6 +249,7 @@ func openDB(c Config, sup *supervisor.Supervisor) (db *badger.DB, lsm *tree.Tree
 	lsm = &tree.Tree{CacheBytes: max(0, c.BlockCacheBytes), FilterBytes: c.IndexCacheBytes, PlainUpperLevels: c.Compression == "auto"}
 	if sup != nil {
 		lsm.Affords, lsm.SeriesSpace = sup.Affords, AscendingSpace
+		lsm.MaxLevelZero = c.NumLevelZeroTablesStall
 		o = lsm.Options(o, func(err error) { _ = sup.Fail(err) })
 	} else {
 		o.NumCompactors = 0

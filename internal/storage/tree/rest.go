@@ -13,6 +13,8 @@ const (
 	maxRest = 200 * time.Millisecond
 	// upperBacklog is the fill of level 0 or 1 from which writes may soon have to wait.
 	upperBacklog = 1.5
+	// spareTables is the distance to Tree.MaxLevelZero at which rests end.
+	spareTables = 3
 )
 
 // stint is the work of a compaction since its last rest.
@@ -30,12 +32,17 @@ func (o *output) read(bytes int) {
 		return
 	}
 	writes := t.writes.Load()
-	if !s.began.IsZero() && writes != s.writes && t.affords(0) {
+	if !s.began.IsZero() && writes != s.writes && t.affords(0) && !t.nearStall() {
 		rest := o.in.restAfter(time.Since(s.began))
 		<-time.After(rest)
 		t.rested.Add(int64(rest))
 	}
 	*s = stint{began: time.Now(), writes: writes}
+}
+
+// nearStall reports whether level 0 has only the space left that flushes need during a compaction at full speed.
+func (t *Tree) nearStall() bool {
+	return t.MaxLevelZero > 0 && t.LevelZero()+spareTables >= t.MaxLevelZero
 }
 
 // restAfter returns the rest after so much work. It shrinks to nothing as the levels outgrow their limits.

@@ -8,12 +8,13 @@ import (
 func TestCompactionRestsOnlyIfNothingWaitsForIt(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		level, flushes    int
-		idle, full, rests bool
-		isFlush           bool
+		level, flushes, stall int
+		idle, full, rests     bool
+		isFlush               bool
 	}{
 		"beside writes":      {level: deepLevel + 1, rests: true},
-		"holding level 0":    {level: 1, flushes: 2, rests: true},
+		"holding level 0":    {level: 1, flushes: 2, stall: 8, rests: true},
+		"near a stall":       {level: 1, flushes: 2, stall: 3},
 		"a flush":            {level: deepLevel, isFlush: true},
 		"an idle database":   {level: deepLevel + 1, idle: true},
 		"a nearly full disk": {level: deepLevel + 1, full: true},
@@ -21,6 +22,7 @@ func TestCompactionRestsOnlyIfNothingWaitsForIt(t *testing.T) {
 	} {
 		a := newAppending(t, tinyTables(t).WithNumLevelZeroTables(2))
 		a.tree.Affords = func(uint64) bool { return !c.full }
+		a.tree.MaxLevelZero = c.stall
 		for range c.flushes {
 			a.extend("p1", 0)
 			a.flush()

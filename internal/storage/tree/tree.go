@@ -45,6 +45,8 @@ type Tree struct {
 	// SeriesSpace, if not 0, is the first byte of keys that mostly ascend, and are then written once (see series.go).
 	// It must be below 0xff, and be set before the first write.
 	SeriesSpace byte
+	// MaxLevelZero is the number of tables on level 0 at which the caller's writes wait, or 0 if they never do.
+	MaxLevelZero int
 	// Affords reports whether so many bytes can be written without making the disk nearly full. nil means yes. It must
 	// be set before Attach.
 	Affords func(bytes uint64) bool

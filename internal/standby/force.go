@@ -3,11 +3,13 @@ package standby
 import (
 	"cmp"
 	"context"
-	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/standby/sourcetls"
 	"github.com/settkv/sett/kv"
 )
 
@@ -21,9 +23,10 @@ const (
 	returnedAdvice = "the old source runs again after a forced switch, so BOTH CLUSTERS MAY TAKE WRITES: stop all its " +
 		"members, and keep their data, because its newer writes are missing here"
 	// A rejection by etcd's API does not name the cluster, and a proxy may lead to this one by now.
-	unreadAdvice = "a server at the old source's endpoints rejects the stored credentials, has an invalid " +
-		"certificate or lacks a quorum: check whether it is the old source, because then BOTH CLUSTERS MAY TAKE " +
-		"WRITES, and its members must stop"
+	lockoutAdvice = "a server at the old source's endpoints rejects the stored credentials" + checkAdvice
+	expiredAdvice = "a server runs at the old source's endpoints, but a certificate has expired" + checkAdvice
+	checkAdvice   = ": check whether it is the old source, because then BOTH CLUSTERS MAY TAKE WRITES, and its " +
+		"members must stop"
 )
 
 // force makes this cluster take writes, unless the other one responds. A standby without a copy shares no data with its
@@ -53,49 +56,37 @@ func (f *Follower) force(ctx context.Context) error {
 // checkLost returns an error if a member of another cluster runs at any endpoint. Its id does not matter: a recovery
 // gives the source a new one, and the source's clients write there.
 func (f *Follower) checkLost(ctx context.Context, other kv.StandbySource) error {
-	own := f.cfg.Cluster.ID(other.Kind) // a proxy may lead here already
-	if endpoint := f.findMember(ctx, other, func(id string) bool { return id != own }); endpoint != "" {
-		return refuse("%s still responds, so two clusters could take writes: repair that cluster or the access to it, "+
-			"and switch without --force; or stop all of its members first", endpoint)
-	}
-	return ctx.Err()
-}
-
-// findMember returns an endpoint at which a server runs whose cluster id matches, or "". The id is "" if the server
-// does not tell it.
-func (f *Follower) findMember(ctx context.Context, other kv.StandbySource, matches func(id string) bool) string {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	probing, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	found := make([]string, len(other.Endpoints))
-	var probes sync.WaitGroup
-	for i, endpoint := range other.Endpoints {
+	g, probing := errgroup.WithContext(probing)
+	for _, endpoint := range other.Endpoints {
 		one := other
 		one.Endpoints = []string{endpoint}
-		probes.Go(func() {
-			if id, alive := f.probe(ctx, one); alive && matches(id) {
-				found[i] = endpoint
-				cancel()
+		g.Go(func() error {
+			if !f.responds(probing, one) {
+				return nil
 			}
+			return refuse("%s still responds, so two clusters could take writes: repair that cluster or the access to it, "+
+				"and switch without --force; or stop all of its members first", endpoint)
 		})
 	}
-	probes.Wait()
-	return cmp.Or(found...)
+	return cmp.Or(g.Wait(), ctx.Err())
 }
 
-func (f *Follower) probe(ctx context.Context, member kv.StandbySource) (clusterID string, alive bool) {
+func (f *Follower) responds(ctx context.Context, member kv.StandbySource) bool {
 	src, err := f.cfg.Open(member, "")
 	if err != nil {
-		return "", false
+		return false
 	}
 	defer src.Close()
-	return src.Probe(ctx)
+	id, alive := src.Probe(ctx)
+	return alive && id != f.cfg.Cluster.ID(member.Kind) // a proxy may lead here already
 }
 
 // watchLost notices the return of the source after a forced switch, and in the end drops its credentials. It does not
 // fence the source: after a drill, that is the cluster with the clients.
 func (f *Follower) watchLost(ctx context.Context, rec pair.Record) {
 	defer f.returned.Store(nil)
-	mayBeSource := func(id string) bool { return id == "" || id == rec.SourceID }
 	for ok := true; ok; ok = sleep.For(ctx, returnPause) {
 		err := f.openSource(rec)
 		if err == nil {
@@ -104,8 +95,10 @@ func (f *Follower) watchLost(ctx context.Context, rec pair.Record) {
 		var advice *string
 		if err == nil {
 			advice = new(returnedAdvice)
-		} else if f.findMember(ctx, rec.Source, mayBeSource) != "" {
-			advice = new(unreadAdvice)
+		} else if isLockout(err) {
+			advice = new(lockoutAdvice)
+		} else if sourcetls.Expired(err) { // a certificate of another authority may be that of this cluster
+			advice = new(expiredAdvice)
 		}
 		if old := f.returned.Swap(advice); advice != nil && (old == nil || *old != *advice) {
 			f.log.Error(*advice, "event", "standby-source-returned", "other", rec.SourceID)

@@ -1,6 +1,7 @@
 package standby
 
 import (
+	"crypto/x509"
 	"testing"
 	"time"
 
@@ -29,8 +30,9 @@ func TestReturnOfALostSourceIsReported(t *testing.T) {
 		w.ok(w.steps(kv.SwitchForce))
 		warns("", func() {})
 		warns("rejects the stored", func() { w.hook = func(string) error { return kv.ErrForbidden } })
-		warns("", func() { w.hook = nil })
-		warns("invalid certificate", func() { w.hook = func(string) error { return errHandshake } })
+		expired := x509.CertificateInvalidError{Reason: x509.Expired}
+		warns("has expired", func() { w.hook = func(string) error { return expired } })
+		warns("", func() { w.hook = func(string) error { return x509.UnknownAuthorityError{} } })
 		warns("", func() { w.hook = nil })
 		warns("BOTH", func() { w.down = false })
 		warns("BOTH", func() { w.rec.Forced, w.rec.Version = time.Now().Add(-returnTime), w.rec.Version+1 })

@@ -372,11 +372,9 @@ func (s *modelSource) Head(ctx context.Context) (pair.Head, error) {
 	})
 }
 
-var errHandshake = errors.New("the certificate has expired")
-
 func (s *modelSource) Probe(ctx context.Context) (string, bool) {
 	head, err := s.Head(ctx)
-	return head.ClusterID, err == nil || errors.Is(err, kv.ErrForbidden) || errors.Is(err, errHandshake)
+	return head.ClusterID, err == nil || errors.Is(err, kv.ErrForbidden)
 }
 
 func (s *modelSource) Setup(ctx context.Context) (pair.Setup, error) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"math"
 	"os"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -93,7 +94,7 @@ func (c *Client) Do(ctx context.Context, requests func(*Conn) error) (err error)
 		if e, ok := errors.AsType[*requestError](failure); !ok || !e.blamesEndpoint() {
 			return failure
 		}
-		if !errors.Is(err, errOtherCluster) { // that says more than an endpoint that is down
+		if err == nil || rankOf(failure) >= rankOf(err) {
 			err = failure
 		}
 		// The next call avoids a silent member also if this one has no time left.
@@ -103,6 +104,17 @@ func (c *Client) Do(ctx context.Context, requests func(*Conn) error) (err error)
 		}
 	}
 	return err
+}
+
+// rankOf orders the failures of endpoints by how much they say. An endpoint that is down says least.
+func rankOf(err error) int {
+	switch {
+	case errors.Is(err, errOtherCluster):
+		return 2
+	case strings.Contains(err.Error(), "tls: "): // gRPC keeps only the text of a failed handshake
+		return 1
+	}
+	return 0
 }
 
 // Invoke implements [grpc.ClientConnInterface] with Do.

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
+	"strings"
 	"sync/atomic"
 
 	"github.com/settkv/sett/internal/base/input"
@@ -39,4 +40,11 @@ func Rejected(err error) bool {
 	_, plain := errors.AsType[tls.RecordHeaderError](err)
 	op, ok := errors.AsType[*net.OpError](err)
 	return distrusted || plain || ok && op.Op == "remote error"
+}
+
+// Expired reports whether a handshake with a running server has failed because the certificate of either side has
+// expired. It goes by the text of err, because gRPC keeps nothing else.
+func Expired(err error) bool {
+	text := err.Error()
+	return strings.Contains(text, "x509: certificate has expired") || strings.Contains(text, "tls: expired certificate")
 }

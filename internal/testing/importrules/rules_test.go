@@ -91,7 +91,7 @@ var ours = map[string][]string{
 	// Sorts keys in a temporary database.
 	"internal/storage/tempindex": {"engine"},
 	// Keeps a standby equal to its source, and switches their roles.
-	"internal/standby": {"kv", "internal/base/seldom", "internal/base/sleep"},
+	"internal/standby": {"kv", "internal/base/seldom", "internal/base/sleep", "internal/standby/sourcetls"},
 	// Assembles a node from all other packages.
 	"node": {
 		"backup", "backup/schedule", "backup/target", "cluster", "config", "consensus", "engine", "fsm",

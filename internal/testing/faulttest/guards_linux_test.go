@@ -2,6 +2,7 @@ package faulttest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -42,7 +43,10 @@ func crowdsOf(t *testing.T, n *node, bigValue string) []*crowd {
 	t.Helper()
 	trust, err := blackbox.Trust(os.Getenv("SETT_CACERT"))
 	must(t, err)
-	h1, h2 := blackbox.NewClient(), &http.Client{Transport: &http.Transport{TLSClientConfig: trust, ForceAttemptHTTP2: true}}
+	h1 := blackbox.NewClient()
+	h2 := &http.Client{Transport: &http.Transport{
+		TLSClientConfig: trust, ForceAttemptHTTP2: true, HTTP2: &http.HTTP2Config{MaxReceiveBufferPerStream: 64 << 10},
+	}}
 	t.Cleanup(h1.CloseIdleConnections)
 	t.Cleanup(h2.CloseIdleConnections)
 	rest := func(clients int, method, path, body string, header ...string) *crowd {
@@ -70,6 +74,11 @@ func crowdsOf(t *testing.T, n *node, bigValue string) []*crowd {
 func TestGuardsKeepANodeWithFullCachesWithin512MiB(t *testing.T) {
 	long.Test(t)
 	cgroup, c := memoryCgroup(t, 512<<20), emptyCluster(t)
+	for _, name := range []string{"memory.swappiness", "memory.swap.max"} { // each version of cgroups has one
+		if err := cgroup.Set(name, "0"); !errors.Is(err, os.ErrNotExist) {
+			c.must(err)
+		}
+	}
 	n := c.add(mustBinary(t), "n1")
 	n.Cgroup = cgroup
 	c.start("--etcd-addr", n.EtcdAddr)
@@ -82,7 +91,7 @@ func TestGuardsKeepANodeWithFullCachesWithin512MiB(t *testing.T) {
 	ledger, stop := c.load(blackbox.Load{})
 	crowds := crowdsOf(t, n, strings.Repeat("v", 8<<20))
 
-	// Each crowd begins alone once, so that it gets its whole share. The others then join it.
+	// Each crowd begins alone once, so that it is served. The others then join it.
 	for _, first := range crowds {
 		ctx, cancel := context.WithCancel(c.context())
 		var clients sync.WaitGroup
@@ -105,12 +114,20 @@ func TestGuardsKeepANodeWithFullCachesWithin512MiB(t *testing.T) {
 				arrive(k)
 			}
 		}
-		c.wait(4 * time.Second)
+		c.await(time.Minute, "a share is full", func(ctx context.Context) error {
+			c.mustRun()
+			waiting, _, err := blackbox.Metric(ctx, n.URL, "sett_responses_waiting")
+			if err == nil && waiting == 0 {
+				return errors.New("no response waits")
+			}
+			return err
+		})
+		c.wait(3 * time.Second)
+		c.mustRun()
+		c.goesOn(ledger, 10)
 		t.Logf("%s first: %d MiB", first.request.Path, cgroup.Count(`(?m)^(?:rss|anon) (\d+)`, "memory.stat")>>20)
 		cancel()
 		clients.Wait()
-		c.mustRun()
-		c.goesOn(ledger, 10)
 	}
 	stop()
 	c.must(blackbox.Judge(c.within(time.Minute), c.URLs(), ledger))

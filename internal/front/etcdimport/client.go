@@ -108,10 +108,10 @@ func (c *Client) Do(ctx context.Context, requests func(*Conn) error) (err error)
 
 // rankOf orders the failures of endpoints by how much they say. An endpoint that is down says least.
 func rankOf(err error) int {
-	switch {
-	case errors.Is(err, errOtherCluster):
+	switch text := err.Error(); { // gRPC keeps only the text of a failed handshake
+	case strings.Contains(text, "tls: ") && strings.Contains(text, "expired"):
 		return 2
-	case strings.Contains(err.Error(), "tls: "): // gRPC keeps only the text of a failed handshake
+	case errors.Is(err, errOtherCluster):
 		return 1
 	}
 	return 0

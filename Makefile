@@ -14,7 +14,7 @@ IMAGES  := sett sett-etcd
 DIST    := dist
 # Arguments of `make bench`; see docs/reference/benchmarks.md.
 BENCH      ?= -clients 1,64 -value-size 256 -duration 10s
-BENCH_ETCD ?= -duration 2.5s -rounds 3 -chart docs/images/bench-etcd.svg
+BENCH_ETCD ?= -duration 1.5s -rounds 5 -chart docs/images/bench-etcd.svg
 # Arguments of `make soak`; `make soak SOAK=-h` lists them.
 SOAK ?= -duration 3m
 # `make check` tests what the difference from this commit can reach. With BASE= it tests all packages.

@@ -28,17 +28,27 @@ func (c *comparison) measureIdleCPU(ctx context.Context, p pair) error {
 	return nil
 }
 
-// measureMemory measures the anonymous memory of nodes with many keys, under puts and gets.
-func (c *comparison) measureMemory(ctx context.Context, p pair) error {
+// measureMemory measures the anonymous memory of nodes with many keys, under puts and gets. Each round has new
+// clusters, one at a time: a cluster that waits for another one returns memory to the system meanwhile.
+func (c *comparison) measureMemory(ctx context.Context) error {
 	o := c.options
 	o.keys = o.memoryKeys
-	// The warm-up also pushes the big entries of the fill out of the log that etcd keeps in memory.
-	if err := o.prepare(ctx, p[:]...); err != nil {
-		return err
+	measure := func(ctx context.Context, cl *cluster) (sample, error) {
+		// The warm-up also pushes the big entries of the fill out of the log that etcd keeps in memory.
+		if err := o.prepare(ctx, cl); err != nil {
+			return sample{}, err
+		}
+		return o.side(cl, bench.HTTP, workload{op: mixed, clients: manyClients}).run(ctx)
 	}
-	all, err := o.compare(ctx, p, bench.HTTP, workload{op: mixed, clients: manyClients})
-	if err != nil {
-		return err
+	all := make([][]sample, len(o.stores()))
+	for number := range o.rounds {
+		samples, err := play(ctx, o.round("memory", number), measure)
+		if err != nil {
+			return err
+		}
+		for i, s := range samples {
+			all[i] = append(all[i], s)
+		}
 	}
 	used := figure{func(s sample) float64 { return s.anonBytes }, mebibytes}
 	title := fmt.Sprintf("memory of a node that is not file cache, %d keys", o.keys)

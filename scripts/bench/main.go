@@ -71,7 +71,7 @@ func main() {
 	})
 	flag.Float64Var(&o.scale, "scale", 1, "multiplies the keys, watchers, waiters and leases of the part kube")
 	flag.DurationVar(&o.roundTrip, "round-trip", 30*time.Millisecond, "between the nodes, in the load link of the part kube")
-	flag.IntVar(&o.nodes, "nodes", 3, "nodes of the parts kube, http, go, kv and queue, and of -big-cluster")
+	flag.IntVar(&o.nodes, "nodes", 3, "nodes of the parts kube, http, go, kv, queue and memory, and of -big-cluster")
 	flag.BoolVar(&o.far, "far", false, "with -etcd or -against: run each load at one follower, with -round-trip")
 	flag.BoolVar(&o.tails, "p99", false, "with -etcd or -against: run each row that has a p99 for the 30 s that it needs")
 	flag.DurationVar(&o.bigCluster, "big-cluster", 0, "measure only the big cluster for this time: on Sett, and then on the store of -etcd or -against")

@@ -24,7 +24,7 @@ func parts() []part {
 		{slices.Compact(mapped(speedRows(), func(r speedRow) string { return r.part })), (*comparison).measureSpeed},
 		{[]string{"queue"}, (*comparison).measureQueues},
 		{[]string{"idle"}, onPair((*comparison).measureIdleCPU)},
-		{[]string{"memory"}, onPair((*comparison).measureMemory)},
+		{[]string{"memory"}, (*comparison).measureMemory},
 		{[]string{"cold"}, (*comparison).measureColdGets},
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"math"
 	"os"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/settkv/sett/internal/front/etcdfile"
+	"github.com/settkv/sett/internal/standby/sourcetls"
 	"github.com/settkv/sett/kv"
 )
 
@@ -108,8 +108,8 @@ func (c *Client) Do(ctx context.Context, requests func(*Conn) error) (err error)
 
 // rankOf orders the failures of endpoints by how much they say. An endpoint that is down says least.
 func rankOf(err error) int {
-	switch text := err.Error(); { // gRPC keeps only the text of a failed handshake
-	case strings.Contains(text, "tls: ") && strings.Contains(text, "expired"):
+	switch {
+	case sourcetls.Expired(err):
 		return 2
 	case errors.Is(err, errOtherCluster):
 		return 1

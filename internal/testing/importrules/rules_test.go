@@ -160,7 +160,7 @@ var ours = map[string][]string{
 	// Reads the data of etcd as a backup.
 	"internal/front/etcdimport": {
 		"engine", "internal/storage/tempindex", "internal/front/etcdauth",
-		"internal/front/etcdfile", "kv",
+		"internal/front/etcdfile", "internal/standby/sourcetls", "kv",
 	},
 	// A running etcd as the source of a standby.
 	"internal/standby/etcdsource": {

@@ -205,6 +205,18 @@ func (r *Reader) Get(key []byte) (value []byte, found bool, err error) {
 	return value, found, err
 }
 
+// Prefetch lets the disk begin to read key for a later Get, which reports any error. The reads of several keys then
+// overlap.
+func (r *Reader) Prefetch(key []byte) {
+	err := r.enter()
+	if err != nil {
+		return
+	}
+	defer r.mu.Unlock()
+	defer dbdir.CatchPanic(&err)
+	r.e.tree.Prefetch(key)
+}
+
 // getAt returns a copy of key's value at sequence number seq, and the sequence number that wrote it. It verifies the
 // checksum. near has the blocks of earlier gets, or is nil.
 func (e *Engine) getAt(near *tree.Recent, key []byte, seq uint64) (value []byte, wrote uint64, found bool, err error) {

@@ -1,14 +1,10 @@
 package fsm
 
 import (
-	"context"
-	"errors"
 	"slices"
 	"strings"
 	"sync"
 
-	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/internal/state/watch"
 	"github.com/settkv/sett/kv"
@@ -150,140 +146,4 @@ func (s *slot) eventType() kv.EventType {
 		return kv.EventExpire
 	}
 	return kv.EventDelete
-}
-
-// history implements watch.History with the change blocks.
-type history struct{ *FSM }
-
-// Read implements watch.History. If a snapshot is being installed, or the store has a restore that is not published
-// yet, Read pauses the watcher until the next state is published.
-func (f history) Read(ctx context.Context, from kv.Revision, r *watch.Reading) error {
-	before := f.pub.Load()
-	err := f.failIfCorrupt(f.readEvents(from, r))
-	if err == nil {
-		return nil
-	}
-	switch restored := kv.AsError(err).RestoredAt; {
-	case restored != 0 && restored <= before.Base:
-		return watch.ErrAgain
-	case restored != 0 || errors.Is(err, kv.ErrNotReady) || errors.Is(err, engine.ErrClosed):
-		return r.Pause(ctx, before.changed)
-	}
-	return err
-}
-
-func (f history) readEvents(from kv.Revision, r *watch.Reading) error {
-	if keys, ok := r.Keys(); ok {
-		return f.readKeys(from, keys, r)
-	}
-	im, err := f.imageAt(0)
-	if err != nil {
-		return err
-	}
-	defer im.Close()
-	oldest := im.State.Compact
-	if r.Unpinned() {
-		oldest = max(oldest, f.pub.Load().floor)
-	}
-	if from < oldest {
-		s := im.State
-		s.Compact = oldest
-		return s.Compacted(from)
-	}
-	if from > im.State.Rev {
-		return mvcc.ErrMissing(from)
-	}
-	im.Replayed = true
-	for part, err := range im.Changes(from) {
-		if err != nil {
-			return err
-		}
-		for c := range part.In(r.Range()) {
-			if r.Offer(c.Rev, c.Key) {
-				err = f.addEvent(im, r, c, oldest)
-			}
-			if err != nil || r.Done() {
-				return err
-			}
-		}
-		if !r.Reach(part.Last) {
-			break
-		}
-	}
-	return nil
-}
-
-// addEvent adds the event of a change to r, if r admits it. oldest is the oldest revision that r may read.
-func (f history) addEvent(im *mvcc.Image, r *watch.Reading, c *mvcc.KeyChange, oldest kv.Revision) (err error) {
-	var after, before *mvcc.Record
-	if c.Kind == kv.EventPut {
-		after, err = im.Changed(c, c.Rev)
-	}
-	if err == nil && r.Previous(c.Rev <= oldest) && c.Replaced != 0 {
-		if f.isErased(c.Rev) {
-			return mvcc.ErrReplacedGone(c.Rev)
-		}
-		before, err = im.Changed(c, c.Replaced)
-	}
-	if err != nil || !r.Admit(c.Key, inEvent(after), inEvent(before)) {
-		return err
-	}
-	e := &kv.Event{Type: c.Kind, Revision: c.Rev, Item: kv.Item{Key: c.Key}}
-	if after != nil {
-		after.Value, err = im.Value(after)
-		e.Item = *after.Item(c.Key)
-	}
-	if before != nil && err == nil {
-		e.Previous, err = im.Item(c.Key, before)
-	}
-	r.Add(e) // the watcher discards the batch after an error
-	return err
-}
-
-// Hold implements watch.History.
-func (f history) Hold(rev kv.Revision) (release func()) {
-	release, _ = f.holds.take(rev, maxHold)
-	return release
-}
-
-// readKeys offers r the keys of a range at rev.
-func (f history) readKeys(rev kv.Revision, keys kv.Range, r *watch.Reading) error {
-	im, err := f.reopen(rev, rev)
-	if err != nil {
-		return err
-	}
-	defer im.Close()
-	im.Replayed = true
-	scan := im.Scan(keys, false)
-	defer scan.Close()
-	for !r.Done() {
-		key, rec, err := scan.Next()
-		if err != nil || rec == nil {
-			return err
-		}
-		if !r.OfferKey(key) || !r.Admit(key, inEvent(rec), budget.Value{}) {
-			continue
-		}
-		it, err := im.Item(key, rec)
-		if err != nil {
-			return err
-		}
-		if !rec.InPieces() {
-			it.Value = slices.Clone(it.Value) // the scan reuses its memory
-		}
-		r.Add(&kv.Event{Type: kv.EventPut, Revision: rev, Item: *it})
-	}
-	return nil
-}
-
-// inEvent returns the memory of the value of r in an event. r may be nil.
-func inEvent(r *mvcc.Record) budget.Value {
-	if r == nil {
-		return budget.Value{}
-	}
-	v := r.Memory()
-	if r.Size < mvcc.PieceBytes {
-		v.Bytes *= 2 // see kv.Event.Memo
-	}
-	return v
 }

@@ -96,6 +96,9 @@ func (r *Reading) Add(e *kv.Event) {
 	r.bytes += eventBytes(e)
 }
 
+// Expect counts a value that the History will put into an added event before Read returns.
+func (r *Reading) Expect(bytes int) { r.bytes += bytes }
+
 // ErrAgain makes the watcher start over. A History returns it if the data was replaced while it read.
 var ErrAgain = errors.New("read again")
 

@@ -70,17 +70,30 @@ func (r *Reader) Search(at []byte, recent *Recent) Search {
 // filter; with bounded, only while the Reader's limit on filters allows it.
 func (s *Search) In(t *sst.Table, bounded bool) (v y.ValueStruct, found bool, err error) {
 	live, err := s.reader.openLive(t)
-	if err != nil {
+	if err != nil || live.lacks(s.hash) {
 		return v, false, err
-	}
-	if filter := live.filter.Load(); filter != nil && !filter.Has(s.hash) {
-		return v, false, nil
 	}
 	v, found, err = live.get(s.at, s.buf, s.recent)
 	if !found && err == nil {
 		err = live.missed(bounded)
 	}
 	return v, found, err
+}
+
+// Prefetch lets the kernel begin to read the last block of t that begins at or before the searched version. It
+// leaves all errors to In.
+func (s *Search) Prefetch(t *sst.Table) {
+	live, err := s.reader.openLive(t)
+	if err != nil || live.lacks(s.hash) {
+		return
+	}
+	next, err := live.blockAfter(s.at)
+	if err != nil || next == 0 {
+		return
+	}
+	if place, err := live.place(next - 1); err == nil {
+		dbdir.AdviseWillNeed(live.file, int64(place.Offset), int64(place.Len))
+	}
 }
 
 // Close frees the memory of the search.
@@ -186,6 +199,12 @@ func (all *outlines) forget(id uint64) {
 		all.filterBytes.Add(-o.filterBytes)
 	}
 	delete(all.byID, id)
+}
+
+// lacks reports whether the table's bloom filter is loaded, and rules out the key with that hash.
+func (t *liveTable) lacks(hash uint64) bool {
+	filter := t.filter.Load()
+	return filter != nil && !filter.Has(hash)
 }
 
 // filterMisses is the number of gets that must miss in a table before its bloom filter is loaded. Loading it costs

@@ -149,24 +149,43 @@ func (in *opened) fromMemtables(at []byte) (v y.ValueStruct, found bool) {
 func (in *opened) fromTables(at []byte, recent *Recent) (v y.ValueStruct, found bool, err error) {
 	search := in.reader.Search(at, recent)
 	defer search.Close()
-	scratch := make([]*sst.Table, 0, 16)
-	for i := 0; i < len(in.levels) && !found && err == nil; i++ {
-		pinned := in.levels[i].Pin(scratch, func(tables []*sst.Table) []*sst.Table {
-			if i == 0 {
-				return tables
-			}
-			return tablesOf(tables, y.ParseKey(at), y.ParseKey(at))
-		})
-		for n := len(pinned) - 1; n >= 0 && !found && err == nil; n-- {
-			// The limit on filters does not apply to the upper levels: they are small, and every get searches them.
-			v, found, err = search.In(pinned[n], i >= deepLevel)
-		}
-		table.Unpin(pinned)
-	}
+	in.eachTableOf(y.ParseKey(at), func(tb *sst.Table, level int) bool {
+		// The limit on filters does not apply to the upper levels: they are small, and every get searches them.
+		v, found, err = search.In(tb, level >= deepLevel)
+		return !found && err == nil
+	})
 	if found {
 		v.Value = bytes.Clone(v.Value)
 	}
 	return v, found, err
+}
+
+// Prefetch lets the kernel begin to read the blocks that a Get of key may need.
+func (t *Tree) Prefetch(key []byte) {
+	in := t.open.Load()
+	search := in.reader.Search(y.KeyWithTs(key, 0), nil) // it follows all versions, so it finds a block that key begins
+	defer search.Close()
+	in.eachTableOf(key, func(tb *sst.Table, _ int) bool {
+		search.Prefetch(tb)
+		return true
+	})
+}
+
+// eachTableOf calls visit with the tables that can hold key, from the newest to the oldest, until it returns false.
+func (in *opened) eachTableOf(key []byte, visit func(tb *sst.Table, level int) bool) {
+	scratch, more := make([]*sst.Table, 0, 16), true
+	for i := 0; i < len(in.levels) && more; i++ {
+		pinned := in.levels[i].Pin(scratch, func(tables []*sst.Table) []*sst.Table {
+			if i == 0 {
+				return tables
+			}
+			return tablesOf(tables, key, key)
+		})
+		for n := len(pinned) - 1; n >= 0 && more; n-- {
+			more = visit(pinned[n], i)
+		}
+		table.Unpin(pinned)
+	}
 }
 
 // tablesOf returns those tables of a level below level 0 that can hold keys from first to last, both inclusive. All

@@ -65,10 +65,9 @@ func countsReads(t *testing.T, dir string) bool {
 	return threadDiskBytes(t)-before >= size
 }
 
-// TestColdGetReadsOneBlock: the kernel's read-ahead around a mapped page would make these gets read many times
-// as much.
-func TestColdGetReadsOneBlock(t *testing.T) {
-	const keys, gets = 1500, 10
+// coldReader returns a reader of so many keys from d0000 on, which are not in the page cache, and the value of each.
+func coldReader(t *testing.T, keys int) (*Reader, string) {
+	t.Helper()
 	disk, err := diskDir(t)
 	long.Need(t, "a disk", err, errNoDisk)
 	dir := filepath.Join(disk, "db")
@@ -80,6 +79,14 @@ func TestColdGetReadsOneBlock(t *testing.T) {
 	must(t, e.Close())
 	r := read(t, open(t, dir))
 	DropCached(dir)
+	return r, value
+}
+
+// TestColdGetReadsOneBlock: the kernel's read-ahead around a mapped page would make these gets read many times
+// as much.
+func TestColdGetReadsOneBlock(t *testing.T) {
+	const keys, gets = 1500, 10
+	r, value := coldReader(t, keys)
 
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -97,5 +104,29 @@ func TestColdGetReadsOneBlock(t *testing.T) {
 	}
 	if each > 48<<10 {
 		t.Errorf("a get of 4 KiB reads %d KiB from the disk", each>>10)
+	}
+}
+
+func TestPrefetchReadsTheBlocksOfAGet(t *testing.T) {
+	const keys, step = 1500, 37 // a prime, so that some keys begin their block
+	r, value := coldReader(t, keys)
+
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	var cold []string
+	for i := step; i < keys; i += step {
+		key := fmt.Appendf(nil, "d%04d", i)
+		r.Prefetch(key)
+		before := threadDiskBytes(t)
+		got, _, err := r.Get(key)
+		if err != nil || string(got) != value {
+			t.Fatalf("%s: %d bytes, %v", key, len(got), err)
+		}
+		if threadDiskBytes(t) > before {
+			cold = append(cold, string(key))
+		}
+	}
+	if len(cold) > keys/step/8 { // a few load a bloom filter
+		t.Errorf("the gets of %v have read from the disk themselves", cold)
 	}
 }

@@ -214,7 +214,7 @@ func (r *Reader) Prefetch(key []byte) {
 	}
 	defer r.mu.Unlock()
 	defer dbdir.CatchPanic(&err)
-	r.e.tree.Prefetch(key)
+	r.e.tree.Prefetch(key, r.at.seq)
 }
 
 // getAt returns a copy of key's value at sequence number seq, and the sequence number that wrote it. It verifies the

@@ -80,19 +80,25 @@ func (s *Search) In(t *sst.Table, bounded bool) (v y.ValueStruct, found bool, er
 	return v, found, err
 }
 
-// Prefetch lets the kernel begin to read the last block of t that begins at or before the searched version. It
-// leaves all errors to In.
+// Prefetch lets the kernel begin to read the blocks of t that In may read. It leaves all errors to In.
 func (s *Search) Prefetch(t *sst.Table) {
 	live, err := s.reader.openLive(t)
 	if err != nil || live.lacks(s.hash) {
 		return
 	}
 	next, err := live.blockAfter(s.at)
-	if err != nil || next == 0 {
+	if err != nil {
 		return
 	}
-	if place, err := live.place(next - 1); err == nil {
-		dbdir.AdviseWillNeed(live.file, int64(place.Offset), int64(place.Len))
+	var end, size int64
+	for i := max(0, next-1); i <= min(next, live.blocks-1); i++ {
+		if place, err := live.place(i); err == nil && (i < next || y.SameKey(place.Key, s.at)) {
+			end = int64(place.Offset) + int64(place.Len)
+			size += int64(place.Len)
+		}
+	}
+	if size > 0 {
+		dbdir.AdviseWillNeed(live.file, end-size, size)
 	}
 }
 

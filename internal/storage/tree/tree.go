@@ -160,10 +160,10 @@ func (in *opened) fromTables(at []byte, recent *Recent) (v y.ValueStruct, found 
 	return v, found, err
 }
 
-// Prefetch lets the kernel begin to read the blocks that a Get of key may need.
-func (t *Tree) Prefetch(key []byte) {
+// Prefetch lets the kernel begin to read the blocks that a Get of key at ts may need.
+func (t *Tree) Prefetch(key []byte, ts uint64) {
 	in := t.open.Load()
-	search := in.reader.Search(y.KeyWithTs(key, 0), nil) // it follows all versions, so it finds a block that key begins
+	search := in.reader.Search(y.KeyWithTs(key, ts), nil)
 	defer search.Close()
 	in.eachTableOf(key, func(tb *sst.Table, _ int) bool {
 		search.Prefetch(tb)

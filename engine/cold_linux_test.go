@@ -126,7 +126,7 @@ func TestPrefetchReadsTheBlocksOfAGet(t *testing.T) {
 			cold = append(cold, string(key))
 		}
 	}
-	if len(cold) > keys/step/8 { // a few load a bloom filter
+	if len(cold) > keys/step/8 { // a few may also read the index of a table
 		t.Errorf("the gets of %v have read from the disk themselves", cold)
 	}
 }

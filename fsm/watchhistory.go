@@ -143,7 +143,8 @@ func (b *storedBatch) previous(key string, rec *mvcc.Record) *kv.Item {
 // readAwaited completes the events.
 func (b *storedBatch) readAwaited() (err error) {
 	for _, a := range b.awaited {
-		if a.item.Value, err = b.im.Value(a.record); err != nil {
+		a.item.Value, err = b.im.Value(a.record)
+		if err != nil {
 			return err
 		}
 	}

@@ -29,7 +29,7 @@ func (c *comparison) measureIdleCPU(ctx context.Context, p pair) error {
 }
 
 // measureMemory measures the anonymous memory of nodes with many keys, under puts and gets. Each round has new
-// clusters, one at a time: a cluster that waits for another one returns memory to the system meanwhile.
+// clusters, one at a time: of two that run side by side, the one that is filled first gets lower figures.
 func (c *comparison) measureMemory(ctx context.Context) error {
 	o := c.options
 	o.keys = o.memoryKeys

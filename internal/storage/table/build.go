@@ -16,7 +16,7 @@ import (
 	"github.com/dgraph-io/badger/v2/y"
 	"github.com/dgraph-io/ristretto/z"
 	farm "github.com/dgryski/go-farm"
-	"github.com/golang/snappy"
+	"github.com/klauspost/compress/s2"
 
 	"github.com/settkv/sett/internal/storage/dbdir"
 )
@@ -112,19 +112,8 @@ func (b *Builder) endBlock() (err error) {
 	b.block = binary.BigEndian.AppendUint32(append(b.block, b.offsets...), uint32(len(b.offsets)/4))
 	b.block = appendChecksum(b.block, b.block)
 	start := len(b.out)
-	switch b.Options.Compression {
-	case options.None:
-		b.out = append(b.out, b.block...)
-	case options.Snappy:
-		b.out = slices.Grow(b.out, snappy.MaxEncodedLen(len(b.block)))
-		b.out = append(b.out, snappy.Encode(b.out[start:cap(b.out)], b.block)...)
-	case options.ZSTD:
-		b.out = slices.Grow(b.out, y.ZSTDCompressBound(len(b.block)))
-		packed, err := y.ZSTDCompress(b.out[start:], b.block, b.Options.ZSTDCompressionLevel)
-		if err != nil {
-			return err
-		}
-		b.out = append(b.out, packed...)
+	if err := b.pack(); err != nil {
+		return err
 	}
 	if err := b.encrypt(start); err != nil {
 		return err
@@ -138,6 +127,27 @@ func (b *Builder) endBlock() (err error) {
 		return err
 	}
 	return b.Wrote(b.file)
+}
+
+// pack appends the open block to b.out, compressed.
+func (b *Builder) pack() error {
+	start := len(b.out)
+	switch b.Options.Compression {
+	case options.None:
+		b.out = append(b.out, b.block...)
+	case options.Snappy:
+		// This encoder writes Snappy's format too. It is faster than Badger's, and its blocks unpack faster.
+		b.out = slices.Grow(b.out, s2.MaxEncodedLen(len(b.block)))
+		b.out = append(b.out, s2.EncodeSnappy(b.out[start:cap(b.out)], b.block)...)
+	case options.ZSTD:
+		b.out = slices.Grow(b.out, y.ZSTDCompressBound(len(b.block)))
+		packed, err := y.ZSTDCompress(b.out[start:], b.block, b.Options.ZSTDCompressionLevel)
+		if err != nil {
+			return err
+		}
+		b.out = append(b.out, packed...)
+	}
+	return nil
 }
 
 // encrypt encrypts b.out from start on, and appends the initialisation vector. It does nothing without a key.

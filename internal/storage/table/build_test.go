@@ -2,6 +2,7 @@ package table
 
 import (
 	"bytes"
+	"encoding/binary"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -11,13 +12,15 @@ import (
 	"github.com/dgraph-io/badger/v2/pb"
 	sst "github.com/dgraph-io/badger/v2/table"
 	"github.com/dgraph-io/badger/v2/y"
+	"github.com/golang/snappy"
 
 	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/internal/testing/badgertest"
 	"github.com/settkv/sett/internal/testing/long"
 )
 
-// TestBuilderWritesBadgersFormat compares the files of both builders. Encrypted ones differ by chance, so Badger reads them.
+// TestBuilderWritesBadgersFormat compares the files of both builders. Encrypted ones differ by chance, and those with
+// Snappy by their encoder, so Badger also reads each file.
 func TestBuilderWritesBadgersFormat(t *testing.T) {
 	t.Parallel()
 	seed := long.Seed(t)
@@ -46,7 +49,8 @@ func TestBuilderWritesBadgersFormat(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if ours, err := os.ReadFile(path); err != nil || id < 3 && !bytes.Equal(ours, theirs.Finish()) {
+		alike := b.Options.DataKey == nil && b.Options.Compression != options.Snappy
+		if ours, err := os.ReadFile(path); err != nil || alike && !bytes.Equal(ours, theirs.Finish()) {
 			t.Errorf("%+v: the files differ (%v)", b.Options, err)
 		}
 		var read []y.ValueStruct
@@ -63,4 +67,35 @@ func TestBuilderWritesBadgersFormat(t *testing.T) {
 	if chunks == 0 {
 		t.Error("no table had a second chunk")
 	}
+}
+
+// The encoder has other code for each range of sizes, and its library also has a format that Badger can't read.
+func TestBadgerUnpacksSnappyBlocksOfEverySize(t *testing.T) {
+	t.Parallel()
+	seed := long.Seed(t)
+	t.Log("seed", seed)
+	rnd := rand.New(rand.NewPCG(seed, 0))
+	for size := 1; size < 5<<20; size += 1 + size/2 {
+		for _, longestCopy := range []int{0, 12, 300, 100_000} {
+			value := withCopies(rnd, size, longestCopy)
+			b := Builder{Options: sst.Options{Compression: options.Snappy}, block: value}
+
+			err := b.pack()
+
+			got, bad := snappy.Decode(nil, b.out)
+			if err != nil || bad != nil || !bytes.Equal(got, value) {
+				t.Fatalf("%d bytes with copies of up to %d: got %d bytes (%v, %v)", size, longestCopy, len(got), err, bad)
+			}
+		}
+	}
+}
+
+// withCopies returns random bytes between copies of earlier ones.
+func withCopies(rnd *rand.Rand, size, longest int) (b []byte) {
+	for len(b) < size {
+		b = binary.BigEndian.AppendUint64(b, rnd.Uint64())
+		earlier := b[rnd.IntN(len(b)):]
+		b = append(b, earlier[:min(len(earlier), rnd.IntN(longest+1))]...)
+	}
+	return b[:size]
 }

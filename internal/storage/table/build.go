@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime"
 	"slices"
 
 	"github.com/dgraph-io/badger/v2/options"
@@ -16,6 +17,7 @@ import (
 	"github.com/dgraph-io/badger/v2/y"
 	"github.com/dgraph-io/ristretto/z"
 	farm "github.com/dgryski/go-farm"
+	"github.com/golang/snappy"
 	"github.com/klauspost/compress/s2"
 
 	"github.com/settkv/sett/internal/storage/dbdir"
@@ -136,9 +138,8 @@ func (b *Builder) pack() error {
 	case options.None:
 		b.out = append(b.out, b.block...)
 	case options.Snappy:
-		// This encoder writes Snappy's format too. It is faster than Badger's, and its blocks unpack faster.
-		b.out = slices.Grow(b.out, s2.MaxEncodedLen(len(b.block)))
-		b.out = append(b.out, s2.EncodeSnappy(b.out[start:cap(b.out)], b.block)...)
+		b.out = slices.Grow(b.out, snappy.MaxEncodedLen(len(b.block)))
+		b.out = append(b.out, encodeSnappy(b.out[start:cap(b.out)], b.block)...)
 	case options.ZSTD:
 		b.out = slices.Grow(b.out, y.ZSTDCompressBound(len(b.block)))
 		packed, err := y.ZSTDCompress(b.out[start:], b.block, b.Options.ZSTDCompressionLevel)
@@ -148,6 +149,15 @@ func (b *Builder) pack() error {
 		b.out = append(b.out, packed...)
 	}
 	return nil
+}
+
+// encodeSnappy prefers the encoder of s2, which is faster than Badger's, and whose blocks unpack faster. Its authors
+// call its code for arm64 experimental.
+func encodeSnappy(dst, src []byte) []byte {
+	if runtime.GOARCH == "amd64" {
+		return s2.EncodeSnappy(dst, src)
+	}
+	return snappy.Encode(dst, src)
 }
 
 // encrypt encrypts b.out from start on, and appends the initialisation vector. It does nothing without a key.

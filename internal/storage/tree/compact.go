@@ -89,6 +89,8 @@ const anyTable = math.MaxUint64
 type job struct {
 	level  int
 	newest uint64 // below level 0, tables with a higher id are left alone
+	// former, if not nil, is or was a table of the level. The job takes the tables in its key range, whatever their ids.
+	former *sst.Table
 	// mayMove allows a table that overlaps no table of the next level to be moved there without a rewrite, even if it
 	// is not tidy. It then keeps its garbage.
 	mayMove bool
@@ -124,18 +126,38 @@ func (in *opened) choose(j job) (c compaction) {
 	if j.level == 0 {
 		return compaction{upper: upper, lower: overlapping(lower, upper)}
 	}
-	for i, t := range upper {
-		below := overlapping(lower, upper[i:i+1])
-		if t.ID() <= j.newest && (c.upper == nil || len(below) < len(c.lower) || len(below) == len(c.lower) && t.ID() < c.upper[0].ID()) {
-			c = compaction{upper: upper[i : i+1], lower: below}
-		}
+	if j.former != nil {
+		c.upper = overlapping(upper, []*sst.Table{j.former})
+	} else {
+		c.upper = cheapest(upper, lower, j.newest)
 	}
+	c.lower = overlapping(lower, c.upper)
 	if len(c.upper) == 1 && len(c.lower) == 0 && in.isSmall(c.upper[0]) {
 		if n := table.After(lower, y.ParseKey(c.upper[0].Smallest())); n > 0 && in.isSmall(lower[n-1]) {
 			c.lower = lower[n-1 : n]
 		}
 	}
 	return c
+}
+
+// cheapest returns the first table of upper in the order of byOverlap. It ignores those with an id above newest, and
+// returns none if no other is left.
+func cheapest(upper, lower []*sst.Table, newest uint64) (one []*sst.Table) {
+	compare := byOverlap(lower)
+	for i, t := range upper {
+		if t.ID() <= newest && (one == nil || compare(t, one[0]) < 0) {
+			one = upper[i : i+1]
+		}
+	}
+	return one
+}
+
+// byOverlap orders tables by the number of lower ones that they overlap, and then by age.
+func byOverlap(lower []*sst.Table) func(a, b *sst.Table) int {
+	below := func(t *sst.Table) int { return len(overlapping(lower, []*sst.Table{t})) }
+	return func(a, b *sst.Table) int {
+		return cmp.Or(cmp.Compare(below(a), below(b)), cmp.Compare(a.ID(), b.ID()))
+	}
 }
 
 // overlapping returns the tables of level that overlap the key range spanned by others. level must be sorted by key, so
@@ -210,7 +232,8 @@ func (t *Tree) compactSlice(in *opened, j job, c compaction, b *table.Builder) (
 	if err != nil {
 		return rest, err
 	}
-	if len(c.lower) == 0 && (j.mayMove || in.isTidy(c.upper[0])) && c.upper[0].CompressionType() == out.compression() {
+	alone := len(c.upper) == 1 && len(c.lower) == 0
+	if alone && (j.mayMove || in.isTidy(c.upper[0])) && c.upper[0].CompressionType() == out.compression() {
 		out.tables, out.traits = c.upper, []traits{in.traitsOf(c.upper[0])}
 		c.upper[0].IncrRef()
 	} else {

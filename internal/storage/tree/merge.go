@@ -26,9 +26,10 @@ func (t *Tree) Merge(next func(MergeStep) bool) (done bool, err error) {
 	level, old := 0, newestID(in.levels)
 	// Tables of level 0 can overlap each other, so they are always compacted.
 	for ; level == 0 || newestID(in.levels[level+1:]) > 0; level++ {
-		// Tables that reach the level later are left to the next merge.
-		if done, err := t.steps(job{level: level, newest: newestID(in.levels[level:][:1])}, next); !done {
-			return false, err
+		for _, j := range in.jobsToEmpty(level) {
+			if done, err := t.steps(j, next); !done {
+				return false, err
+			}
 		}
 	}
 	// A table of the last level may lie between those that came down, and still have its garbage. A compactor may
@@ -39,6 +40,21 @@ func (t *Tree) Merge(next func(MergeStep) bool) (done bool, err error) {
 		}
 	}
 	return true, nil
+}
+
+// jobsToEmpty returns the jobs that take the present tables of a level down. Later ones are left to the next merge.
+//
+// Each compaction of level 0 gives most tables of level 1 new ids, so the jobs of that level go by key ranges. Otherwise
+// a merge beside writes would leave the deletions there, and free nothing.
+func (in *opened) jobsToEmpty(level int) (jobs []job) {
+	if level != 1 {
+		return []job{{level: level, newest: newestID(in.levels[level:][:1])}}
+	}
+	tables := slices.Values(in.levels[level].List())
+	for _, t := range slices.SortedFunc(tables, byOverlap(in.levels[level+1].List())) {
+		jobs = append(jobs, job{level: level, former: t})
+	}
+	return jobs
 }
 
 // Compactions counts the compactions of full levels. One that runs beside a merge can put garbage into new tables, which that
@@ -55,7 +71,8 @@ func (t *Tree) steps(j job, next func(MergeStep) bool) (done bool, err error) {
 		return !stopped
 	}
 	// A flush can take the entries of an old table of level 0 into a new one, so the first step there ignores the ids.
-	for all := j.level == 0 && !j.inPlace; !stopped; all = false {
+	// So does the only step for a former table.
+	for all := j.level == 0 && !j.inPlace || j.former != nil; !stopped; all = false {
 		c := in.choose(j)
 		own := c.upper
 		if j.inPlace {

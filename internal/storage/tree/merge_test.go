@@ -1,10 +1,13 @@
 package tree
 
 import (
+	"sync"
 	"testing"
 
 	badger "github.com/dgraph-io/badger/v2"
+	sst "github.com/dgraph-io/badger/v2/table"
 
+	"github.com/settkv/sett/internal/storage/table"
 	"github.com/settkv/sett/internal/testing/badgertest"
 )
 
@@ -83,4 +86,66 @@ func TestLevelZeroIsCompactedDuringALongStep(t *testing.T) {
 		awaitFlushes(t, tree)
 		badgertest.Eventually(t, "level 0 is compacted", func() bool { return in.levels[0].Count() == 0 })
 	}
+}
+
+func TestMergeTakesDeletionsThatACompactionHasRewritten(t *testing.T) {
+	t.Parallel()
+	a := newAppending(t, tinyTables(t))
+	a.put("b", []byte("deleted"))
+	a.put("y", []byte("deleted"))
+	a.flush()
+	a.sink(deepLevel)
+	a.put("b", nil)
+	a.put("c", []byte("kept"))
+	a.put("y", nil)
+	a.flush()
+	rewrite := sync.OnceFunc(func() { // it also splits the table of b and c
+		a.extend("b", 150)
+		a.put("z", []byte("new"))
+		a.flush()
+		a.sink(1)
+	})
+
+	done, err := a.tree.Merge(func(s MergeStep) bool {
+		if s.Level == 1 {
+			rewrite()
+		}
+		return true
+	})
+
+	if !done || err != nil {
+		t.Fatalf("done %v, %v", done, err)
+	}
+	for _, key := range []string{"b", "y"} {
+		if _, _, found, err := a.tree.Get([]byte(key), 2); found || err != nil {
+			t.Errorf("a table still has the deleted value of %s (%v)", key, err)
+		}
+	}
+	a.compare()
+}
+
+func TestMergeTakesATableThatWasSplitIntoTidyOnes(t *testing.T) {
+	t.Parallel()
+	a := newAppending(t, tinyTables(t))
+	a.put("z", []byte("deep"))
+	a.flush()
+	a.sink(deepLevel)
+	a.put("b", []byte("first"))
+	a.put("c", []byte("last"))
+	a.flush()
+	in := a.tree.open.Load()
+	a.sink(1)
+	former := in.levels[1].List()[0]
+	a.extend("b", 150)
+	a.flush()
+	a.sink(1)
+	parts := len(overlapping(in.levels[1].List(), []*sst.Table{former}))
+
+	err := a.tree.compact(job{level: 1, former: former}, new(table.Builder))
+
+	left := len(overlapping(in.levels[1].List(), []*sst.Table{former}))
+	if err != nil || parts < 2 || left > 0 {
+		t.Errorf("%d of %d parts are left (%v)", left, parts, err)
+	}
+	a.compare()
 }

@@ -78,7 +78,8 @@ type FSM struct {
 	// expiredLeases counts the expiries that this process has applied.
 	expiredLeases atomic.Uint64
 	puts, deletes atomic.Uint64 // of keys, by this process
-	oneTrim       sync.Mutex    // held during Trim
+	oneTrim       sync.Mutex    // held during a trim
+	awaitedTrims  atomic.Int32  // the calls of Trim in progress
 	// scrubbed is nil before the first step of scrubbing.
 	scrubbed atomic.Pointer[scrubProgress]
 	backedUp integrity.Tallies

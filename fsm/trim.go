@@ -22,10 +22,6 @@ const (
 	// trimKeys bounds the keys that one commit removes, because Apply waits for it. A big value has hundreds of pieces,
 	// each under a key of its own.
 	trimKeys = 5000
-	// All nodes trim at the same moment. While clients write, a trim therefore rests trimRest times as long as each step
-	// took. It stops resting after trimLeisure, so that it keeps up with any load.
-	trimRest    = 4
-	trimLeisure = 20 * time.Second
 	// maxHold is the longest time for which a scan can hold history.
 	maxHold = 10 * time.Minute
 )
@@ -36,6 +32,14 @@ var errNoSpace = errors.New("the disk is too full even for a commit that frees s
 // Trim removes compacted history until none is left, the disk is too full, or ctx ends. It returns the number of
 // removed changes.
 func (f *FSM) Trim(ctx context.Context) (int, error) {
+	f.awaitedTrims.Add(1)
+	defer f.awaitedTrims.Add(-1)
+	return f.TrimGradually(ctx)
+}
+
+// TrimGradually is Trim for a background job. While clients write, it spreads its work over up to half a minute, unless
+// a call of Trim waits or the history was erased.
+func (f *FSM) TrimGradually(ctx context.Context) (int, error) {
 	f.oneTrim.Lock()
 	defer f.oneTrim.Unlock()
 	if err := f.countHidden(ctx); err != nil && ctx.Err() == nil {
@@ -44,7 +48,7 @@ func (f *FSM) Trim(ctx context.Context) (int, error) {
 	t := trimmer{f: f}
 	defer t.end()
 	for began, rev := time.Now(), f.pub.Load().Rev; ctx.Err() == nil; {
-		stepped := time.Now()
+		stepped, trimmed := time.Now(), f.pub.Load().Trimmed
 		more, err := t.step()
 		if err != nil && !errors.Is(err, errNoSpace) {
 			return t.removed, fmt.Errorf("trim history: %w", f.failIfCorrupt(err))
@@ -54,10 +58,21 @@ func (f *FSM) Trim(ctx context.Context) (int, error) {
 		}
 		if now := f.pub.Load().Rev; now != rev && !f.store.Engine().Full() {
 			rev = now
-			sleep.For(ctx, min(trimRest*time.Since(stepped), trimLeisure-time.Since(began)))
+			sleep.For(ctx, restAfterTrimStep(time.Since(stepped), time.Since(began), t.shareSince(trimmed)))
 		}
 	}
 	return t.removed, nil
+}
+
+// shareSince returns the part of the compacted revisions after trimmed that are removed, or 0 if the trim must not be
+// spread.
+func (t *trimmer) shareSince(trimmed kv.Revision) float64 {
+	p := t.f.pub.Load()
+	urgent := t.f.awaitedTrims.Load() > 0 || p.erased > p.Trimmed
+	if urgent || p.Trimmed <= trimmed || p.Trimmed >= t.limited {
+		return 0
+	}
+	return float64(p.Trimmed-trimmed) / float64(t.limited-trimmed)
 }
 
 // end tells the engine how much data is needed. It does so once per trim, so that the engine does not merge its tables

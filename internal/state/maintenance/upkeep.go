@@ -28,7 +28,7 @@ func (j *Jobs) trim() {
 		if full > holdsAfter {
 			j.cfg.FSM.DropHolds()
 		}
-		if _, err := j.cfg.FSM.Trim(j.life); err != nil && j.life.Err() == nil {
+		if _, err := j.cfg.FSM.TrimGradually(j.life); err != nil && j.life.Err() == nil {
 			j.cfg.Logger.Warn("could not trim history", "error", err)
 		}
 	}

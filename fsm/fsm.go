@@ -100,11 +100,12 @@ type FSM struct {
 	passed      []kv.Digest // of the last milestones; replaced, never changed
 	// covered is the revision of the digest in the data store, and uncovered the number of keys that changed since
 	// then.
-	covered   kv.Revision
-	uncovered int
-	hidden    hidden
-	trimming  bool             // a trim is running, or the next one has a data set to remove
-	scrub     *integrity.Scrub // nil between two passes
+	covered       kv.Revision
+	uncovered     int
+	hidden        hidden
+	trimming      bool             // a trim is running, or the next one has a data set to remove
+	reportedBytes uint64           // see reportNeededLocked
+	scrub         *integrity.Scrub // nil between two passes
 	// responseBytes is the memory of the current delivery's results, in bytes.
 	responseBytes uint64
 
@@ -244,9 +245,7 @@ func (f *FSM) publish() {
 	if last != nil && last.role != p.role {
 		close(last.roleChanged)
 	}
-	if !f.trimming {
-		f.store.Engine().SetNeeded(f.needed())
-	}
+	f.reportNeededLocked()
 	f.hub.Publish(f.state.Rev, f.state.Base)
 	if last != nil && last.Set != p.Set && last.Rev == p.role.Recopied {
 		f.hub.Replace(p.Base)

@@ -42,12 +42,13 @@ func (f *FSM) Trim(ctx context.Context) (int, error) {
 func (f *FSM) TrimGradually(ctx context.Context) (int, error) {
 	f.oneTrim.Lock()
 	defer f.oneTrim.Unlock()
-	if err := f.countHidden(ctx); err != nil && ctx.Err() == nil {
-		return 0, fmt.Errorf("measure the undo window: %w", err)
-	}
 	t := trimmer{f: f}
 	defer t.end()
 	for began, rev := time.Now(), f.pub.Load().Rev; ctx.Err() == nil; {
+		// A compaction that arrives during a trim frees etcd's quota at once.
+		if err := f.countHidden(ctx); err != nil && ctx.Err() == nil {
+			return t.removed, fmt.Errorf("measure the undo window: %w", err)
+		}
 		stepped, trimmed := time.Now(), f.pub.Load().Trimmed
 		more, err := t.step()
 		if err != nil && !errors.Is(err, errNoSpace) {
@@ -75,14 +76,22 @@ func (t *trimmer) shareSince(trimmed kv.Revision) float64 {
 	return float64(p.Trimmed-trimmed) / float64(t.limited-trimmed)
 }
 
-// end tells the engine how much data is needed. It does so once per trim, so that the engine does not merge its tables
-// after every step.
+// end lets the engine free what the trim has removed.
 func (t *trimmer) end() {
 	f := t.f
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.trimming = false
-	f.store.Engine().SetNeeded(f.needed())
+	f.reportNeededLocked()
+}
+
+// reportNeededLocked tells the engine how much data is needed. During a trim the amount only rises, so that the engine
+// neither merges its tables after every step nor takes new data for garbage.
+func (f *FSM) reportNeededLocked() {
+	if n := f.needed(); !f.trimming || n > f.reportedBytes {
+		f.reportedBytes = n
+		f.store.Engine().SetNeeded(n)
+	}
 }
 
 type trimmer struct {

@@ -178,6 +178,7 @@ func (f *FSM) load() error {
 	f.state = im.State
 	f.results, f.scrub = results.NewTable(&f.state), nil
 	f.passed, f.directories = nil, mvcc.Directories{Set: f.state.Set}
+	f.reportedBytes = 0 // the engine is a new one
 	f.forgetValues()
 	if err := CheckLevel(f.state.Level); err != nil {
 		return err

@@ -45,7 +45,7 @@ func (f *FSM) TrimGradually(ctx context.Context) (int, error) {
 	t := trimmer{f: f}
 	defer t.end()
 	for began, rev := time.Now(), f.pub.Load().Rev; ctx.Err() == nil; {
-		// A compaction that arrives during a trim frees etcd's quota at once.
+		// History that is hidden during a trim must not count for etcd's quota until its end.
 		if err := f.countHidden(ctx); err != nil && ctx.Err() == nil {
 			return t.removed, fmt.Errorf("measure the undo window: %w", err)
 		}

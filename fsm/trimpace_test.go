@@ -1,8 +1,13 @@
 package fsm
 
 import (
+	"context"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/kv"
 )
 
 func TestTrimIsSpreadOverItsLeisure(t *testing.T) {
@@ -31,5 +36,79 @@ func TestTrimIsSpreadOverItsLeisure(t *testing.T) {
 		if age < c.least || age > c.most {
 			t.Errorf("%s: the trim takes %v, want %v to %v", c.name, age, c.least, c.most)
 		}
+	}
+}
+
+// duringTrim is a context that calls do once, after the first step of a trim.
+type duringTrim struct {
+	context.Context
+	m  *machine
+	do func()
+}
+
+func (c *duringTrim) Err() error {
+	if do := c.do; do != nil && c.m.trimming {
+		c.do = nil
+		do()
+	}
+	return c.Context.Err()
+}
+
+// trimAround compacts half of some history, and calls do during its trim.
+func trimAround(t *testing.T, do func(*machine)) *machine {
+	t.Helper()
+	m := newMachine(t)
+	m.apply(EncodeLevel(Level), EncodeSettings(kv.SettingsChange{UndoWindow: new(time.Hour)}))
+	for range 10 {
+		m.mustTxn(put("k", strings.Repeat("v", 1000)))
+	}
+	m.apply(EncodeCompact(6))
+	ctx := &duringTrim{Context: t.Context(), m: m, do: func() { do(m) }}
+	_, err := m.Trim(ctx)
+	check.Must(t, err)
+	if ctx.do != nil {
+		t.Fatal("the trim had no step")
+	}
+	return m
+}
+
+func TestHistoryIsHiddenDuringATrim(t *testing.T) {
+	t.Parallel()
+
+	m := trimAround(t, func(m *machine) { m.apply(EncodeCompactOnce(10)) })
+
+	if got := m.Info().UndoBytes; got < 4000 {
+		t.Errorf("%d bytes are hidden, want at least four values", got)
+	}
+}
+
+func TestNeededBytesOnlyRiseDuringATrim(t *testing.T) {
+	t.Parallel()
+	trimAround(t, func(m *machine) {
+		if m.reportedBytes <= m.needed() {
+			t.Errorf("the engine knows of the fall to %d bytes", m.needed())
+		}
+		m.mustTxn(put("new", strings.Repeat("v", 100_000)))
+		if m.reportedBytes != m.needed() {
+			t.Errorf("the engine knows of %d bytes, want %d", m.reportedBytes, m.needed())
+		}
+	})
+}
+
+func TestUrgentTrimIsNotSpread(t *testing.T) {
+	t.Parallel()
+	share := func(m *machine) float64 {
+		trimmed := m.state.Trimmed
+		return (&trimmer{f: m.FSM, limited: trimmed + 3}).shareSince(trimmed - 1)
+	}
+	var awaited float64
+
+	m := trimAround(t, func(m *machine) { awaited = share(m) })
+	background := share(m)
+	m.apply(EncodeErase())
+	erased := share(m)
+
+	if awaited != 0 || background != 0.25 || erased != 0 {
+		t.Errorf("shares: awaited %v, background %v, erased %v; want 0, 0.25 and 0", awaited, background, erased)
 	}
 }

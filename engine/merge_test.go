@@ -35,18 +35,17 @@ func TestIncompleteMergesUseNoSpace(t *testing.T) {
 	}
 }
 
-// filledEngine returns an engine that merges only on request, with enough data for a merge, and the keys of that data.
-func filledEngine(t *testing.T) (e *Engine, keys []string) {
+// filledEngine returns an engine that merges only on request, with enough data for a merge.
+func filledEngine(t *testing.T) *Engine {
 	t.Helper()
-	e = open(t, freshDir(t), func(c *Config) { c.pollInterval = time.Hour })
+	e := open(t, freshDir(t), func(c *Config) { c.pollInterval = time.Hour })
 	value := make([]byte, MaxValueBytes)
 	for i := range 2 * mergeMinBytes / MaxValueBytes {
 		_, _ = rand.Read(value) // it never fails
-		keys = append(keys, fmt.Sprintf("d%04d", i))
-		commitAll(t, e, "", put(keys[i], string(value)))
+		commitAll(t, e, "", put(fmt.Sprintf("d%04d", i), string(value)))
 	}
 	must(t, e.Compact(t.Context()))
-	return e, keys
+	return e
 }
 
 // mergeIsDue reports whether e would merge after its pause.
@@ -62,7 +61,7 @@ func mergeIsDue(e *Engine, needed uint64) bool {
 func TestOverheadGoesWithItsData(t *testing.T) {
 	long.NoRace(t)
 	t.Parallel()
-	e, _ := filledEngine(t)
+	e := filledEngine(t)
 	for merges := 0; mergeIsDue(e, mergeMinBytes/4); merges++ {
 		if merges == 10 {
 			t.Fatal("merges that free nothing don't end")
@@ -77,13 +76,10 @@ func TestOverheadGoesWithItsData(t *testing.T) {
 func TestGarbageThatAMergeMissesIsNoOverhead(t *testing.T) {
 	long.NoRace(t)
 	t.Parallel()
-	e, keys := filledEngine(t)
-	for _, key := range keys {
-		commitAll(t, e, "", del(key))
-	}
+	e := filledEngine(t)
 	e.SetNeeded(0)
 	must(t, e.freeGarbage(t.Context(), func(s tree.MergeStep, _ uint64) bool {
-		// A compaction of level 0 rewrites the deletions just before the merge takes them down.
+		// A compaction runs beside the merge. The engine can't know whether it has kept deletions from the merge.
 		for before := e.tree.Compactions(); s.Level == 1 && e.tree.Compactions() == before; {
 			if e.flushMemtable(t.Context()) != nil {
 				return false
@@ -91,8 +87,8 @@ func TestGarbageThatAMergeMissesIsNoOverhead(t *testing.T) {
 		}
 		return true
 	}))
-	if left := e.tree.DataBytes(); left >= mergeMinBytes && !mergeIsDue(e, 0) {
-		t.Errorf("%d MiB of garbage are left, and no merge is due", left>>20)
+	if !mergeIsDue(e, 0) {
+		t.Errorf("%d MiB of garbage are left, and no merge is due", e.tree.DataBytes()>>20)
 	}
 }
 

@@ -8,8 +8,8 @@ import (
 	"github.com/settkv/sett/internal/storage/table"
 )
 
-// MergeStep describes a step of Merge. The step rewrites level 0, or one table of another level, together with
-// a slice of the overlapping tables below. The last steps rewrite single tables of the last level.
+// MergeStep describes a step of Merge. The step rewrites level 0, or the key range of one table of another level,
+// together with a slice of the overlapping tables below. The last steps rewrite single tables of the last level.
 type MergeStep struct {
 	Level int    // of the tree, 0 is the newest
 	Bytes uint64 // the free space that it needs

@@ -127,9 +127,6 @@ func TestMergeTakesDeletionsThatACompactionHasRewritten(t *testing.T) {
 func TestMergeTakesATableThatWasSplitIntoTidyOnes(t *testing.T) {
 	t.Parallel()
 	a := newAppending(t, tinyTables(t))
-	a.put("z", []byte("deep"))
-	a.flush()
-	a.sink(deepLevel)
 	a.put("b", []byte("first"))
 	a.put("c", []byte("last"))
 	a.flush()

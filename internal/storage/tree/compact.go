@@ -109,8 +109,9 @@ type compaction struct {
 	keys         span // of a slice
 }
 
-// choose returns the compaction for j: all of level 0, the tables in the range of j.former, or the cheapest table. It has
-// no tables if there is nothing to do. It stays valid while the caller holds the levels; level 0 also needs claim.
+// choose returns the compaction for j: all of level 0, the tables in the range of j.former, or the cheapest table.
+// It has no tables if there is nothing to do. It stays valid while the caller holds the levels; level 0 also needs
+// claim.
 func (in *opened) choose(j job) (c compaction) {
 	upper, lower := in.levels[j.level].List(), in.levels[j.level+1].List()
 	if j.inPlace {

@@ -44,8 +44,8 @@ func (t *Tree) Merge(next func(MergeStep) bool) (done bool, err error) {
 
 // jobsToEmpty returns the jobs that take the present tables of a level down. Later ones are left to the next merge.
 //
-// Each compaction of level 0 gives most tables of level 1 new ids, so the jobs of that level go by key ranges. Otherwise
-// a merge beside writes would leave the deletions there, and free nothing.
+// Each compaction of level 0 gives most tables of level 1 new ids, so the jobs of that level go by key ranges.
+// Otherwise a merge beside writes would leave the deletions there, and free nothing.
 func (in *opened) jobsToEmpty(level int) (jobs []job) {
 	if level != 1 {
 		return []job{{level: level, newest: newestID(in.levels[level:][:1])}}

@@ -8,17 +8,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"runtime"
 	"slices"
 
-	"github.com/dgraph-io/badger/v2/options"
 	"github.com/dgraph-io/badger/v2/pb"
 	sst "github.com/dgraph-io/badger/v2/table"
 	"github.com/dgraph-io/badger/v2/y"
 	"github.com/dgraph-io/ristretto/z"
 	farm "github.com/dgryski/go-farm"
-	"github.com/golang/snappy"
-	"github.com/klauspost/compress/s2"
 
 	"github.com/settkv/sett/internal/storage/dbdir"
 )
@@ -129,35 +125,6 @@ func (b *Builder) endBlock() (err error) {
 		return err
 	}
 	return b.Wrote(b.file)
-}
-
-// pack appends the open block to b.out, compressed.
-func (b *Builder) pack() error {
-	start := len(b.out)
-	switch b.Options.Compression {
-	case options.None:
-		b.out = append(b.out, b.block...)
-	case options.Snappy:
-		b.out = slices.Grow(b.out, snappy.MaxEncodedLen(len(b.block)))
-		b.out = append(b.out, encodeSnappy(b.out[start:cap(b.out)], b.block)...)
-	case options.ZSTD:
-		b.out = slices.Grow(b.out, y.ZSTDCompressBound(len(b.block)))
-		packed, err := y.ZSTDCompress(b.out[start:], b.block, b.Options.ZSTDCompressionLevel)
-		if err != nil {
-			return err
-		}
-		b.out = append(b.out, packed...)
-	}
-	return nil
-}
-
-// encodeSnappy prefers the encoder of s2, which is faster than Badger's, and whose blocks unpack faster. Its authors
-// call its code for arm64 experimental.
-func encodeSnappy(dst, src []byte) []byte {
-	if runtime.GOARCH == "amd64" {
-		return s2.EncodeSnappy(dst, src)
-	}
-	return snappy.Encode(dst, src)
 }
 
 // encrypt encrypts b.out from start on, and appends the initialisation vector. It does nothing without a key.

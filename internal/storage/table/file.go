@@ -14,8 +14,6 @@ import (
 	"github.com/dgraph-io/badger/v2/pb"
 	sst "github.com/dgraph-io/badger/v2/table"
 	"github.com/dgraph-io/badger/v2/y"
-	"github.com/golang/snappy"
-	"github.com/klauspost/compress/zstd"
 
 	"github.com/settkv/sett/internal/storage/dbdir"
 )
@@ -172,9 +170,6 @@ func (t *File) verify(f *os.File, blocks []*pb.BlockOffset) error {
 // aheadBlocks is the number of blocks after which a long read tells the kernel which ones it needs next.
 const aheadBlocks = 8
 
-// maxBlockBytes is more than any block has. It keeps a corrupt length in a compressed block from using up the memory.
-const maxBlockBytes = 16 << 20
-
 // readBlock reads and verifies a block. The result refers to buf.
 func (t *File) readBlock(f *os.File, place *pb.BlockOffset, buf *buffer) (block, error) {
 	data, err := t.readAt(f, take(&buf.stored, int(place.Len)), int64(place.Offset))
@@ -189,27 +184,6 @@ func (t *File) readBlock(f *os.File, place *pb.BlockOffset, buf *buffer) (block,
 		return block{}, t.corrupt(fmt.Sprintf("the block at offset %d does not match its checksum", place.Offset))
 	}
 	return b, nil
-}
-
-// decompress returns the content of a block, or nil if it cannot be decompressed. The result refers to b or buf.
-func (t *File) decompress(b []byte, buf *buffer) (content []byte) {
-	var err error
-	switch t.compression {
-	case options.None:
-		return b
-	case options.Snappy:
-		if size, bad := snappy.DecodedLen(b); bad == nil && size <= maxBlockBytes {
-			content, err = snappy.Decode(take(&buf.plain, size), b)
-		}
-	case options.ZSTD:
-		if h := new(zstd.Header); h.Decode(b) == nil && h.FrameContentSize <= maxBlockBytes {
-			content, err = y.ZSTDDecompress(take(&buf.plain, int(h.FrameContentSize)), b)
-		}
-	}
-	if err != nil {
-		return nil
-	}
-	return content
 }
 
 // decrypt decrypts b in place, and returns its content. The initialisation vector is at the end of b.

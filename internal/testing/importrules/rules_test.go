@@ -506,7 +506,7 @@ var doors = map[string]map[string]reach{
 		"internal/testing/soak": anywhere, "peer": oneFile,
 	},
 	"github.com/klauspost/compress": {
-		"backup": anywhere, "internal/cli/badgerimport": oneFile, "internal/storage/table": anywhere,
+		"backup": anywhere, "internal/cli/badgerimport": oneFile, "internal/storage/table": oneFile,
 	},
 	"filippo.io/age": {
 		"backup": oneFile, "cmd/sett": inTests, "internal/testing/compat": inTests,

@@ -55,7 +55,7 @@ func (f *FSM) Import(ctx context.Context, src kv.Backup) error {
 		if err := errors.Join(b.flush(), ctx.Err()); err != nil {
 			return err
 		}
-		f.store.Engine().SetNeeded(f.needed())
+		f.reportNeededLocked()
 	}
 	if err := src.Err(); err != nil {
 		return err

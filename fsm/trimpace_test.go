@@ -95,6 +95,23 @@ func TestNeededBytesOnlyRiseDuringATrim(t *testing.T) {
 	})
 }
 
+func TestSnapshotDuringATrimResetsTheNeededBytes(t *testing.T) {
+	t.Parallel()
+	smaller := newMachine(t)
+	for range 20 {
+		smaller.mustTxn(put("k", "v"))
+	}
+	smaller.snapshot()
+
+	trimAround(t, func(m *machine) {
+		check.Must(t, m.receive(smaller))
+
+		if m.reportedBytes != m.needed() {
+			t.Errorf("the new engine knows of %d bytes, want %d", m.reportedBytes, m.needed())
+		}
+	})
+}
+
 func TestUrgentTrimIsNotSpread(t *testing.T) {
 	t.Parallel()
 	share := func(m *machine) float64 {

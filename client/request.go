@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/numbered"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
@@ -109,7 +110,7 @@ func (r *request) setTxnOnce(key string) {
 // numbersWrites reports whether the node of a response knows that its cluster has the feature level of numbered keys.
 func numbersWrites(a *response) bool {
 	level, _ := strconv.Atoi(a.get(headerLevel)) // 0 without the header
-	return level >= 3
+	return level >= feature.NumberedWrites
 }
 
 // check rejects a key that no cluster accepts, because a node's HTTP library would reject the request line before the node

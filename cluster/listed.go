@@ -8,14 +8,12 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/kv"
 )
 
 // An operator can name a member before its node starts. Such an unstarted member is a record with a number and without a
 // server, so it costs no quorum. The node that joins at its peer address, or under its name, takes over its number and role.
-
-// numbersLevel is the feature level at which a record may have a number and URLs.
-const numbersLevel = 3
 
 // spelling replaces the spellings of the loopback address by one.
 var spelling = strings.NewReplacer("localhost:", "127.0.0.1:", "0.0.0.0:", "127.0.0.1:", "[::]:", "127.0.0.1:")
@@ -219,7 +217,7 @@ func (w *world) checkNumbers() error {
 		return nil
 	}
 	return kv.NotApplied(kv.CodeNotReady, "this change needs feature level %d, which the cluster gets once all members run a version "+
-		"of sett that knows it: upgrade and start them all; sett members shows their versions", numbersLevel)
+		"of sett that knows it: upgrade and start them all; sett members shows their versions", feature.Roster)
 }
 
 // forgetPeerURLs drops the peer URLs of a server's record if the server has moved to an address that they don't have.

@@ -3,6 +3,7 @@ package cluster
 import (
 	"testing"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/kv"
 )
 
@@ -58,7 +59,7 @@ func TestChosenVoterIsPromotedAsTheSecond(t *testing.T) {
 
 func TestSuccessorKeepsNumberAndRole(t *testing.T) {
 	r := newFakeRaft()
-	nodes := form(t, r, 1, func(c *Config) { c.FeatureLevel = func() uint64 { return numbersLevel } })
+	nodes := form(t, r, 1, func(c *Config) { c.FeatureLevel = func() uint64 { return feature.Roster } })
 	list := []kv.ListedMember{{Number: 7, Name: "n2", PeerURLs: []string{"http://n2:1"}, Learner: true}}
 	if err := nodes[0].Enroll(t.Context(), list); err != nil {
 		t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
@@ -35,7 +36,7 @@ func (m *etcdMove) start(member, applied uint64, voters ...uint64) *testNode {
 		c.Listed, c.BootstrapExpect = etcdList(voters...), len(voters)
 		c.Etcd = EtcdData{Cluster: 0xc1, Member: member, Applied: applied, Voters: voters}
 		c.EtcdMember, c.EtcdSnapshot = member, m.snapshot
-		c.FeatureLevel = func() uint64 { return numbersLevel }
+		c.FeatureLevel = func() uint64 { return feature.Roster }
 		c.TakingOver = func() bool { return !m.done.Load() || c.State.ClusterID() == "" }
 		joining(m.nodes...)(c)
 	})

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/seldom"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
@@ -113,7 +114,8 @@ func (r *reconciler) world() (*world, error) {
 		contact: map[string]time.Time{}, match: map[string]uint64{}, commit: cons.CommitIndex(), caughtUp: map[string]time.Time{},
 		failed: recent(r.failed, now, retrySteps*c.cfg.Timing.Reconcile), replaceAfter: c.cfg.ReplaceAfter,
 		leaving: recent(r.removing, now, 2*changeTimeout), removeDeadAfter: c.cfg.RemoveDeadAfter,
-		liveWithin: c.cfg.Timing.LiveWithin, stabilize: c.cfg.Timing.Stabilize, numbers: c.cfg.FeatureLevel() >= numbersLevel,
+		liveWithin: c.cfg.Timing.LiveWithin, stabilize: c.cfg.Timing.Stabilize,
+		numbers:  c.cfg.FeatureLevel() >= feature.Roster,
 		own:      application{Token: hashToken(c.cfg.Token), Join: c.cfg.Join},
 		presence: map[string]time.Duration{}, steadyFor: c.cfg.SteadyFor,
 	}

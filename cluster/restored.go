@@ -18,8 +18,6 @@ import (
 // settings name. A node joins only one cluster, so at most one restored node gets that majority. A recovered node must
 // serve without a majority, so it stops only when it meets another such node.
 const (
-	// loneLevel is the feature level at which cluster.json may have the marks.
-	loneLevel = 4
 	// rivalRounds is for how many of the longest pauses between two attempts to join a meeting with a rival counts.
 	rivalRounds = 2
 

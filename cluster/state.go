@@ -17,6 +17,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/files"
 	"github.com/settkv/sett/kv"
 )
@@ -166,7 +167,7 @@ func (s *State) SetClusterID(id string) error {
 func (s *State) ReplaceClusterID(clusterID string) error {
 	return s.update(func(d *durable) error {
 		*d = durable{ClusterID: clusterID, Started: d.Started, FeatureLevel: d.FeatureLevel}
-		d.Lone = d.FeatureLevel >= loneLevel
+		d.Lone = d.FeatureLevel >= feature.LoneMarks
 		return nil
 	})
 }

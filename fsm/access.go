@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/state/accessedit"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/command"
@@ -51,7 +52,7 @@ func (b *batch) changeAccess(c kv.AccessChange) Result {
 	}
 	d := b.beginAccess()
 	d.Enabled = old.Enabled || c.Enable
-	if b.f.state.Level >= command.FourthLevel {
+	if b.f.state.Level >= feature.EndedLogins {
 		d.since = d.bringSince(c)
 		d.NeverRevoked = old.NeverRevoked || len(old.tokens) == 0
 	}
@@ -77,7 +78,7 @@ func (b *batch) beginAccess() draft {
 	next := &access{
 		old.accessJSON, maps.Clone(old.policies), maps.Clone(old.tokens), maps.Clone(old.names), maps.Clone(old.sums),
 	}
-	if b.f.state.Level >= command.ThirdLevel {
+	if b.f.state.Level >= feature.Users {
 		next.Changes++
 	}
 	return draft{access: next, writes: map[string][]byte{}}
@@ -88,7 +89,7 @@ func (a *access) locksOut() bool {
 }
 
 func (b *batch) storeAccess(d draft) {
-	if d.Enabled && !b.f.metadata.access.Enabled && b.f.state.Level >= command.ThirdLevel {
+	if d.Enabled && !b.f.metadata.access.Enabled && b.f.state.Level >= feature.KeyAliases {
 		d.EnabledAt = b.f.state.Clock
 	}
 	b.set(metaAccess, codec.EncodeJSON(d.accessJSON))

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/kv"
@@ -19,7 +20,7 @@ type (
 // BackupRecord returns the record. kept is false if the feature level has none.
 func (f *FSM) BackupRecord() (r BackupRecord, kept bool) {
 	p := f.pub.Load()
-	return p.backups, p.Level >= command.FourthLevel
+	return p.backups, p.Level >= feature.BackupRecord
 }
 
 // EncodeBackupRecord encodes a command that replaces the record by r, if it still has r's version.

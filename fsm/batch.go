@@ -6,8 +6,8 @@ import (
 
 	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/internal/base/author"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
@@ -143,7 +143,7 @@ func (b *batch) settle(t *txn) (changed bool, err error) {
 		return false, nil
 	}
 	b.f.state.Rev = t.rev
-	if b.f.state.Level >= command.ThirdLevel {
+	if b.f.state.Level >= feature.Authors {
 		b.blocks.Author = &b.author
 	}
 	if b.f.hub.Watched() {

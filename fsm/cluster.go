@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/integrity"
@@ -123,7 +124,7 @@ func (b *batch) setMember(r kv.MemberRecord) Result {
 // noteTerm adds the current command to the list of terms, if it is the first one of its term there.
 func (b *batch) noteTerm(clock uint64) {
 	m := b.f.metadata
-	if b.f.state.Level < command.ThirdLevel || len(m.terms) > 0 && m.terms[len(m.terms)-1].Term == b.at.Term {
+	if b.f.state.Level < feature.Terms || len(m.terms) > 0 && m.terms[len(m.terms)-1].Term == b.at.Term {
 		return
 	}
 	start := integrity.TermStart{Term: b.at.Term, Index: b.at.Index, Clock: clock}
@@ -132,7 +133,7 @@ func (b *batch) noteTerm(clock uint64) {
 }
 
 // Level is the highest feature level that this version knows.
-const Level = command.MaxLevel
+const Level = feature.Highest
 
 func (b *batch) raiseLevel(d *codec.Decoder) (Result, error) {
 	level, err := d.Uvarint(), d.End()

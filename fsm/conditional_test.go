@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/settkv/sett/internal/base/expect"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/kv"
 )
@@ -13,7 +14,7 @@ import (
 func TestConditionalChangesAreAtomicAndGolden(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
-	m.apply(EncodeLevel(command.FourthLevel))
+	m.apply(EncodeLevel(feature.Level4))
 	read := []kv.Permission{kv.PermissionRead}
 	policy := func(end string) kv.AccessChange {
 		return kv.AccessChange{SetPolicy: &kv.Policy{
@@ -40,7 +41,7 @@ func TestConditionalChangesAreAtomicAndGolden(t *testing.T) {
 		{EncodePolicyIf(firstPolicy, kv.AccessChange{DropPolicy: "p"}), false},
 	}
 	for _, s := range steps {
-		if _, err := Check(s.cmd); err != nil || CommandLevel(s.cmd) != command.FourthLevel {
+		if _, err := Check(s.cmd); err != nil || CommandLevel(s.cmd) != feature.Level4 {
 			t.Errorf("%s has the level %d: %v", command.Describe(s.cmd), CommandLevel(s.cmd), err)
 		}
 		cmds = append(cmds, s.cmd)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/base/daytime"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/mvcc"
@@ -44,7 +45,7 @@ func (b *batch) correct(c command.Clock) Result {
 }
 
 // KeepsTimeOfDay reports whether the feature level allows corrections.
-func (f *FSM) KeepsTimeOfDay() bool { return f.pub.Load().Level >= command.FourthLevel }
+func (f *FSM) KeepsTimeOfDay() bool { return f.pub.Load().Level >= feature.TimeOfDay }
 
 // Corrections returns the corrections of the time of day, for this module.
 func (f *FSM) Corrections() daytime.Corrections { return f.pub.Load().corrections }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/base/author"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/kv"
@@ -32,7 +33,7 @@ func EncodeBy(by author.Author, cmd []byte) []byte {
 }
 
 // RecordsAuthors reports whether the cluster's feature level allows commands with an author.
-func (f *FSM) RecordsAuthors() bool { return f.pub.Load().Level >= command.ThirdLevel }
+func (f *FSM) RecordsAuthors() bool { return f.pub.Load().Level >= feature.Authors }
 
 // EncodeOnce adds an idempotency key to a command.
 func EncodeOnce(o kv.Idempotency, receivedAt uint64, cmd []byte) []byte {

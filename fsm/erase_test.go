@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/kv"
 )
@@ -65,7 +66,7 @@ func TestNamedPinIsRenewed(t *testing.T) {
 func TestEraseAndNamedPinsNeedTheFourthLevel(t *testing.T) {
 	for want, cmd := range map[string][]byte{"\x1b": EncodeErase(), "\x09\x01\x00\x01p": EncodeNamedPin("p", 1, 0)} {
 		_, err := Check(cmd)
-		if err != nil || string(cmd) != want || command.Level(cmd) != command.FourthLevel {
+		if err != nil || string(cmd) != want || command.Level(cmd) != feature.Level4 {
 			t.Errorf("%q has level %d, want %q: %v", cmd, command.Level(cmd), want, err)
 		}
 	}

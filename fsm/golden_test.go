@@ -16,6 +16,7 @@ import (
 
 	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/internal/base/author"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/numbered"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/command"
@@ -105,7 +106,7 @@ func TestAdditionsOfTheThirdLevelAreGolden(t *testing.T) {
 		EncodeSettings(kv.SettingsChange{UndoWindowBytes: new(uint64(1 << 20))}),
 		EncodeAccess(kv.AccessChange{SetPolicy: &kv.Policy{Name: "p", Cluster: []kv.Permission{kv.PermissionAudit}}}),
 	} {
-		if level := CommandLevel(cmd); level != command.ThirdLevel {
+		if level := CommandLevel(cmd); level != feature.Level3 {
 			t.Errorf("%s needs level %d", command.Describe(cmd), level)
 		}
 		out = fmt.Appendf(out, "%x\n%s\n", cmd, command.Describe(cmd))
@@ -121,7 +122,7 @@ func TestAdditionsOfTheFourthLevelAreGolden(t *testing.T) {
 		EncodeCorrection(time.UnixMilli(1000), time.UnixMilli(2000)), EncodeRestart(time.UnixMilli(3), time.UnixMilli(4)),
 		EncodeBackupRecord(BackupRecord{Target: "/backups"}),
 	} {
-		if level := CommandLevel(cmd); level != command.FourthLevel {
+		if level := CommandLevel(cmd); level != feature.Level4 {
 			t.Errorf("%s needs level %d", command.Describe(cmd), level)
 		}
 		out = fmt.Appendf(out, "%x\n%s\n", cmd, command.Describe(cmd))
@@ -362,7 +363,8 @@ func TestUsersAreGolden(t *testing.T) {
 	} {
 		cmd := EncodeAccess(c)
 		text := command.Describe(cmd)
-		if _, err := Check(cmd); err != nil || CommandLevel(cmd) != command.ThirdLevel || bytes.Contains([]byte(text), []byte("$2a")) {
+		if _, err := Check(cmd); err != nil || CommandLevel(cmd) != feature.Level3 ||
+			bytes.Contains([]byte(text), []byte("$2a")) {
 			t.Errorf("%s: level %d, %v", text, CommandLevel(cmd), err)
 		}
 		out = fmt.Appendf(out, "%q\n", cmd)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/kv"
 )
@@ -41,7 +42,7 @@ func TestIntegersAreGolden(t *testing.T) {
 	for i, r := range m.apply(cmds...) {
 		name, level := command.Describe(cmds[i]), CommandLevel(cmds[i])
 		back, err := DecodeResult(EncodeResult(&r))
-		if err != nil || back.Txn.Succeeded != steps[i].succeeded || level != command.FourthLevel {
+		if err != nil || back.Txn.Succeeded != steps[i].succeeded || level != feature.Level4 {
 			t.Errorf("%s has the level %d and the result %+v: %v", name, level, back, err)
 		}
 		out = fmt.Appendf(out, "%s\n%x\n%q\n", name, cmds[i], EncodeResult(&r))

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/kv"
 )
 
@@ -52,7 +52,7 @@ func TestJournalHasEveryHeldChange(t *testing.T) {
 func TestRestoreDropsLeasesThatLostTheirKeys(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
-	m.apply(EncodeLevel(command.ThirdLevel))
+	m.apply(EncodeLevel(feature.Level3))
 	leased := func(key string, id kv.LeaseID) kv.BackupEntry {
 		return kv.BackupEntry{Item: kv.Item{Key: key, Version: 1, Lease: id}, LeaseTTL: time.Hour}
 	}
@@ -69,7 +69,7 @@ func TestManifestCannotSignLogins(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	user := kv.Token{Name: "root", User: true, Password: "$2a$04$" + strings.Repeat("a", 53), Hash: kv.HashToken("random")}
-	m.apply(EncodeLevel(command.ThirdLevel), EncodeAccess(kv.AccessChange{SetToken: &user}))
+	m.apply(EncodeLevel(feature.Level3), EncodeAccess(kv.AccessChange{SetToken: &user}))
 	b, _, err := m.Journal(m.Info().Revision, "n1")
 	if err != nil {
 		t.Fatal(err)

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"slices"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
@@ -164,7 +165,7 @@ func (c caller) owns(owner string) bool {
 		return all || t.User || MayLease(&policy)
 	}
 	holder, exists := c.access.Named(owner)
-	return all || t.Name == owner || t.User && (holder.User || !exists && c.level >= command.FourthLevel)
+	return all || t.Name == owner || t.User && (holder.User || !exists && c.level >= feature.OwnerlessLeases)
 }
 
 // mayRevoke reports whether the caller may revoke a lease of owner whose keys are slots. It assumes that owns(owner) is

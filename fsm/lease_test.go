@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
@@ -22,7 +23,7 @@ type leader struct {
 func newLeader(t *testing.T) *leader {
 	l := &leader{machine: newMachine(t), now: 1_000_000}
 	l.elect()
-	l.must(EncodeLevel(command.SecondLevel))
+	l.must(EncodeLevel(feature.Level2))
 	return l
 }
 
@@ -269,7 +270,7 @@ func TestGrant(t *testing.T) {
 	}
 	for _, cmd := range [][]byte{grantOf(7, time.Second), EncodeRevoke(7)} {
 		cmd = EncodeOnce(kv.Idempotency{Key: string(cmd)}, 0, cmd)
-		if r := l.must(cmd, cmd); r[0].Txn.Replayed || !r[1].Txn.Replayed || CommandLevel(cmd) != command.SecondLevel {
+		if r := l.must(cmd, cmd); r[0].Txn.Replayed || !r[1].Txn.Replayed || CommandLevel(cmd) != feature.Level2 {
 			t.Errorf("%+v", r)
 		}
 	}

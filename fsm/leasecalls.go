@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/leasetimer"
@@ -12,7 +13,7 @@ import (
 )
 
 // HasLeases reports whether the cluster's feature level has leases.
-func (f *FSM) HasLeases() bool { return f.pub.Load().Level >= command.SecondLevel }
+func (f *FSM) HasLeases() bool { return f.pub.Load().Level >= feature.Leases }
 
 // LeaseKeys calls fn with the keys of a lease, in order, and returns the revision that it has read.
 func (f *FSM) LeaseKeys(id kv.LeaseID, fn func(key string) error) (rev kv.Revision, err error) {

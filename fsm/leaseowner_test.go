@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/kv"
 )
@@ -12,7 +13,7 @@ import (
 func TestUsersShareTheLeasesOfDeletedOwnersFromTheFourthLevel(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
-	m.apply(command.OfNumbers(command.KindLevel, command.ThirdLevel))
+	m.apply(command.OfNumbers(command.KindLevel, feature.Level3))
 	root, user := kv.NewUser(kv.Root, "").WithPolicies(kv.Root), kv.NewUser("u", "")
 	m.apply(EncodeAccess(kv.AccessChange{SetPolicy: new(kv.RootPolicy()), SetToken: &root, Enable: true}))
 	m.apply(EncodeAccess(kv.AccessChange{SetToken: &user}), EncodeGrant(7, 0, time.Hour, "deleted"))
@@ -20,7 +21,7 @@ func TestUsersShareTheLeasesOfDeletedOwnersFromTheFourthLevel(t *testing.T) {
 	if err := m.apply(renew)[0].Err; err == nil || err.Code != kv.CodeForbidden {
 		t.Errorf("at the third level: %v", err)
 	}
-	m.apply(command.OfNumbers(command.KindLevel, command.FourthLevel))
+	m.apply(command.OfNumbers(command.KindLevel, feature.Level4))
 	if err := m.apply(renew)[0].Err; err != nil {
 		t.Errorf("at the fourth level: %v", err)
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/mvcc"
@@ -19,8 +20,8 @@ func TestAdditionsOfTheSecondLevelNeedIt(t *testing.T) {
 	op := func(op kv.Op) []byte { return mustEncode(t, kv.Txn{Else: []kv.Op{op}}) }
 	cond := func(c kv.Cond) []byte { return mustEncode(t, kv.Txn{If: []kv.Cond{c}}) }
 	for want, cmds := range map[uint64][][]byte{
-		command.FirstLevel: {mustEncode(t, goldenTxn()), policy(kv.PermissionMembers), EncodeCompact(1)},
-		command.SecondLevel: {
+		feature.Level1: {mustEncode(t, goldenTxn()), policy(kv.PermissionMembers), EncodeCompact(1)},
+		feature.Level2: {
 			op(kv.Op{Kind: kv.OpPut, Key: "a", Lease: 1}), op(kv.Op{Kind: kv.OpPut, Key: "a", KeepLease: true}), op(kv.Op{Kind: kv.OpPut, Key: "a", KeepValue: true}),
 			op(kv.Op{Kind: kv.OpRange, Query: &kv.Query{}}), op(kv.Op{Kind: kv.OpRange, Query: &kv.Query{Revision: 1}}),
 			op(kv.Op{Kind: kv.OpDeleteRange, Previous: true}), op(nested(kv.Txn{})),
@@ -40,7 +41,7 @@ func TestAdditionsOfTheSecondLevelNeedIt(t *testing.T) {
 func TestSecondLevelStoresNoLaterMetadata(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
-	m.apply(EncodeLevel(command.SecondLevel), EncodeLead(codec.TimeOf(5)), EncodeAccess(kv.AccessChange{
+	m.apply(EncodeLevel(feature.Level2), EncodeLead(codec.TimeOf(5)), EncodeAccess(kv.AccessChange{
 		Enable: true, SetPolicy: &kv.Policy{Name: "admin", Cluster: []kv.Permission{kv.PermissionAuth}},
 		SetToken: &kv.Token{Name: "admin", Policy: "admin"},
 	}))

@@ -1,8 +1,8 @@
 package fsm
 
 import (
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/kv"
 )
 
@@ -20,7 +20,7 @@ const (
 // skipAccessRevisions raises the access revision by n, and at least to the cluster time in microseconds, which no lost
 // cluster has reached. It ends no login.
 func (b *batch) skipAccessRevisions(n uint64) {
-	if b.f.state.Level < command.FourthLevel {
+	if b.f.state.Level < feature.EndedLogins {
 		return
 	}
 	next := *b.f.metadata.access // readers hold the old one

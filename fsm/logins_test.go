@@ -3,6 +3,7 @@ package fsm
 import (
 	"testing"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/kv"
 )
@@ -10,7 +11,7 @@ import (
 func TestAccessRevisionNeverFalls(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
-	m.apply(command.OfNumbers(command.KindLevel, command.FourthLevel))
+	m.apply(command.OfNumbers(command.KindLevel, feature.Level4))
 	user := kv.NewUser("u", "")
 	user.Since = 500
 	m.apply(EncodeAccess(kv.AccessChange{SetToken: &user}))

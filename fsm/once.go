@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"time"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/results"
@@ -33,7 +34,7 @@ func (b *batch) settleResults() error {
 // the third feature level on, while authentication is off and for results.Keep after it was turned on.
 func (f *FSM) WantsAlias(now time.Time) bool {
 	p := f.pub.Load()
-	return p.Level >= command.ThirdLevel && (!p.access.Enabled || codec.Millis(now) < p.access.EnabledAt+results.Keep)
+	return p.Level >= feature.KeyAliases && (!p.access.Enabled || codec.Millis(now) < p.access.EnabledAt+results.Keep)
 }
 
 // applyOnce applies a command with an idempotency key. If a result is stored for the key, it returns that and applies
@@ -43,7 +44,8 @@ func (b *batch) applyOnce(c *command.Parsed, wanted bool) (Result, error) {
 		return Result{}, err
 	}
 	a := b.f.metadata.access
-	if b.owner = ""; a.Enabled && b.f.state.Level >= command.ThirdLevel && len(c.Permit) >= sha256.Size {
+	b.owner = ""
+	if a.Enabled && b.f.state.Level >= feature.ResultShares && len(c.Permit) >= sha256.Size {
 		b.owner = a.names[[sha256.Size]byte([]byte(c.Permit[:sha256.Size]))]
 	}
 	res, replayed, err := b.f.results.Apply(&results.Command{Parsed: *c, Owner: b.owner, Open: !a.Enabled, Wanted: wanted}, func() (command.Result, error) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/mvcc"
@@ -120,7 +121,7 @@ func (b *batch) compactOnce(rev kv.Revision) Result {
 func (b *batch) rejectFuture(rev kv.Revision) Result {
 	e := mvcc.ErrFuture(rev, b.f.state.Rev)
 	e.Outcome = kv.OutcomeNotApplied
-	if b.f.state.Level < command.SecondLevel {
+	if b.f.state.Level < feature.ErrorReasons {
 		e.Reason = "" // older versions can't decode a result with a reason
 	}
 	return Result{Err: e}

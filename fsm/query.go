@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/cost"
 	"github.com/settkv/sett/internal/state/mvcc"
@@ -50,7 +51,7 @@ func (t *txn) deleteRange(op *kv.Op) (kv.OpResult, error) {
 		if res.More = op.Limit > 0 && res.Deleted == uint64(op.Limit); res.More {
 			return false, nil
 		}
-		if op.Previous && t.level >= command.SecondLevel { // older versions ignore the flag
+		if op.Previous && t.level >= feature.ExtendedTxns { // older versions ignore the flag
 			if err := t.addItem(&res, key, rec, op.KeysOnly); err != nil {
 				return false, err
 			}

@@ -12,6 +12,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/jobkey"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/testing/check"
@@ -60,7 +61,7 @@ func TestQueueCommandsAreGolden(t *testing.T) {
 		{del("q/_held/0000000000000003"), enqueue("long", "")}, {{Kind: kv.OpTake, Key: "q", Lease: 7, By: 1}},
 	} {
 		cmd := mustTxnCommand(t, ops...)
-		if _, err := Check(cmd); err != nil || CommandLevel(cmd) != command.FourthLevel {
+		if _, err := Check(cmd); err != nil || CommandLevel(cmd) != feature.Level4 {
 			t.Errorf("%s has the level %d: %v", command.Describe(cmd), CommandLevel(cmd), err)
 		}
 		out = fmt.Appendf(out, "%s\n%x\n%q\n", command.Describe(cmd), cmd, EncodeResult(&m.apply(cmd)[0]))

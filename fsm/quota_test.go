@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/kv"
 )
 
@@ -15,7 +15,7 @@ func TestQuotaOfANamespace(t *testing.T) {
 	quota := func(keys uint64) []byte {
 		return EncodeQuota(kv.DirectoryQuota{Directory: "/r/p/a/", Quota: kv.Quota{Keys: keys}})
 	}
-	if level := CommandLevel(quota(1)); level != command.ThirdLevel {
+	if level := CommandLevel(quota(1)); level != feature.Level3 {
 		t.Errorf("the command needs level %d", level)
 	}
 	written := 0
@@ -34,7 +34,7 @@ func TestQuotaOfANamespace(t *testing.T) {
 		m.checkSpace()
 	}
 	uncommitted, _ := EncodeTxn(next(), 0)
-	m.apply(EncodeLevel(command.ThirdLevel))
+	m.apply(EncodeLevel(feature.Level3))
 	m.apply(uncommitted, quota(3))
 	admits(2)
 	m.restart()

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/mvcc"
 )
@@ -12,7 +13,7 @@ import (
 // markReplayable lets a commit bypass the engine's write-ahead log. Below feature level 4, an older version may open
 // the store after a crash, and would not know that it has to redo commits.
 func (f *FSM) markReplayable(w *engine.Writer) {
-	if f.cfg.OnlyLog && f.state.Level >= command.FourthLevel {
+	if f.cfg.OnlyLog && f.state.Level >= feature.OneLog {
 		w.Replayable(engine.LogEntry{Index: f.state.Index, Term: f.state.Term})
 	}
 }

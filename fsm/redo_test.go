@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/kv"
 )
@@ -22,7 +22,7 @@ func TestKillKeepsCommitsThatNobodyWouldRedo(t *testing.T) {
 	for _, c := range []struct {
 		level, keys uint64
 		onlyLog     bool
-	}{{command.ThirdLevel, 1, true}, {Level, 1, false}, {Level, 0, true}} {
+	}{{feature.Level3, 1, true}, {Level, 1, false}, {Level, 0, true}} {
 		m := newMachine(t)
 		m.cfg.OnlyLog = c.onlyLog
 		m.apply(EncodeLevel(c.level))

@@ -3,8 +3,8 @@ package fsm
 import (
 	"slices"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
@@ -37,7 +37,7 @@ type replaced struct {
 // Invariant (a restore can be undone): the data set stays until a command.RestoreForget names it.
 func (b *batch) keepReplaced(until kv.Revision) {
 	s, m := &b.f.state, b.f.metadata
-	if s.Level < command.FourthLevel || s.Rev == mvcc.FirstRevision {
+	if s.Level < feature.UndoOfRestore || s.Rev == mvcc.FirstRevision {
 		return
 	}
 	r := replaced{

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/integrity"
@@ -168,7 +169,7 @@ func (b *batch) switchTo(r *restoring, c command.Restore) (kv.Restored, *kv.Erro
 	case rev > s.Rev: // this cluster replaces the one that made the backup
 		next.Revision = rev + lostRevisions
 	}
-	if s.Level >= command.ThirdLevel {
+	if s.Level >= feature.Authors {
 		next.Clock, next.Author = s.Clock, strings.Clone(b.author.Name)
 	}
 	if copies {
@@ -282,7 +283,7 @@ func (b *batch) load(was *restoring, d *codec.Decoder) (rejection *kv.Error, err
 	}
 	// A chain names every lease that its changes have used. One that has lost its keys has probably ended.
 	for id, s := range leases.Slots {
-		if s.Cur.Keys == 0 && !keyless[id] && b.f.state.Level >= command.ThirdLevel {
+		if s.Cur.Keys == 0 && !keyless[id] && b.f.state.Level >= feature.EndedLeases {
 			leases.Replace(s, nil)
 		}
 	}

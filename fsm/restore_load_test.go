@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
@@ -38,7 +38,7 @@ func (m *machine) restoreAt(t *testing.T, rev kv.Revision, entries ...kv.BackupE
 	if rev == 0 {
 		encode = EncodeRestoreSwitch
 	}
-	cmds := [][]byte{EncodeLevel(command.SecondLevel), EncodeRestoreBegin(id, 0)}
+	cmds := [][]byte{EncodeLevel(feature.Level2), EncodeRestoreBegin(id, 0)}
 	for i, e := range entries {
 		cmds = append(cmds, loadOf(t, id, uint64(i), rev != 0, e))
 	}
@@ -129,7 +129,7 @@ func TestBackupsCarryLeasesThatARestoreLetsRunOut(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	attach := func(key string, id kv.LeaseID) kv.Revision {
-		m.apply(EncodeLevel(command.SecondLevel), EncodeGrant(id, 0, time.Duration(id)*time.Minute, fmt.Sprint("owner", int(id))))
+		m.apply(EncodeLevel(feature.Level2), EncodeGrant(id, 0, time.Duration(id)*time.Minute, fmt.Sprint("owner", int(id))))
 		return m.mustTxn(kv.Op{Kind: kv.OpPut, Key: key, Value: []byte("v"), Lease: id}).Revision
 	}
 	base := attach("a", 1)
@@ -163,7 +163,7 @@ func TestBackupsCarryLeasesThatARestoreLetsRunOut(t *testing.T) {
 func TestRestoreRejectsALeaseWithTooManyKeys(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
-	m.apply(EncodeLevel(command.SecondLevel), EncodeRestoreBegin(1, 0))
+	m.apply(EncodeLevel(feature.Level2), EncodeRestoreBegin(1, 0))
 	im, err := m.read()
 	if err != nil {
 		t.Fatal(err)
@@ -187,8 +187,14 @@ func TestOnlyLeasesAndExactRestoresNeedTheSecondLevel(t *testing.T) {
 	t.Parallel()
 	plain, deleted := entryAt("a", "v", 2, 2, 0), kv.BackupEntry{Item: kv.Item{Key: "b"}, Deleted: true}
 	for level, cmds := range map[uint64][][]byte{
-		command.FirstLevel:  {EncodeRestoreBegin(1, 0), loadOf(t, 1, 0, false, plain, deleted), EncodeRestoreSwitch(1, 1, 5, [32]byte{})},
-		command.SecondLevel: {loadOf(t, 1, 0, false, plain, entryAt("c", "", 2, 2, 7)), loadOf(t, 1, 0, true, deleted), EncodeRestoreExact(1, 0, 5, [32]byte{})},
+		feature.Level1: {
+			EncodeRestoreBegin(1, 0), loadOf(t, 1, 0, false, plain, deleted),
+			EncodeRestoreSwitch(1, 1, 5, [32]byte{}),
+		},
+		feature.Level2: {
+			loadOf(t, 1, 0, false, plain, entryAt("c", "", 2, 2, 7)), loadOf(t, 1, 0, true, deleted),
+			EncodeRestoreExact(1, 0, 5, [32]byte{}),
+		},
 	} {
 		for i, cmd := range cmds {
 			if got := CommandLevel(cmd); got != level {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/command"
@@ -22,7 +23,7 @@ var testSource = kv.StandbySource{Kind: kv.SourceSett, Endpoints: []string{"http
 // newPaired returns an empty leader at the level of standbys.
 func newPaired(t *testing.T) *leader {
 	l := newLeader(t)
-	l.must(EncodeLevel(command.FourthLevel))
+	l.must(EncodeLevel(feature.Level4))
 	return l
 }
 
@@ -377,7 +378,7 @@ func TestStandbyCommandsAreGolden(t *testing.T) {
 	var out []byte
 	apply := func(cmds ...[]byte) {
 		for _, cmd := range cmds {
-			if _, err := Check(cmd); err != nil || CommandLevel(cmd) != command.FourthLevel {
+			if _, err := Check(cmd); err != nil || CommandLevel(cmd) != feature.Level4 {
 				t.Errorf("%s has the level %d: %v", command.Describe(cmd), CommandLevel(cmd), err)
 			}
 			out = fmt.Appendf(out, "%s\n%x\n", command.Describe(cmd), cmd)

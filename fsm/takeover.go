@@ -1,6 +1,9 @@
 package fsm
 
-import "github.com/settkv/sett/internal/state/command"
+import (
+	"github.com/settkv/sett/internal/base/feature"
+	"github.com/settkv/sett/internal/state/command"
+)
 
 // permitTakeover is like PermitAlways, but holds only until the cluster has the id of a cluster of etcd.
 const permitTakeover Permit = "t"
@@ -8,7 +11,7 @@ const permitTakeover Permit = "t"
 // TakeoverPermit returns the permit for commands that copy etcd's data. From the fourth feature level on, none of them
 // takes effect after the command of EncodeEtcdID, so a slow copy can't overwrite the changes of clients.
 func (f *FSM) TakeoverPermit() Permit {
-	if f.pub.Load().Level < command.FourthLevel {
+	if f.pub.Load().Level < feature.TakeoverEnd {
 		return PermitAlways
 	}
 	return permitTakeover
@@ -16,7 +19,7 @@ func (f *FSM) TakeoverPermit() Permit {
 
 // EncodeTakeover is EncodeEtcdID. From the fourth feature level on, the command also stores the result of EtcdEnd.
 func (f *FSM) EncodeTakeover(id, term, index uint64) []byte {
-	if f.pub.Load().Level < command.FourthLevel {
+	if f.pub.Load().Level < feature.TakeoverEnd {
 		return EncodeEtcdID(id)
 	}
 	end := command.EtcdEntry{Term: term, Index: index}

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/internal/base/feature"
 )
 
 func TestFirstEndOfEtcdsLogIsKeptAndGolden(t *testing.T) {
@@ -13,9 +13,9 @@ func TestFirstEndOfEtcdsLogIsKeptAndGolden(t *testing.T) {
 	if cmd := m.EncodeTakeover(7, 2, 30); !bytes.Equal(cmd, EncodeEtcdID(7)) {
 		t.Errorf("below the fourth level, the command is %q", cmd)
 	}
-	m.apply(EncodeLevel(command.FourthLevel))
+	m.apply(EncodeLevel(feature.Level4))
 	cmd := m.EncodeTakeover(7, 2, 30)
-	if _, err := Check(cmd); err != nil || CommandLevel(cmd) != command.FourthLevel {
+	if _, err := Check(cmd); err != nil || CommandLevel(cmd) != feature.Level4 {
 		t.Errorf("the command has the level %d: %v", CommandLevel(cmd), err)
 	}
 	checkGolden(t, "takeover.golden", cmd)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/base/author"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/undo"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/command"
@@ -230,7 +231,7 @@ func TestUndoRejectsAReplacedDataSetThatLostAKey(t *testing.T) {
 func TestReplacedDataNeedsTheFourthLevel(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
-	m.apply(EncodeLevel(command.ThirdLevel))
+	m.apply(EncodeLevel(feature.Level3))
 	m.mustTxn(put("a", "1"))
 	m.restore(1)
 	if m.metadata.replaced != nil {
@@ -238,7 +239,7 @@ func TestReplacedDataNeedsTheFourthLevel(t *testing.T) {
 	}
 	above := EncodeRestoreAbove(1, 0, 9, [32]byte{})
 	for _, cmd := range [][]byte{EncodeForgetReplaced(1), above, EncodeBy(author.Author{Name: "root"}, above)} {
-		if level := command.Level(cmd); level != command.FourthLevel {
+		if level := command.Level(cmd); level != feature.Level4 {
 			t.Errorf("%x has the level %d", cmd, level)
 		}
 	}

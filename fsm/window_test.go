@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/base/author"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
@@ -75,7 +75,7 @@ func TestSignaturesAreGolden(t *testing.T) {
 	}
 	m.ApplyBatch([]Log{m.entry(500, by("", 0))})
 	m.ApplyBatch([]Log{
-		m.entry(1000, by("", 0), EncodeLevel(command.ThirdLevel)),
+		m.entry(1000, by("", 0), EncodeLevel(feature.Level3)),
 		m.entry(1010, by("ann", 0), by("ann", 0), by("bob", kv.CauseUndo)), m.entry(1300, by("ann", 0)),
 	})
 	page, err := m.Changes(kv.ChangesQuery{Limit: 10}, anyKey, nil)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/settkv/sett/internal/base/author"
 	"github.com/settkv/sett/internal/base/backend"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/undo"
 	"github.com/settkv/sett/kv"
 )
@@ -79,15 +80,12 @@ func (s *Session) Changes(ctx context.Context, q kv.ChangesQuery, admit kv.Admit
 	return page, err
 }
 
-// undoLevel is the feature level of the nested transactions that an undo writes.
-const undoLevel = 2
-
 // PlanUndo plans an undo of the keys that the caller may read, for the front ends of this module. The plan fails at a step that the
 // caller may not take, so a dry run fails like the undo itself. ctx bounds only the start.
 func (s *Session) PlanUndo(ctx context.Context, q kv.Undo, w *kv.Trace) (undo.Plan, error) {
 	s, err := s.selecting(ctx, &q.Selection, w)
 	if err == nil {
-		err = s.r.requireLevel(undoLevel)
+		err = s.r.requireLevel(feature.ExtendedTxns)
 	}
 	if err != nil {
 		return undo.Plan{}, err

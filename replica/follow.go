@@ -5,11 +5,9 @@ import (
 	"encoding/json"
 
 	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/kv"
 )
-
-// followLevel is the feature level at which every leader knows askStandby.
-const followLevel = 4
 
 // follower is a node's part in a standby. All methods but State are called only on the leader.
 type follower interface {
@@ -68,8 +66,8 @@ func (r *Replica) withheld() error {
 
 // Standby returns the leader's view of the standby. Causes can name keys, so they need kv.PermissionSnapshots.
 func (s *Session) Standby(ctx context.Context, w *kv.Trace) (kv.StandbyStatus, error) {
-	if s.r.FeatureLevel() < followLevel {
-		if err := s.r.catchUpToWrite(ctx); err != nil || s.r.FeatureLevel() < followLevel {
+	if s.r.FeatureLevel() < feature.Standby {
+		if err := s.r.catchUpToWrite(ctx); err != nil || s.r.FeatureLevel() < feature.Standby {
 			return kv.StandbyStatus{Revision: s.r.Revision()}, err
 		}
 	}
@@ -124,7 +122,7 @@ func (s *Session) askFollower(
 	err = r.onLeader(ctx, idempotent, func(ctx context.Context, leader kv.LeaderInfo) error {
 		now, err := s.allow(ctx, allowed)
 		if err == nil {
-			err = r.requireLevel(followLevel)
+			err = r.requireLevel(feature.Standby)
 		}
 		if err != nil {
 			return err

@@ -8,11 +8,9 @@ import (
 	"time"
 
 	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/kv"
 )
-
-// rosterLevel is the feature level at which every leader knows change.Roster.
-const rosterLevel = 3
 
 // change is a membership change as it is sent to the leader. Exactly one field other than Force is set.
 type change struct {
@@ -96,7 +94,7 @@ func (s *Session) member(ctx context.Context, c change, w *kv.Trace) (res change
 		}
 		a, err := r.ask(ctx, leader, request{kind: askMembers, permit: now.permit, body: body})
 		if c.Roster != nil && errors.Is(err, kv.ErrInvalidArgument) { // an older leader does not know the request
-			err = cmp.Or(r.requireLevel(rosterLevel), err)
+			err = cmp.Or(r.requireLevel(feature.Roster), err)
 		}
 		if err != nil {
 			return err

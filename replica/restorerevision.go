@@ -6,11 +6,9 @@ import (
 	"time"
 
 	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/kv"
 )
-
-// replacedLevel is the feature level of fsm.EncodeRestoreAbove and fsm.EncodeForgetReplaced.
-const replacedLevel = 4
 
 // switchEncoder encodes the last command of a restore.
 type switchEncoder = func(id, seq uint64, rev kv.Revision, sum [sha256.Size]byte) []byte
@@ -30,7 +28,7 @@ func (s *Session) restoreRevision(
 		now = time.Now()
 	}
 	rev := foreignRevision(h, now)
-	if s.r.FeatureLevel() >= replacedLevel {
+	if s.r.FeatureLevel() >= feature.UndoOfRestore {
 		return rev, fsm.EncodeRestoreAbove, err
 	}
 	// This command skips revisions only if its own is above the cluster's, which rises while the command is in flight.

@@ -8,6 +8,7 @@ import (
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/base/backend"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/storage/manifest"
@@ -15,8 +16,6 @@ import (
 )
 
 const (
-	// sourceLevel is the feature level from which a cluster can be fenced.
-	sourceLevel = 4
 	// journalPause lets the changes of a busy source share a journal.
 	journalPause = 5 * time.Millisecond
 	// journalBeat is the longest time between two journals, and between two confirmations that this node is up to date.
@@ -37,9 +36,9 @@ func (s *Session) prepareAsSource(ctx context.Context, w *kv.Trace) error {
 	if err := s.prepare(ctx, actsAsStandby, kv.ReadOptions{}, w); err != nil {
 		return err
 	}
-	if level := s.r.FeatureLevel(); level < sourceLevel {
+	if level := s.r.FeatureLevel(); level < feature.Standby {
 		return kv.NotApplied(kv.CodeConflict, "the cluster has feature level %d, and the source of a standby needs level "+
-			"%d; upgrade all its nodes", level, sourceLevel)
+			"%d; upgrade all its nodes", level, feature.Standby)
 	}
 	if record, _, _ := s.r.StandbyStore().Record(); record.IsStandby() && !record.Copied {
 		return retryLater(kv.CodeNotReady, "the cluster is a standby without a whole copy; wait until it has one")

@@ -9,12 +9,11 @@ import (
 	"slices"
 
 	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/kv"
 )
 
 const (
-	// namedPinLevel is the feature level of pins whose id the proposer chooses.
-	namedPinLevel = 4
 	// maxUndoPins bounds the unfinished undos of one token, so that it can't use up the cluster's pins.
 	maxUndoPins = 16
 	// undoPinFormat spells the fields of an undoID.
@@ -64,9 +63,10 @@ func (p *undoPin) unfinished(keep func(undoID) bool) (ids []undoID) {
 	return ids
 }
 
-// take creates or renews the pin. Below namedPinLevel only the planner's hold keeps the history, while the undo runs.
+// take creates or renews the pin. Below feature.NamedPins only the planner's hold keeps the history,
+// while the undo runs.
 func (p *undoPin) take(ctx context.Context) error {
-	if p.s.r.fsm.Info().Level < namedPinLevel {
+	if p.s.r.fsm.Info().Level < feature.NamedPins {
 		return nil
 	}
 	others := p.unfinished(func(id undoID) bool { return id.caller == p.id.caller && id != p.id })

@@ -8,6 +8,7 @@ import (
 
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/peer"
 )
@@ -15,7 +16,7 @@ import (
 // Compact discards the history before rev, except the part that pins hold.
 func (s *Session) Compact(ctx context.Context, rev kv.Revision, w *kv.Trace) (kv.Compaction, error) {
 	res, err := s.command(ctx, has(kv.PermissionCompact), command{body: fsm.EncodeCompact(rev)}, idempotent, w)
-	if err == nil && s.r.FeatureLevel() >= replacedLevel {
+	if err == nil && s.r.FeatureLevel() >= feature.UndoOfRestore {
 		_, err = s.command(ctx, has(kv.PermissionCompact), command{body: fsm.EncodeForgetReplaced(rev)}, idempotent, w)
 		if err != nil {
 			err = kv.Unknown(err, "the compaction was interrupted: %s; repeat it", kv.AsError(err).Msg)
@@ -24,16 +25,13 @@ func (s *Session) Compact(ctx context.Context, rev kv.Revision, w *kv.Trace) (kv
 	return res.Compaction, err
 }
 
-// eraseLevel is the feature level of fsm.EncodeErase.
-const eraseLevel = 4
-
 // CompactAll discards all history that no pin holds. From feature level 4 on, that includes the values which the
 // newest revision has replaced.
 func (s *Session) CompactAll(ctx context.Context, w *kv.Trace) (kv.Compaction, error) {
 	if err := s.prepare(ctx, has(kv.PermissionCompact), kv.ReadOptions{}, w); err != nil {
 		return kv.Compaction{}, notApplied(err)
 	}
-	if info := s.r.fsm.Info(); info.Level < eraseLevel {
+	if info := s.r.fsm.Info(); info.Level < feature.Erase {
 		return s.Compact(ctx, info.Revision, w)
 	}
 	res, err := s.command(ctx, has(kv.PermissionCompact), command{body: fsm.EncodeErase()}, idempotent, w)

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/cli/backups"
 	"github.com/settkv/sett/internal/state/setup"
 	"github.com/settkv/sett/internal/storage/manifest"
@@ -248,7 +249,7 @@ func (a *app) warnOfLostTokens(s *manifest.Setup) {
 
 // warnOfOldLogins warns if a cluster of this feature level would accept logins that have ended elsewhere.
 func (a *app) warnOfOldLogins(level uint64) {
-	if level < setup.LoginLevel {
+	if level < feature.EndedLogins {
 		a.warnOf("this cluster's version accepts JWTs that a new password has ended in the old cluster; " +
 			"if you use --auth-token=jwt, change its key")
 	}

@@ -6,11 +6,9 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/kv"
 )
-
-// undoableRestoreLevel is the feature level from which a cluster keeps the data that a restore replaces.
-const undoableRestoreLevel = 4
 
 // announceUndo says before a restore of all keys whether it can be taken back. It reports whether it has told a user
 // that it can. It ignores a cluster that has nothing to lose, or does not respond: the restore itself reports that.
@@ -26,7 +24,7 @@ func (c *connection) announceUndo() (undoable bool) {
 		}
 		const final = "this restore can't be undone, because %s; sett backup FILE saves the present data"
 		switch kept := replacedFor(info.Settings); {
-		case info.FeatureLevel < undoableRestoreLevel:
+		case info.FeatureLevel < feature.UndoOfRestore:
 			c.app.warnOf(fmt.Sprintf(final, "the cluster is below feature level 4"))
 		case kept == 0:
 			c.app.warnOf(fmt.Sprintf(final, "undo-window and history-retention are 0"))

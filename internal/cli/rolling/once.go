@@ -65,9 +65,6 @@ func lastRestore(ctx context.Context, cl *client.Client) (kv.Revision, error) {
 	return 0, changes.Close()
 }
 
-// undoLevel is the feature level from which the history names undos.
-const undoLevel = 3
-
 // undoAfter returns the revision of an undo after base, or 0. It sees only the history that the token may read.
 func undoAfter(ctx context.Context, cl *client.Client, base kv.Revision) (kv.Revision, error) {
 	q := kv.ChangesQuery{Limit: kv.MaxRangeLimit}

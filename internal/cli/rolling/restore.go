@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/cli/advice"
@@ -156,7 +157,7 @@ func (r *Restore) resume(ctx context.Context) error {
 			}
 		}
 		base, err = lastRestore(ctx, v.at)
-		if err == nil && r.Source == j.Source && v.FeatureLevel >= undoLevel {
+		if err == nil && r.Source == j.Source && v.FeatureLevel >= feature.Authors {
 			undo, err = undoAfter(ctx, v.at, base)
 		}
 		return err

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/kv"
 )
 
@@ -41,6 +42,5 @@ func (n Node) leads() bool { return n.ID != "" && n.Leader == n.ID }
 
 // LeadsWithoutChecks reports whether n leads during an upgrade, and says nothing about the backup target.
 func (n Node) LeadsWithoutChecks() bool {
-	const checksLevel = 4
-	return n.leads() && n.FeatureLevel < checksLevel && !n.Backup.Scheduled
+	return n.leads() && n.FeatureLevel < feature.BackupRecord && !n.Backup.Scheduled
 }

@@ -5,6 +5,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/kv"
 )
@@ -14,9 +15,9 @@ type Init struct {
 	ClusterID   string             `json:"cluster_id"`
 	ClusterName string             `json:"cluster_name"`
 	Settings    kv.ClusterSettings `json:"settings"`
-	// EtcdID is the id of the cluster of etcd that this cluster continues. It needs ThirdLevel.
+	// EtcdID is the id of the cluster of etcd that this cluster continues. It needs feature.EtcdID.
 	EtcdID uint64 `json:"etcd_id,omitempty"`
-	// EtcdEnd goes with EtcdID, and needs FourthLevel.
+	// EtcdEnd goes with EtcdID, and needs feature.TakeoverEnd.
 	EtcdEnd EtcdEntry `json:"etcd_end,omitzero"`
 }
 
@@ -88,7 +89,7 @@ func EncodePin(rev kv.Revision, ttl time.Duration) []byte {
 type Pin struct {
 	Rev kv.Revision
 	TTL uint64 // milliseconds
-	// ID needs FourthLevel. The pin replaces one with that id. Without it, the pin is named after its log position.
+	// ID needs feature.NamedPins. The pin replaces one with that id. Without it, the pin is named after its log position.
 	ID string
 }
 
@@ -114,9 +115,9 @@ func EncodeNamedPin(id string, rev kv.Revision, ttl time.Duration) []byte {
 
 func pinLevel(body []byte) uint64 {
 	if DecodePin(&codec.Decoder{Buf: body}).ID != "" {
-		return FourthLevel
+		return feature.NamedPins
 	}
-	return FirstLevel
+	return feature.Base
 }
 
 func describePin(d *codec.Decoder) string {

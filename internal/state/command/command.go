@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/settkv/sett/internal/base/author"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/numbered"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/kv"
@@ -76,36 +77,72 @@ type kindInfo struct {
 
 // kinds has a row for each kind except KindOnce, KindPermit, KindAlias, KindNumbered and KindAuthor, which only wrap another command.
 var kinds = [...]kindInfo{
-	KindTxn:      {Name: "txn", level: 1, check: checkTxn, describe: describeTxn, contentLevel: txnLevel, inParts: true},
-	KindLead:     {Name: "lead", level: 1, describe: codec.DescribeNumbers},
-	KindInit:     {Name: "init", level: 1, check: checking(checkEtcdID), describe: codec.DescribeJSON, contentLevel: initLevel, keyless: true},
-	KindSettings: {Name: "settings", level: 1, check: checking(codec.FromJSON[kv.SettingsChange]), describe: codec.DescribeJSON, contentLevel: settingsLevel},
-	KindMember:   {Name: "member", level: 1, describe: codec.DescribeJSON, contentLevel: memberLevel},
-	KindCompact:  {Name: "compact", level: 1, check: checking((*codec.Decoder).Revision), describe: codec.DescribeNumbers},
-	KindExpire:   {Name: "expire", level: 1, describe: codec.DescribeNumbers},
-	KindPin:      {Name: "pin", level: 1, check: checking(DecodePin), describe: describePin, contentLevel: pinLevel},
-	KindUnpin:    {Name: "unpin", level: 1, check: checking((*codec.Decoder).Rest), describe: (*codec.Decoder).Rest},
-	KindLevel:    {Name: "level", level: 1, describe: codec.DescribeNumbers},
-	KindRecover:  {Name: "recover", level: 1, describe: (*codec.Decoder).Rest},
-	KindRestore:  {Name: "restore", level: 1, check: checking(checkRestore), describe: describeRestore, contentLevel: restoreLevel, keyless: true},
-	KindAccess:   {Name: "access", level: 1, check: checking(checkAccess), describe: describeAccess, contentLevel: accessLevel},
-	KindQuota:    {Name: "quota", level: 1, check: checking(checkQuota), describe: describeQuota, contentLevel: quotaLevel},
+	KindTxn: {
+		Name: "txn", level: feature.Base, check: checkTxn, describe: describeTxn, contentLevel: txnLevel, inParts: true,
+	},
+	KindLead: {Name: "lead", level: feature.Base, describe: codec.DescribeNumbers},
+	KindInit: {
+		Name: "init", level: feature.Base, check: checking(checkEtcdID),
+		describe: codec.DescribeJSON, contentLevel: initLevel, keyless: true,
+	},
+	KindSettings: {
+		Name: "settings", level: feature.Base, check: checking(codec.FromJSON[kv.SettingsChange]),
+		describe: codec.DescribeJSON, contentLevel: settingsLevel,
+	},
+	KindMember: {Name: "member", level: feature.Base, describe: codec.DescribeJSON, contentLevel: memberLevel},
+	KindCompact: {
+		Name: "compact", level: feature.Base, check: checking((*codec.Decoder).Revision), describe: codec.DescribeNumbers,
+	},
+	KindExpire: {Name: "expire", level: feature.Base, describe: codec.DescribeNumbers},
+	KindPin: {
+		Name: "pin", level: feature.Base, check: checking(DecodePin), describe: describePin, contentLevel: pinLevel,
+	},
+	KindUnpin: {
+		Name: "unpin", level: feature.Base, check: checking((*codec.Decoder).Rest), describe: (*codec.Decoder).Rest,
+	},
+	KindLevel:   {Name: "level", level: feature.Base, describe: codec.DescribeNumbers},
+	KindRecover: {Name: "recover", level: feature.Base, describe: (*codec.Decoder).Rest},
+	KindRestore: {
+		Name: "restore", level: feature.Base, check: checking(checkRestore),
+		describe: describeRestore, contentLevel: restoreLevel, keyless: true,
+	},
+	KindAccess: {
+		Name: "access", level: feature.Base, check: checking(checkAccess),
+		describe: describeAccess, contentLevel: accessLevel,
+	},
+	KindQuota: {
+		Name: "quota", level: feature.Base, check: checking(checkQuota), describe: describeQuota, contentLevel: quotaLevel,
+	},
 
-	KindPastTxn:     {Name: "txn", level: 2, check: checkTxn, describe: describeTxn, contentLevel: txnLevel, inParts: true},
-	KindCompactOnce: {Name: "compact once", level: 2, check: checking((*codec.Decoder).Revision), describe: codec.DescribeNumbers},
-	KindGrant:       {Name: "grant", level: 2, check: checking(DecodeGrant), describe: describeGrant},
-	KindRenew:       {Name: "renew", level: 2, check: checking((*codec.Decoder).Lease), describe: describeLease},
-	KindRevoke:      {Name: "revoke", level: 2, check: checking((*codec.Decoder).Lease), describe: describeLease},
-	KindEndLeases:   {Name: "end leases", level: 2, describe: describeLeaseExpiry},
+	KindPastTxn: {
+		Name: "txn", level: feature.ExtendedTxns, check: checkTxn,
+		describe: describeTxn, contentLevel: txnLevel, inParts: true,
+	},
+	KindCompactOnce: {
+		Name: "compact once", level: feature.EtcdCompact, check: checking((*codec.Decoder).Revision),
+		describe: codec.DescribeNumbers,
+	},
+	KindGrant: {Name: "grant", level: feature.Leases, check: checking(DecodeGrant), describe: describeGrant},
+	KindRenew: {
+		Name: "renew", level: feature.Leases, check: checking((*codec.Decoder).Lease), describe: describeLease,
+	},
+	KindRevoke: {
+		Name: "revoke", level: feature.Leases, check: checking((*codec.Decoder).Lease), describe: describeLease,
+	},
+	KindEndLeases: {Name: "end leases", level: feature.Leases, describe: describeLeaseExpiry},
 
-	KindClock:   {Name: "clock", level: FourthLevel, describe: codec.DescribeNumbers},
-	KindErase:   {Name: "erase", level: FourthLevel, check: checking(NoBody), describe: (*codec.Decoder).Rest},
-	KindBackups: {Name: "backups", level: 4, check: checking(codec.FromJSON[Backups]), describe: codec.DescribeJSON},
+	KindClock: {Name: "clock", level: feature.TimeOfDay, describe: codec.DescribeNumbers},
+	KindErase: {Name: "erase", level: feature.Erase, check: checking(NoBody), describe: (*codec.Decoder).Rest},
+	KindBackups: {
+		Name: "backups", level: feature.BackupRecord, check: checking(codec.FromJSON[Backups]), describe: codec.DescribeJSON,
+	},
 
 	KindPolicyIf: conditionalKind("policy if", checkAccess, describeAccess),
 	KindQuotaIf:  conditionalKind("quota if", checkQuota, describeQuota),
 
-	KindStandby: {Name: "standby", level: FourthLevel, check: checkStandby, describe: describeStandby, keyless: true},
+	KindStandby: {
+		Name: "standby", level: feature.Standby, check: checkStandby, describe: describeStandby, keyless: true,
+	},
 }
 
 // checking returns a kindInfo.check that accepts a body if decode reads all of it without a failure.

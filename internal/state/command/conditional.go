@@ -2,6 +2,7 @@ package command
 
 import (
 	"github.com/settkv/sett/internal/base/expect"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/state/codec"
 )
 
@@ -28,7 +29,7 @@ func DecodeIf[T any](decode func(*codec.Decoder) T) func(*codec.Decoder) Conditi
 // conditionalKind returns the row of kinds for a conditional command.
 func conditionalKind[T any](name string, check func(*codec.Decoder) T, describe func(*codec.Decoder) string) kindInfo {
 	return kindInfo{
-		Name: name, level: FourthLevel, check: checking(DecodeIf(check)),
+		Name: name, level: feature.ConditionalAccess, check: checking(DecodeIf(check)),
 		describe: func(d *codec.Decoder) string {
 			c := DecodeIf(describe)(d)
 			return c.If.String() + ": " + c.Change

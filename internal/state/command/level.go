@@ -5,39 +5,31 @@ import (
 	"strings"
 
 	"github.com/settkv/sett/internal/base/author"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/kv"
-)
-
-// The feature level says which commands and formats every member of a cluster supports. It is replicated and never
-// falls. No node writes anything that needs a higher level than the cluster's.
-const (
-	FirstLevel = 1
-	// SecondLevel adds leases, nested transactions, queries, and conditions over ranges (ADR 0039).
-	SecondLevel = 2
-	// ThirdLevel adds the setting of the keys in a revision, aliases of idempotency keys, and the list of terms
-	// (ADR 0044). It also adds users, several policies for a token, ranges in policies, numbered writes (ADR 0046),
-	// authors and the undo window (ADR 0049), and quotas of deep directories (ADR 0035).
-	ThirdLevel = 3
-	// FourthLevel adds the commands and the state of version 0.2.0. docs/reference/versions.md lists them.
-	FourthLevel = 4
-	// MaxLevel is the highest level that this version knows.
-	MaxLevel = FourthLevel
 )
 
 // The feature levels of the parts of a transaction. A kind, target or comparison without a level is invalid.
 var (
 	opLevels = [256]uint8{
-		kv.OpPut: 1, kv.OpDelete: 1, kv.OpIncr: 1, kv.OpAppend: 1, kv.OpTouch: 1, kv.OpGet: 1, kv.OpRange: 1, kv.OpDeleteRange: 1, kv.OpTxn: 2,
-		kv.OpEnqueue: 4, kv.OpTake: 4,
+		kv.OpPut: feature.Base, kv.OpDelete: feature.Base, kv.OpIncr: feature.Base, kv.OpAppend: feature.Base,
+		kv.OpTouch: feature.Base, kv.OpGet: feature.Base, kv.OpRange: feature.Base, kv.OpDeleteRange: feature.Base,
+		kv.OpTxn: feature.ExtendedTxns, kv.OpEnqueue: feature.Queues, kv.OpTake: feature.Queues,
 	}
-	opFlagLevels     = [256]uint8{opPrevious: 1, opReverse: 1, opKeysOnly: 1, opExpiresAt: 1, opLease: 2, opKeepValue: 2, opKeepLease: 2, opQuery: 2}
+	opFlagLevels = [256]uint8{
+		opPrevious: feature.Base, opReverse: feature.Base, opKeysOnly: feature.Base, opExpiresAt: feature.Base,
+		opLease: feature.Leases, opKeepLease: feature.Leases,
+		opKeepValue: feature.ExtendedTxns, opQuery: feature.ExtendedTxns,
+	}
 	condTargetLevels = [256]uint8{
-		kv.CondModRevision: 1, kv.CondCreateRevision: 1, kv.CondVersion: 1, kv.CondExists: 1, kv.CondValue: 1,
-		kv.CondLease: 2, kv.CondInteger: 4,
+		kv.CondModRevision: feature.Base, kv.CondCreateRevision: feature.Base, kv.CondVersion: feature.Base,
+		kv.CondExists: feature.Base, kv.CondValue: feature.Base,
+		kv.CondLease: feature.Leases, kv.CondInteger: feature.Integers,
 	}
 	condOpLevels = [256]uint8{
-		kv.CmpEqual: 1, kv.CmpNotEqual: 1, kv.CmpLess: 1, kv.CmpGreater: 1, kv.CmpLessEqual: 1, kv.CmpGreaterEqual: 1,
+		kv.CmpEqual: feature.Base, kv.CmpNotEqual: feature.Base, kv.CmpLess: feature.Base, kv.CmpGreater: feature.Base,
+		kv.CmpLessEqual: feature.Base, kv.CmpGreaterEqual: feature.Base,
 	}
 )
 
@@ -46,11 +38,11 @@ var (
 func Level(cmd []byte) uint64 {
 	c, err := Parse(cmd)
 	if err != nil {
-		return FirstLevel
+		return feature.Base
 	}
 	level := c.level
 	if c.Aliased || c.Numbered || c.Author != (author.Author{}) {
-		level = max(level, ThirdLevel)
+		level = max(level, feature.KeyAliases, feature.NumberedWrites, feature.Authors)
 	}
 	// Decoding a transaction is expensive, and none of its parts needs more than maxTxnLevel.
 	isTxn := c.Kind == KindTxn || c.Kind == KindPastTxn
@@ -70,7 +62,7 @@ func txnLevel(body []byte) uint64 {
 		// At the first level, a condition has a key, values compare for equality, and a delete range returns no items.
 		newCondition := c != nil && (c.Range != nil || c.Target == kv.CondValue && c.Op != kv.CmpEqual)
 		if newCondition || op != nil && op.Kind == kv.OpDeleteRange && op.Previous {
-			level = max(level, SecondLevel)
+			level = max(level, feature.ExtendedTxns)
 		}
 		if c != nil {
 			level = max(level, condTargetLevels[c.Target], condOpLevels[c.Op])
@@ -78,7 +70,7 @@ func txnLevel(body []byte) uint64 {
 		}
 		level = max(level, opLevels[op.Kind])
 		if op.Counter != nil {
-			level = max(level, FourthLevel)
+			level = max(level, feature.Integers)
 		}
 		for flags := flagsOf(op); flags != 0; flags &= flags - 1 {
 			level = max(level, opFlagLevels[flags&-flags]) // the lowest bit
@@ -94,41 +86,41 @@ func accessLevel(body []byte) uint64 {
 	case c.Edit != nil || c.KeepSecret,
 		p != nil && (len(p.Ranges) > 0 || !kv.ValidName(p.Name) || slices.Contains(p.Cluster, kv.PermissionAudit)),
 		t != nil && (t.User || t.MorePolicies != "" || t.Since != 0 || !kv.ValidName(t.Name) || !kv.ValidName(t.Policy)):
-		return ThirdLevel
+		return feature.Users
 	case p != nil && slices.Contains(p.Cluster, kv.PermissionCompact):
-		return SecondLevel
+		return feature.EtcdCompact
 	}
-	return FirstLevel
+	return feature.Base
 }
 
 func initLevel(body []byte) uint64 {
 	c := codec.FromJSON[Init](&codec.Decoder{Buf: body})
 	if c.EtcdEnd != (EtcdEntry{}) {
-		return FourthLevel
+		return feature.TakeoverEnd
 	}
 	if s := c.Settings; s.MaxRevisionKeys != 0 || s.UndoWindow != 0 || s.UndoWindowBytes != 0 || c.EtcdID != 0 {
-		return ThirdLevel
+		return max(feature.RevisionKeys, feature.UndoWindow, feature.EtcdID)
 	}
-	return FirstLevel
+	return feature.Base
 }
 
 func settingsLevel(body []byte) uint64 {
 	if c := codec.FromJSON[kv.SettingsChange](&codec.Decoder{Buf: body}); c.MaxRevisionKeys != nil || c.UndoWindow != nil || c.UndoWindowBytes != nil {
-		return ThirdLevel
+		return max(feature.RevisionKeys, feature.UndoWindow)
 	}
-	return FirstLevel
+	return feature.Base
 }
 
 func quotaLevel(body []byte) uint64 {
 	if strings.Count(DecodeQuota(&codec.Decoder{Buf: body}).Directory, "/") > kv.MaxDirectoryLevels {
-		return ThirdLevel
+		return feature.DeepQuotas
 	}
-	return FirstLevel
+	return feature.Base
 }
 
 func memberLevel(body []byte) uint64 {
 	if r := codec.FromJSON[kv.MemberRecord](&codec.Decoder{Buf: body}); r.Number != 0 || r.PeerURLs != "" || r.Learner || r.EtcdURL != "" {
-		return ThirdLevel
+		return feature.Roster
 	}
-	return FirstLevel
+	return feature.Base
 }

@@ -8,19 +8,20 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/base/author"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/kv"
 )
 
 func TestCommandLevel(t *testing.T) {
 	kinds[KindPin].level = 2
-	defer func() { kinds[KindPin].level = FirstLevel }()
+	defer func() { kinds[KindPin].level = feature.Level1 }()
 	pin := EncodePin(1, time.Minute)
 	for _, c := range []struct {
 		cmd  []byte
 		want uint64
 	}{
-		{OfText(KindUnpin, "a"), FirstLevel}, {pin, 2},
+		{OfText(KindUnpin, "a"), feature.Level1}, {pin, 2},
 		{EncodeOnce(kv.Idempotency{Key: "k"}, 0, pin), 2}, {EncodePermitted("*", pin), 2},
 	} {
 		if got := Level(c.cmd); got != c.want {
@@ -50,18 +51,19 @@ func TestCommandLevelSeesInsideTransactions(t *testing.T) {
 			t.Fatal(err)
 		}
 		*c.level = 2
-		if with, without := Level(cmd), Level(plain); with != 2 || without != FirstLevel {
+		if with, without := Level(cmd), Level(plain); with != 2 || without != feature.Level1 {
 			t.Errorf("%s: level %d with it and %d without, want 2 and 1", name, with, without)
 		}
-		*c.level = FirstLevel
+		*c.level = feature.Level1
 	}
 }
 
 // An older node stops at anything that it can't decode, so everything that a command can contain needs a level.
 func TestEverythingInACommandHasALevel(t *testing.T) {
 	check := func(what string, exists bool, level uint64) {
-		if exists != (level != 0) || level > MaxLevel {
-			t.Errorf("%s has the feature level %d; give it one from 1 to %d in level.go or command.go", what, level, MaxLevel)
+		if exists != (level != 0) || level > feature.Highest {
+			t.Errorf("%s has the feature level %d; give it one from 1 to %d in level.go or command.go",
+				what, level, feature.Highest)
 		}
 	}
 	for kind, c := range kinds {

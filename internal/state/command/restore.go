@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/kv"
 )
@@ -86,16 +87,16 @@ func RestoredBytes(cmd []byte) (n uint64, ok bool) {
 
 // checkRestore validates a command of a restore, and returns the feature level that it needs.
 func checkRestore(d *codec.Decoder) (level uint64) {
-	level = FirstLevel
+	level = feature.Base
 	switch DecodeRestore(d).Step {
 	case RestoreExact:
-		level = SecondLevel
+		level = feature.ExactRestores
 	case RestoreAbove, RestoreForget:
-		level = FourthLevel
+		level = feature.UndoOfRestore
 	}
 	for len(d.Buf) > 0 {
 		if d.Buf[0]&^restoredDeleted != 0 {
-			level = SecondLevel
+			level = feature.Leases
 		}
 		DecodeRestoreEntry(d)
 	}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/fsm"
-	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/internal/testing/testfsm"
 	"github.com/settkv/sett/kv"
@@ -26,7 +26,7 @@ func lead(t *testing.T, test func(*testing.T, *leader)) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &leader{Machine: testfsm.New(t), now: 1_000_000}
 		l.elect()
-		l.must(fsm.EncodeLevel(command.SecondLevel))
+		l.must(fsm.EncodeLevel(feature.Level2))
 		test(t, l)
 	})
 }

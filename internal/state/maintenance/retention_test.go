@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/command"
@@ -33,7 +34,7 @@ func (r retaining) Propose(_ context.Context, cmd []byte) (fsm.Result, error) {
 
 func TestStandbyHasNoEndlessRetention(t *testing.T) {
 	m := testfsm.New(t)
-	m.MustApply(1, fsm.EncodeLevel(command.FourthLevel), m.Command(testfsm.Put("a", "")))
+	m.MustApply(1, fsm.EncodeLevel(feature.Level4), m.Command(testfsm.Put("a", "")))
 	m.ObserveLeaderTime(uint64(2*time.Hour/time.Millisecond), time.Now())
 	m.Lead()
 	for _, step := range []struct {

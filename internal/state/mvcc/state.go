@@ -3,6 +3,7 @@ package mvcc
 import (
 	"fmt"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/kv"
 )
@@ -67,7 +68,7 @@ func (s *State) Encode() []byte {
 // DecodeState decodes a state; nil is the state of an empty store.
 func DecodeState(b []byte) (s State, err error) {
 	if b == nil {
-		return State{Rev: FirstRevision, Base: FirstRevision, Compact: FirstRevision, Level: 1}, nil
+		return State{Rev: FirstRevision, Base: FirstRevision, Compact: FirstRevision, Level: feature.Base}, nil
 	}
 	d := codec.Decoder{Buf: b}
 	if len(b) > 0 && b[0] > 0 && b[0] < StateVersion {

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/kv"
 )
@@ -155,7 +156,7 @@ func (m *Mirror) diffTokens(c *command.Mirror, old *Mirror) {
 			c.DropTokens = append(c.DropTokens, name)
 		}
 	}
-	to := Destination{Access: kv.AccessState{Revision: c.Revision}, Level: LoginLevel}
+	to := Destination{Access: kv.AccessState{Revision: c.Revision}, Level: feature.EndedLogins}
 	for _, name := range slices.Sorted(maps.Keys(m.tokens)) {
 		t, was := m.tokens[name], old.tokens[name]
 		t.Entry.Since = to.since(t.Entry)

@@ -7,14 +7,11 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/state/accessedit"
 	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/kv"
 )
-
-// LoginLevel is the feature level from which a cluster rejects the logins that had ended in the source.
-const LoginLevel = command.FourthLevel
 
 // Destination describes the cluster for which a plan is made.
 type Destination struct {
@@ -89,7 +86,7 @@ func NewPlan(to Destination, source []kv.AccessChange) *Plan {
 
 // since returns the oldest access revision of a valid login of t. The destination may have had a user of that name too.
 func (to *Destination) since(t kv.Token) uint64 {
-	if !t.User || to.Level < LoginLevel {
+	if !t.User || to.Level < feature.EndedLogins {
 		return 0
 	}
 	return max(t.Since, to.Access.Revision+1)

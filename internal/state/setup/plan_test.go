@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/storage/manifest"
 	"github.com/settkv/sett/kv"
 )
@@ -22,7 +23,7 @@ func TestRestoredUserHasNoLogins(t *testing.T) {
 	t.Parallel()
 	lost := &manifest.Setup{Tokens: []kv.Token{{Name: "u", User: true, Since: 50}}}
 	for now, want := range map[int64]uint64{1000: 1000, 0: 51} {
-		plan := NewPlan(Destination{Level: LoginLevel}, Changes(lost, time.UnixMicro(now)))
+		plan := NewPlan(Destination{Level: feature.EndedLogins}, Changes(lost, time.UnixMicro(now)))
 		if got := plan.Changes[0].SetToken.Since; got != want {
 			t.Errorf("at %d, logins are valid from revision %d, want %d", now, got, want)
 		}

@@ -160,8 +160,8 @@ func buildOfLevel(t *testing.T, level int) string {
 	t.Helper()
 	dir, copies := t.TempDir(), map[string]string{}
 	for _, change := range []struct{ file, from, to string }{
-		{"fsm/cluster.go", "const Level = command.MaxLevel\n", fmt.Sprintf("const Level = %d\n", level)},
-		{"internal/state/command/command.go", `Name: "pin", level: 1,`, `Name: "pin", level: 2,`},
+		{"fsm/cluster.go", "const Level = feature.Highest\n", fmt.Sprintf("const Level = feature.Level%d\n", level)},
+		{"internal/state/command/command.go", `Name: "pin", level: feature.Base,`, `Name: "pin", level: 2,`},
 	} {
 		source, err := filepath.Abs("../../../" + change.file)
 		must(t, err)

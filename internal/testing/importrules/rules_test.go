@@ -9,11 +9,12 @@ const (
 // this module are forbidden.
 var ours = map[string][]string{
 	// The parsers for the values and files that people give, the time of day, the sign on each port of a node, the
-	// keys of queues, and the contract of a standby.
+	// keys of queues, the contract of a standby, and the table of features.
 	everywhere: {
 		"internal/base/input", "internal/base/daytime", "internal/base/signpost", "internal/base/jobkey",
-		"internal/base/pair",
+		"internal/base/pair", "internal/base/feature",
 	},
+	"internal/base/feature":  {},
 	"internal/base/jobkey":   {},
 	"internal/base/signpost": {},
 	"internal/base/input":    {},

@@ -20,6 +20,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/testing/faultdisk"
 	"github.com/settkv/sett/internal/testing/procs"
 )
@@ -156,7 +157,7 @@ func raiseLoopback() error {
 const (
 	defaultChecker = "bin/robustness"
 	// fullLevel is the feature level that the whole load needs.
-	fullLevel = 4
+	fullLevel = max(feature.Queues, feature.Integers, feature.Standby)
 )
 
 // options are the arguments of a run.

@@ -190,14 +190,17 @@ func (c *conn) sleep(expired, changed <-chan struct{}, wait time.Duration) error
 
 // Write implements net.Conn. It returns when all bytes are queued, before they arrive.
 func (c *conn) Write(b []byte) (int, error) {
-	at, reset, tamper := c.net.fate(c.out.from, c.out.to)
-	if reset {
+	l, at := c.net.fate(c.out.from, c.out.to)
+	if c.net.resets() {
 		c.reset()
 		return 0, syscall.ECONNRESET
 	}
-	if tamper != nil {
+	if l.maxBytes > 0 && len(b) > l.maxBytes {
+		c.out.set(&c.out.muted)
+	}
+	if l.tamper != nil {
 		b = bytes.Clone(b) // it belongs to the caller
-		tamper(b)
+		l.tamper(b)
 	}
 	done := 0
 	for done < len(b) {
@@ -224,8 +227,8 @@ func (c *conn) Write(b []byte) (int, error) {
 	return done, nil
 }
 
-// fate returns the time at which a write arrives, whether it resets its connection, and what changes its data.
-func (n *Network) fate(from, to string) (at time.Time, reset bool, tamper func([]byte)) {
+// fate returns the state of a link, and the time at which a write on it arrives.
+func (n *Network) fate(from, to string) (link, time.Time) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	l := n.linkLocked(from, to)
@@ -233,7 +236,14 @@ func (n *Network) fate(from, to string) (at time.Time, reset bool, tamper func([
 	if l.jitter > 0 {
 		d += time.Duration(n.rng.Int64N(int64(l.jitter)))
 	}
-	return time.Now().Add(d), n.resetRate > 0 && n.rng.Float64() < n.resetRate, l.tamper
+	return *l, time.Now().Add(d)
+}
+
+// resets decides whether a write resets its connection.
+func (n *Network) resets() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.resetRate > 0 && n.rng.Float64() < n.resetRate
 }
 
 // Close implements net.Conn. The peer can still read all data that was written before, and then gets io.EOF.

@@ -36,6 +36,7 @@ type link struct {
 	rejected      bool // dials are refused
 	delay, jitter time.Duration
 	tamper        func([]byte)
+	maxBytes      int // see DropBig; 0 means no limit
 }
 
 // New returns a network without faults. A test should print the seed when it fails.
@@ -134,6 +135,22 @@ func (n *Network) Reject(a, b string) {
 	n.linkLocked(b, a).rejected = true
 	n.mu.Unlock()
 	n.Drop(a, b)
+}
+
+// RejectFrom is like Reject, but only for the connections that node from opens.
+func (n *Network) RejectFrom(from, to string) {
+	n.mu.Lock()
+	n.linkLocked(from, to).rejected = true
+	n.mu.Unlock()
+	n.Hangup(from, to)
+}
+
+// DropBig acts like a wrong MTU until Heal. A write of more than maxBytes from node from to node to never arrives, nor
+// does later data of its connection.
+func (n *Network) DropBig(from, to string, maxBytes int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.linkLocked(from, to).maxBytes = maxBytes
 }
 
 // Heal removes all blocks, rejections and delays, and sets the reset rate to 0.

@@ -157,11 +157,12 @@ type Consensus struct {
 	rounds    *Rounds
 	kick      chan struct{} // holds a token while raft should send heartbeats at once
 	keep      logKeeper
-	lastBatch atomic.Pointer[time.Time] // when the last entry of commands was done
-	quiet     atomic.Bool               // the newest entry of commands came after a quietGap
-	heard     atomic.Pointer[time.Time] // when the last message of a leader came, or when this server started
-	dead      atomic.Pointer[tenure]    // the leader that runFailover can't reach and is replacing; nil if there is none
-	stood     atomic.Uint64             // the last term whose leader this server tried to replace
+	lastBatch atomic.Pointer[time.Time]   // when the last entry of commands was done
+	quiet     atomic.Bool                 // the newest entry of commands came after a quietGap
+	heard     atomic.Pointer[time.Time]   // when the last message of a leader came, or when this server started
+	dead      atomic.Pointer[tenure]      // the leader that runFailover can't reach and is replacing; nil if there is none
+	stood     atomic.Uint64               // the last term whose leader this server tried to replace
+	resigned  atomic.Pointer[resignation] // see Resign
 
 	staleQuorum atomic.Bool // this server is a candidate, and has taken entries or a snapshot; see votes
 

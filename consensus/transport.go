@@ -111,6 +111,9 @@ func (t *transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, arg
 	if !t.leads(args.Term) {
 		return errOldTerm
 	}
+	if t.c.hasResigned(args.Term) {
+		return errResigned
+	}
 	if isHeartbeat(args) {
 		return t.heartbeat(id, addr, args, resp)
 	}
@@ -287,6 +290,9 @@ func (t *transport) poll(s raft.Server, question *raft.AppendEntriesRequest) (a 
 
 // RequestPreVote implements raft.WithPreVote.
 func (t *transport) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+	if t.c.standsBack() {
+		return errResigned
+	}
 	if err := t.c.checkCandidate(args); err != nil {
 		return err
 	}

@@ -107,11 +107,17 @@ func (a Admin) lockRemoval(ctx context.Context, id string, force bool) (*world, 
 		s, _ := w.byName(id) // the guard lets a server pass that does not exist
 		hopeless := w.checkQuorumWithout(s.ID, force) != nil && w.now.Sub(w.readySince) > w.liveWithin
 		w.askedAt = asked
-		if err = w.checkQuorumWithout(s.ID, force); err == nil {
+		patience := w.liveWithin / 3
+		err = w.checkQuorumWithout(s.ID, force)
+		if err == nil && s.Voter && !force {
+			patience = 2 * w.liveWithin / 3 // a voter that has just started becomes ready meanwhile
+			err = c.checkServingWithout(ctx, w, s)
+		}
+		if err == nil {
 			return w, nil
 		}
 		c.unlockChange()
-		waited := w.now.Sub(asked) > w.liveWithin/3 && w.now.Sub(w.readySince) > w.liveWithin
+		waited := time.Since(asked) > patience && w.now.Sub(w.readySince) > w.liveWithin
 		if hopeless || waited || !sleep.For(ctx, c.cfg.Timing.Reconcile/10) {
 			return nil, err
 		}

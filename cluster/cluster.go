@@ -240,6 +240,7 @@ type Cluster struct {
 	top       atomic.Pointer[func(depth int) kv.Top] // see TopWith
 	diagnosis atomic.Pointer[diagnosis]              // nil while a leader is known
 	joins     joinResults
+	margin    recentMargin
 }
 
 type rejection struct {
@@ -256,6 +257,7 @@ func Open(ctx context.Context, cfg Config) (*Cluster, error) {
 	cfg.defaults()
 	c := &Cluster{
 		cfg: cfg, log: cfg.Logger, state: cfg.State, warn: &seldom.Limiter{Every: cfg.Timing.WarnEvery},
+		margin: recentMargin{turn: make(chan struct{}, 1)},
 		change: make(chan struct{}, 1), poke: make(chan struct{}, 1), consensus: complete(cfg.Consensus),
 	}
 	c.form = newBootstrapper(c)

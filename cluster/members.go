@@ -46,7 +46,11 @@ func (c *Cluster) EtcdURL(serverID string) string {
 // forEachServer calls fn for all servers of the Raft configuration at the same time, and returns the results in their
 // order.
 func forEachServer[T any](ctx context.Context, c *Cluster, fn func(context.Context, kv.Server) T) []T {
-	servers := c.cfg.Consensus.Configuration()
+	return forEach(ctx, c.cfg.Consensus.Configuration(), fn)
+}
+
+// forEach is forEachServer for some servers.
+func forEach[T any](ctx context.Context, servers []kv.Server, fn func(context.Context, kv.Server) T) []T {
 	out := make([]T, len(servers))
 	var wg sync.WaitGroup
 	for i, s := range servers {

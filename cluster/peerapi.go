@@ -28,6 +28,8 @@ const (
 	pathClock      = "/clock"
 	pathStatus     = "/status"
 	pathReport     = "/report"
+	pathLinks      = "/links"
+	pathPing       = "/ping"
 	pathTop        = "/top"
 
 	maxPeerBody = 1 << 20
@@ -114,6 +116,8 @@ func (c *Cluster) handler() http.Handler {
 	})
 	handle(mux, "GET "+pathStatus, members, func(context.Context, empty) (Status, error) { return c.ownStatus(), nil })
 	handle(mux, "GET "+pathReport, members, c.onReport)
+	handle(mux, "POST "+pathLinks, members, c.onLinks)
+	handle(mux, "POST "+pathPing, members, func(context.Context, ping) (empty, error) { return empty{}, nil })
 	handle(mux, "POST "+pathTop, members, c.onTop)
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
 		writePeerError(w, kv.Errorf(kv.CodeNotFound, "no such peer call"))

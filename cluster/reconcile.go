@@ -239,19 +239,22 @@ func (c *Cluster) admitNow(ctx context.Context, w *world, a applicant) error {
 }
 
 // makeVoter makes a nonvoter a voter after it, and the servers in with, have responded to a message that was sent after this
-// call. Otherwise a server that has just died could become a voter and raise the quorum.
+// call. Otherwise a server that has just died could become a voter and raise the quorum. They must also
+// have all entries that were committed at the call, because a link may carry heartbeats and no entries.
 func (c *Cluster) makeVoter(ctx context.Context, s kv.Server, why string, with ...kv.Server) error {
-	decided := time.Now()
+	decided, commit := time.Now(), c.cfg.Consensus.CommitIndex()
 	c.consensus.Probe()
 	wait, cancel := context.WithTimeout(ctx, c.cfg.Timing.LiveWithin)
 	defer cancel()
 	for _, must := range append(with, s) {
 		for {
-			if t, ok := c.cfg.Consensus.LastContact(must.ID); ok && t.After(decided) {
+			match, _ := c.cfg.Consensus.Match(must.ID)
+			if t, ok := c.cfg.Consensus.LastContact(must.ID); ok && t.After(decided) && match >= commit {
 				break
 			}
 			if !sleep.For(wait, c.cfg.Timing.LiveWithin/100) {
-				return kv.NotApplied(kv.CodeConflict, "server %s does not respond now, so server %s does not become a voter; see sett members, and try again", must.ID, s.ID)
+				return kv.NotApplied(kv.CodeConflict, "server %s does not respond now or lacks entries, "+
+					"so server %s does not become a voter; see sett members, and try again", must.ID, s.ID)
 			}
 		}
 	}

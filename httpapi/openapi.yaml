@@ -3197,7 +3197,7 @@ components:
       required: [quorum, nodes]
       additionalProperties: false
       properties:
-        quorum: {type: boolean, description: a majority of the voters has confirmed the leader since the request arrived}
+        quorum: {type: boolean, description: a majority of the voters has confirmed the leader since the request arrived and stores its log}
         reason: {type: string, description: "without a quorum: the cause and the remedy"}
         margin:
           type: object
@@ -3209,6 +3209,14 @@ components:
             ready: {type: integer, description: the voters that respond and pass their readiness checks}
             may_fail: {type: integer, description: how many more voters may fail}
             gone: {type: array, items: {type: string}, description: "the voters that don't respond"}
+            cuts:
+              type: array
+              description: the broken links between ready voters, which lower may_fail
+              items:
+                type: object
+                required: [from, to]
+                additionalProperties: false
+                properties: {from: {type: string}, to: {type: string}}
         nodes:
           type: array
           items:
@@ -3221,6 +3229,7 @@ components:
               responded: {type: boolean}
               problem: {type: string, description: "if it did not respond: the cause and the remedy"}
               other_cluster: {type: string, description: "the cluster of the node at the member's address, if that is another one"}
+              unreached: {type: array, items: {type: string}, description: the server ids of the voters that did not respond to this voter}
               status: {$ref: "#/components/schemas/Status"}
               checks:
                 type: array

@@ -87,6 +87,7 @@ type Check struct {
 // ClusterHealth is the state of a cluster, as one node has collected it from the others.
 type ClusterHealth struct {
 	// Quorum is true if a leader has confirmed with a majority of the voters that it leads, after the request arrived.
+	// The leader must also be able to commit.
 	Quorum bool `json:"quorum"`
 	// Reason gives the cause and the remedy if Quorum is false.
 	Reason string `json:"reason,omitempty"`
@@ -105,6 +106,8 @@ type NodeReport struct {
 	Problem   string `json:"problem,omitempty"`
 	// OtherCluster is the id of the cluster of the node at the member's address, if that is another cluster.
 	OtherCluster string `json:"other_cluster,omitempty"`
+	// Unreached has the server ids of the voters that did not respond to this voter. Older versions report none.
+	Unreached []string `json:"unreached,omitempty"`
 	// Status and Checks are the member's own status and readiness checks. A member with an older version of Sett reports no
 	// status, and only the check of its disk.
 	Status *Status `json:"status,omitempty"`

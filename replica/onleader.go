@@ -24,6 +24,7 @@ const (
 	askBackup      = 6 // no body; response: a kv.SavedBackup as JSON
 	askFlush       = 7 // no body and no response; see saveChanges
 	askStandby     = 8 // body: a standbyRequest as JSON; response: a kv.StandbyStatus as JSON
+	askCommits     = 9 // no body and no response; see awaitCanCommit
 )
 
 // request is a request of this node to the leader.
@@ -68,6 +69,8 @@ func (r *Replica) serveRequest(ctx context.Context, b []byte) (a peer.Answer, er
 	case askReadIndex, askRecentIndex:
 		a.Result, err = r.serveIndex(ctx, kind, body)
 		return a, err
+	case askCommits:
+		return a, r.awaitCanCommit(ctx)
 	case askLeases:
 		a.Result, err = r.answerLeases(ctx, body)
 		return a, err

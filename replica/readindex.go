@@ -96,16 +96,19 @@ func (r *Replica) askIndex(ctx context.Context, leader kv.LeaderInfo, kind byte)
 			return errors.New("the leader's response can't be read")
 		}
 		index = i
-		if stamp, n := binary.Uvarint(a.Result[n:]); n > 0 { // the leader's clock is optional
+		var state uint64
+		if stamp, m := binary.Uvarint(a.Result[n:]); m > 0 { // the leader's clock and its state are optional
 			r.fsm.ObserveLeaderTime(stamp, asked)
+			state, _ = binary.Uvarint(a.Result[n+m:])
 		}
+		r.trials.heard.Store(state)
 		return nil
 	})
 	return index, err
 }
 
 // serveIndex responds to askIndex. body is the term of the asking server as a uvarint, and its id. Older versions send no body,
-// and ignore it. The response is the index and the leader's clock (see fsm.Stamp), as uvarints.
+// and ignore it. The response is the index, the leader's clock (see fsm.Stamp) and its leaderState, as uvarints.
 func (r *Replica) serveIndex(ctx context.Context, kind byte, body []byte) (response []byte, err error) {
 	var w consensus.Witness
 	if term, n := binary.Uvarint(body); n > 0 {
@@ -121,7 +124,8 @@ func (r *Replica) serveIndex(ctx context.Context, kind byte, body []byte) (respo
 		return nil, err
 	}
 	r.consensus.Announce(w.ServerID, index)
-	return binary.AppendUvarint(binary.AppendUvarint(nil, index), r.fsm.Stamp()), nil
+	response = binary.AppendUvarint(binary.AppendUvarint(nil, index), r.fsm.Stamp())
+	return binary.AppendUvarint(response, uint64(r.ownState())), nil
 }
 
 // whileLeads calls do with a context that ends when the leader changes. A reader can't use the response of a

@@ -91,6 +91,7 @@ type Replica struct {
 	leaseCalls chan leaseCall    // see sendLeaseBatches
 	caughtUp   atomic.Pointer[time.Time]
 	confirmed  atomic.Int64 // when this node last got a read index, as the time since started
+	trials     trialLog
 	ownWrites  ownWrites
 	freezes    freezes
 	backups    atomic.Pointer[Backups]

@@ -68,11 +68,17 @@ func (r *Replica) keepFresh() {
 		}
 		next := freshPeriod
 		if r.ClusterID() != "" {
-			ctx, cancel := context.WithTimeout(r.life, 5*time.Second)
-			if err := r.catchUp(ctx); err != nil {
+			began := time.Now()
+			ctx, cancel := context.WithTimeout(r.life, trialTimeout)
+			err := r.catchUp(ctx)
+			cancel()
+			r.noteTrial(began, err)
+			if r.ownState() == leaderStalled {
+				r.resignIfCutOff()
+			}
+			if err != nil {
 				next = freshPeriod / 4
 			}
-			cancel()
 		}
 		if !sleep.For(r.life, sleep.UntilTick(next)) {
 			return

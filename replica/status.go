@@ -2,9 +2,7 @@ package replica
 
 import (
 	"context"
-	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/settkv/sett/cluster"
@@ -53,10 +51,11 @@ func (r *Replica) Ready() []kv.Check {
 	if !membership[0].OK && r.cluster.Installing() != nil { // the configuration that names this node is in the snapshot
 		membership[0].Detail = "this node is being added to the cluster"
 	}
-	leader, caughtUp := kv.Check{Name: "leader"}, kv.Check{Name: "caught-up", OK: r.caughtUp.Load() != nil}
+	who, known := r.Leader()
+	leader, caughtUp := kv.Check{Name: "leader", OK: known}, kv.Check{Name: "caught-up", OK: r.caughtUp.Load() != nil}
 	// If a check fails only because an earlier one has failed, it gives no advice. The advice would not fit the real
 	// cause.
-	if _, leader.OK = r.Leader(); !leader.OK {
+	if !leader.OK {
 		leader.Detail = "no leader is known"
 		if membership[0].OK && stopped == "" {
 			leader.Detail, _ = r.cluster.WhyNoLeader()
@@ -65,25 +64,16 @@ func (r *Replica) Ready() []kv.Check {
 	if !caughtUp.OK {
 		caughtUp.Detail = notCaughtUp
 		if leader.OK {
-			caughtUp.Detail += r.catchUpProgress()
+			caughtUp.Detail += ": " + r.whyBehind(who.ID)
 		}
 	}
 	disk := cluster.DiskCheck(r.cfg.Disk.Full())
 	disk.OK = true
 	return slices.Concat([]kv.Check{{Name: "running", OK: stopped == "", Detail: stopped}}, membership,
-		[]kv.Check{leader, caughtUp, disk}, r.takeoverCheck(), r.certificateCheck(), r.sourceCheck())
+		[]kv.Check{leader, caughtUp, disk}, r.servingCheck(), r.takeoverCheck(), r.certificateCheck(), r.sourceCheck())
 }
 
 const notCaughtUp = "this node has not caught up with the cluster since it started"
-
-// catchUpProgress returns the end of a sentence that says how far this node has come, and what to do.
-func (r *Replica) catchUpProgress() string {
-	if i := r.cluster.Installing(); i != nil {
-		return fmt.Sprintf(": it has received %d%% of a snapshot of %d MiB; wait, because a restart begins the transfer again",
-			100*i.ReceivedBytes/max(i.TotalBytes, 1), i.TotalBytes>>20+1)
-	}
-	return ": wait, or check that it reaches the leader"
-}
 
 // Nonvoter reports whether this node is a member that does not vote.
 func (r *Replica) Nonvoter() bool {
@@ -125,36 +115,4 @@ func (r *Replica) Settings() kv.ClusterSettings {
 		return i.Settings
 	}
 	return r.cfg.Settings
-}
-
-// Health asks all members for their status and readiness, and checks that the cluster has a quorum. It takes at most
-// cluster.ReportTimeout. The result includes the hashes of the digests.
-func (r *Replica) Health(ctx context.Context) kv.ClusterHealth {
-	ctx, cancel := context.WithTimeout(ctx, cluster.ReportTimeout)
-	defer cancel()
-	var h kv.ClusterHealth
-	var wg sync.WaitGroup
-	wg.Go(func() { h.Nodes = r.cluster.Reports(ctx) })
-	h.Quorum, h.Reason = r.confirmQuorum(ctx)
-	wg.Wait()
-	if h.Quorum {
-		h.Margin = new(r.cluster.MarginOf(h.Nodes))
-	}
-	return h
-}
-
-// confirmQuorum asks the leader for a read index, which it gives only after a quorum has responded to it.
-func (r *Replica) confirmQuorum(ctx context.Context) (ok bool, reason string) {
-	if _, known := r.Leader(); known {
-		if _, _, err := r.readIndex(ctx, time.Now()); err == nil {
-			return true, ""
-		}
-	} else {
-		r.cluster.Diagnose(ctx)
-	}
-	if leader, known := r.Leader(); known {
-		return false, "the leader " + leader.ID + " has not confirmed a quorum in time: ask again, and check the network and the disks of the voters"
-	}
-	reason, _ = r.cluster.WhyNoLeader()
-	return false, reason
 }

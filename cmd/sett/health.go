@@ -27,8 +27,8 @@ image uses this command as its health check.
 
 With --cluster, ask all endpoints whether the cluster has a leader that a majority of the
 voters follows. The exit code is 0 if it has, even if some members are down. It is 1 if it
-has not, or if the endpoints belong to two clusters that both accept writes. The output
-says how many more voters may fail.
+has not, if no write can commit, or if the endpoints belong to two clusters that both accept
+writes. The output says how many more voters may fail.
 
 The exit code is also 1 for a standby that needs attention, and for a fenced source. In a
 node's own environment, such as its container, only --cluster checks that: a lost source

@@ -60,7 +60,7 @@ On a terminal the table has the columns that fit into 100 characters. In a pipe,
 func (c *connection) printMargin(m *kv.Margin) {
 	if m != nil {
 		fmt.Fprintln(c.app.err, "sett: "+survey.Tolerance(*m))
-		c.warn(survey.Removals(*m))
+		c.warn(survey.Remedies(*m))
 	}
 }
 

@@ -25,6 +25,7 @@ func TestNoServerLeavesWhileTheQuorumMayNeedIt(t *testing.T) {
 		"b is nearly full":      func(v *view) { v.nodes[1].Disk.Full = true },
 		"b receives a snapshot": func(v *view) { v.Members[1].Install = &kv.Install{} },
 		"the cluster has 2":     func(v *view) { v.Members[1].Voter = false },
+		"b can't reach c":       func(v *view) { v.cuts = []kv.Cut{{From: "b", To: "c"}} },
 		"two clusters":          func(v *view) { v.conflicts = []string{"two clusters"} },
 	} {
 		r, err := g.open("backup")

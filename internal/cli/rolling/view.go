@@ -27,6 +27,7 @@ type view struct {
 	kv.ClusterInfo
 	nodes     []survey.Node
 	conflicts []string
+	cuts      []kv.Cut
 	at        *client.Client // of the node with the best view
 }
 
@@ -68,6 +69,9 @@ func (v view) canSpare(id string) error {
 			return fmt.Errorf("the quorum may need every other node, but %w", err)
 		}
 	}
+	if len(v.cuts) > 0 { // also one of the member itself, which could not fetch the data again
+		return fmt.Errorf("the quorum may need every link, but %s; see sett status", v.cuts[0])
+	}
 	if voters < minVoters {
 		return fmt.Errorf("the quorum can spare a disk only with %d voters, and the cluster has %d; "+
 			"sett restore works with any number", minVoters, voters)
@@ -100,7 +104,7 @@ func (r *Restore) look(ctx context.Context, use func(view) error) (err error) {
 		return err
 	}
 	defer at.Close()
-	return use(view{*best.Cluster, s.Nodes(ctx, all, false), all.Conflicts(), at})
+	return use(view{*best.Cluster, s.Nodes(ctx, all, false), all.Conflicts(), all.Margin().Cuts, at})
 }
 
 // await repeats look until use succeeds. It begins no attempt after the limit, and then returns the last error.

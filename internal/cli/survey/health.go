@@ -75,7 +75,7 @@ func (c *Surveyor) summarize(s View) (*kv.ClusterHealth, string, error) {
 	}
 	h.Margin = s.Margin()
 	_, unsaved := Backups(nil, h)
-	c.Warn(slices.Concat(warnings, Removals(*h.Margin), unsaved))
+	c.Warn(slices.Concat(warnings, Remedies(*h.Margin), unsaved))
 	return h, fmt.Sprintf("ready: the cluster has a quorum, and %d of %d members are ready; %s",
 		ready, len(h.Nodes), Tolerance(*h.Margin)), s.StandbyTrouble()
 }

@@ -33,11 +33,18 @@ func Tolerance(m kv.Margin) string {
 	case m.MayFail == 1:
 		count = "1 more voter"
 	}
-	return fmt.Sprintf("%s may fail (%d of %d voters are ready)", count, m.Ready, m.Voters)
+	but := ""
+	if len(m.Cuts) > 0 {
+		but = ", but not all reach each other"
+	}
+	return fmt.Sprintf("%s may fail (%d of %d voters are ready%s)", count, m.Ready, m.Voters, but)
 }
 
-// Removals returns the advice for each voter that is gone.
-func Removals(m kv.Margin) (list []string) {
+// Remedies returns the advice for each broken link, and for each voter that is gone.
+func Remedies(m kv.Margin) (list []string) {
+	for _, cut := range m.Cuts {
+		list = append(list, cut.String()+": check the firewall and the MTU of the network between their Raft addresses")
+	}
 	for _, name := range m.Gone {
 		list = append(list, name+" still counts as a voter; if it is gone for good, run: sett remove "+name)
 	}

@@ -41,7 +41,7 @@ func (s *Server) newPages() map[string]*method {
 	add(gate.Operation{Route: "/health", Probe: true}, func(w http.ResponseWriter, r *http.Request) {
 		query, excluded := r.URL.Query(), []string{}
 		if query.Get("serializable") == "true" {
-			excluded = append(excluded, "leader", "caught-up")
+			excluded = append(excluded, "leader", "caught-up", "serving")
 		}
 		reason := httprules.FirstFailure(gate.WithAlarms(s.WithQuota(s.cfg.Store.Ready()), query["exclude"]), excluded...)
 		if reason != "" {

@@ -100,6 +100,9 @@ function tolerance({voters, may_fail}) {
 const removal = name => notice("warn", h("strong", name), " still counts as a voter. If it is gone for good, run ",
   code(`sett remove ${name}`), ".");
 
+const brokenLink = ({from, to}) => notice("warn", h("strong", from), " can't reach ", h("strong", to),
+  ". Check the firewall and the MTU of the network between them.");
+
 function tiles(feed) {
   const {members, health, term} = feed.data;
   const newest = health.nodes.flatMap(node => node.status ?? []).reduce((a, b) => b.revision > a.revision ? b : a, {revision: 0});
@@ -160,6 +163,7 @@ export function clusterView({session: {cluster, activity}}) {
     heading("Cluster", [c.name, " · ", c.id || "not formed yet"]),
     tiles(cluster),
     c.health.margin?.gone?.map(removal),
+    c.health.margin?.cuts?.map(brokenLink),
     card("Nodes", null, c.members.length
       ? table(["Node", "Role", "Health", "Lag>", "Disk", "Version", ""], c.members.map(member => nodeRow(cluster, member)))
       : state("cluster", "This node is in no cluster yet", ["The cause is above, and in the output of ", code("sett status"), "."])),

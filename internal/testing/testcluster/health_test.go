@@ -1,0 +1,136 @@
+package testcluster
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/kv"
+)
+
+const smallPacketBytes = 3000
+
+var bigValue = strings.Repeat("x", 20_000)
+
+// awaitPage waits until a GET has the status, and a body that contains the text.
+func (c *Cluster) awaitPage(n *Node, path string, status int, text string) {
+	c.t.Helper()
+	c.Await(time.Minute, fmt.Sprintf("%q in %s of %s", text, path, n.ID), func() error {
+		a, err := c.try(c.t.Context(), n, Request{Method: http.MethodGet, Path: path}, status)
+		if err == nil && !strings.Contains(string(a.Body), text) {
+			err = fmt.Errorf("got %.2000s", a.Body)
+		}
+		return err
+	})
+}
+
+// wantRemovalRefused checks that the quorum guard keeps a member, and names the cause.
+func (c *Cluster) wantRemovalRefused(n *Node, cause string) {
+	c.t.Helper()
+	removal := Request{Method: http.MethodDelete, Path: "/v1/cluster/members/" + n.ID + "?timeout=30s"}
+	if a := c.must(c.Leader(), removal, http.StatusConflict); !strings.Contains(string(a.Body), cause) {
+		c.t.Errorf("the refusal lacks %q: %s", cause, a.Body)
+	}
+}
+
+func TestFollowerThatServesNoReadIsNotReady(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	for cause, spoil := range map[string]func(c *Cluster, leader, follower string){
+		"MTU":       func(c *Cluster, leader, follower string) { c.Net.DropBig(leader, follower, smallPacketBytes) },
+		"raft-addr": func(c *Cluster, leader, follower string) { c.Net.RejectFrom(follower, leader) },
+	} {
+		t.Run(cause, func(t *testing.T) {
+			t.Parallel()
+			c := startSteady(t, 3, seedOf(t), func(n *Node) { n.cfg.ProbeAddr = n.ID + ":81" })
+			leader := c.Leader()
+			stuck, other := c.except(leader)[0], c.except(leader)[1]
+			spoil(c, leader.ID, stuck.ID)
+			put(t, c, leader, "big", bigValue)
+			c.awaitPage(stuck, "/readyz", http.StatusServiceUnavailable, cause)
+			stale := Request{Method: http.MethodGet, Path: "/readyz/serializable_read"}
+			if a, err := stale.Send(t.Context(), c.http, "http://"+stuck.cfg.ProbeAddr); a.Status != http.StatusOK {
+				t.Errorf("the probe of stale reads fails too: %s, %v", a.Body, err)
+			}
+			for _, n := range []*Node{leader, other} {
+				c.awaitPage(n, "/v1/cluster?health", http.StatusOK, `"voters":3,"ready":2,"may_fail":0`)
+				c.awaitPage(n, "/metrics", http.StatusOK, "sett_voters_may_fail 0")
+			}
+			c.wantRemovalRefused(other, stuck.ID)
+			c.Net.Heal()
+			c.AwaitReady(time.Minute)
+			c.awaitPage(leader, "/metrics", http.StatusOK, "sett_voters_may_fail 1")
+		})
+	}
+}
+
+func TestHealthFailsIfNothingCanCommit(t *testing.T) {
+	t.Parallel()
+	c := startSteady(t, 3, seedOf(t))
+	leader := c.Leader()
+	stuck, other := c.except(leader)[0], c.except(leader)[1]
+	c.Net.DropBig(leader.ID, stuck.ID, smallPacketBytes)
+	put(t, c, leader, "big", bigValue)
+	must(t, other.Stop())
+	for _, n := range []*Node{leader, stuck} {
+		if h := n.Running().Replica().Health(t.Context()); h.Quorum {
+			t.Fatalf("%s reports a quorum, although only the leader has the log", n.ID)
+		}
+	}
+	c.awaitPage(leader, "/v1/cluster?health", http.StatusOK, "can't commit")
+}
+
+func TestHealthWritesNothing(t *testing.T) {
+	t.Parallel()
+	c := startSteady(t, 3, seedOf(t))
+	log := c.Leader().Running().Consensus()
+	c.until(time.Minute, "a round of probes without a new entry", func() bool { // a new cluster writes its records
+		last := log.LastIndex()
+		for _, n := range c.Nodes {
+			c.awaitPage(n, "/v1/cluster?health", http.StatusOK, `"may_fail":1`)
+		}
+		return log.LastIndex() == last
+	})
+}
+
+func TestLeaderMayNotFailWhileItsFollowersAreApart(t *testing.T) {
+	t.Parallel()
+	c := startSteady(t, 3, seedOf(t))
+	leader := c.Leader()
+	cut := kv.Cut{From: c.except(leader)[0].ID, To: c.except(leader)[1].ID}
+	c.Net.DropBig(cut.From, cut.To, smallPacketBytes)
+	c.wantRemovalRefused(leader, "quorum")
+	c.until(time.Minute, "the cut in the margin", func() bool {
+		m := leader.Running().Replica().Health(t.Context()).Margin
+		return m != nil && m.Ready == 3 && m.MayFail == 0 && slices.Contains(m.Cuts, cut)
+	})
+}
+
+func TestNonvoterWithoutTheLogIsNotPromoted(t *testing.T) {
+	t.Parallel()
+	c := startSteady(t, 3, seedOf(t))
+	leader := c.Leader()
+	stuck := c.except(leader)[0]
+	member := "/v1/cluster/members/" + stuck.ID
+	c.must(leader, Request{Method: http.MethodPost, Path: member + "/demote?timeout=30s"})
+	c.Net.DropBig(leader.ID, stuck.ID, smallPacketBytes)
+	put(t, c, leader, "big", bigValue)
+	c.must(leader, Request{Method: http.MethodPost, Path: member + "/promote?timeout=30s"}, http.StatusConflict)
+}
+
+func TestLeaderWhoseEntriesReachNobodyResigns(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	c := Start(t, 3, seedOf(t))
+	old := c.Leader()
+	for _, n := range c.except(old) {
+		c.Net.DropBig(old.ID, n.ID, smallPacketBytes)
+	}
+	c.Await(time.Minute, "the healthy majority to commit", func() error {
+		return c.attempt(c.except(old)[0], Request{Method: http.MethodPut, Path: "/v1/kv/big", Body: bigValue})
+	})
+}

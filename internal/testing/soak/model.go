@@ -23,7 +23,7 @@ type verdict struct {
 }
 
 // unmodeled are the faults that need the mixed load, or that change keys or their history behind the model's back.
-var unmodeled = []kind{restore, fullDisk, bitFlip, burst, lateRequests}
+var unmodeled = []kind{restore, fullDisk, bitFlip, burst, lateRequests, bigPackets, oneWay}
 
 // faultsOf returns the enabled faults that suit a mode.
 func (r *run) faultsOf(m mode) []kind {

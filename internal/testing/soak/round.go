@@ -30,6 +30,7 @@ var injectors = map[kind]func(*run, context.Context, target) (ending, error){
 	membership: (*run).changeMembership, restore: (*run).beginRestore,
 	linkCut: (*run).cutLink, latePackets: (*run).holdPackets, lateRequests: (*run).holdRequests,
 	revert: (*run).revertDisk, clockJump: (*run).jumpClock, burst: (*run).burst, memberCalls: (*run).callMembers,
+	bigPackets: (*run).dropBigPackets, oneWay: (*run).openOneWay,
 }
 
 // activeFault is a fault that has begun.

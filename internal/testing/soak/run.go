@@ -161,6 +161,7 @@ func (r *run) enable() {
 	obstacles := map[kind]error{
 		powerCut: disks, fullDisk: disks, ioError: disks, memory: cgroups, clockJump: tryClockJumps(r.binary),
 		partition: firewall, linkCut: firewall, latePackets: firewall, revert: firewall,
+		bigPackets: firewall, oneWay: firewall,
 	}
 	obstacles[wrongClocks] = obstacles[clockJump]
 	if r.keysOnly {

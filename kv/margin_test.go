@@ -9,7 +9,8 @@ func TestMarginCountsOnlyReadyVoters(t *testing.T) {
 	t.Parallel()
 	// A voter is ready (v), gone (g) or not ready (n). A read replica is ready (r) or gone (x).
 	for members, want := range map[string]string{
-		"v": "{1 1 0 [] []}", "vv": "{2 2 0 [] []}", "vvv": "{3 3 1 [] []}", "vvvv": "{4 4 1 [] []}", "vvvvv": "{5 5 2 [] []}",
+		"v": "{1 1 0 [] []}", "vv": "{2 2 0 [] []}",
+		"vvv": "{3 3 1 [] []}", "vvvv": "{4 4 1 [] []}", "vvvvv": "{5 5 2 [] []}",
 		"gvvv": "{4 3 0 [0] []}", "vvvvg": "{5 4 1 [4] []}", "vgg": "{3 1 0 [1 2] []}", "vvn": "{3 2 0 [] []}",
 		"vrr": "{1 1 0 [] []}", "vvvx": "{3 3 1 [] []}",
 	} {

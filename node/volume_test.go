@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -94,6 +95,23 @@ func TestStoredIDHoldsUnlessOneIsSet(t *testing.T) {
 		}
 		if loaded.KeepID(StoredID(dir)); loaded.Config.ID != want {
 			t.Errorf("with id %q the node is %q, want %q", given, loaded.Config.ID, want)
+		}
+	}
+}
+
+func TestInspectCallsNoHealthyDatabaseCorrupt(t *testing.T) {
+	t.Parallel()
+	cfg := aloneConfig(t)
+	freeAddrs(&cfg)
+	crashed := loseQuorum(t, cfg)
+	for _, db := range []string{"raft/log", "raft/stable", "state/*/db"} {
+		failOn(t, os.WriteFile(filepath.Join(onlyFile(t, cfg.DataDir, db), "._000000.vlog"), nil, 0o600))
+		failOn(t, os.Remove(onlyFile(t, crashed, db+"/LOCK")))
+	}
+	for _, dir := range []string{cfg.DataDir, crashed} {
+		var out strings.Builder
+		if err := Inspect(&out, dir, Inspection{}); err != nil || strings.Contains(out.String(), "corrupt") {
+			t.Errorf("%v\n%s", err, &out)
 		}
 	}
 }

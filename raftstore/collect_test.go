@@ -7,8 +7,6 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
-
-	raftbadger "github.com/BBVA/raft-badger"
 )
 
 const inTable, inValueLog = 500, 20 << 10 // sizes of entries
@@ -59,7 +57,7 @@ func TestCollectionKeepsLiveEntries(t *testing.T) {
 func TestCollectionStopsAtCorruption(t *testing.T) {
 	t.Parallel()
 	s, cfg := collectableLog(t, nil)
-	db, err := handle(s.logDB.in.(*raftbadger.BadgerStore))
+	db, err := handle(s.logDB.in.(portable).BadgerStore)
 	if err != nil {
 		t.Fatal(err)
 	}

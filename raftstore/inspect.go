@@ -14,6 +14,7 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 	"github.com/hashicorp/raft"
 
+	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/internal/storage/recovery"
 	"github.com/settkv/sett/internal/storage/tree"
 )
@@ -34,9 +35,15 @@ func Inspect(w io.Writer, dir string, keys [][]byte, describe func(data []byte) 
 	if err := inspect(cfg.stableOptions(), keys, func(_ inner, db *badger.DB) error {
 		s, err := scanStable(db)
 		printStable(w, "votes in the database", s.values)
+		if file.values == nil && len(s.values) > 0 {
+			return fmt.Errorf("%w: %s is missing", ErrCorrupt, filepath.Join(dir, votesName))
+		}
 		return err
 	}); err != nil {
-		return err
+		if file.values == nil || !errors.Is(err, ErrCorrupt) && !dbdir.Missing(err) {
+			return err
+		}
+		fmt.Fprintf(w, "votes in the database: %v; a start restores them from the file\n", err)
 	}
 	return inspect(cfg.logOptions(), keys, func(in inner, db *badger.DB) error {
 		s, err := scanLog(db)
@@ -47,7 +54,7 @@ func Inspect(w io.Writer, dir string, keys [][]byte, describe func(data []byte) 
 		for i := s.first; i <= s.last; i++ {
 			var l raft.Log
 			if err := in.GetLog(i, &l); err != nil {
-				return fmt.Errorf("read entry %d: %w", i, err)
+				return readError(i, err)
 			}
 			var text string
 			switch l.Type {
@@ -94,11 +101,19 @@ func (p PeekedLog) Bounds() (first, last uint64) { return p.first, p.last }
 // Term returns the term of an entry.
 func (p PeekedLog) Term(index uint64) (uint64, error) {
 	var l raft.Log
-	err := p.logs.GetLog(index, &l)
-	return l.Term, err
+	if err := p.logs.GetLog(index, &l); errors.Is(err, raft.ErrLogNotFound) {
+		return 0, err
+	} else if err != nil {
+		return 0, readError(index, err)
+	}
+	return l.Term, nil
 }
 
-func inspect(opt badger.Options, keys [][]byte, fn func(inner, *badger.DB) error) error {
+func inspect(opt badger.Options, keys [][]byte, fn func(inner, *badger.DB) error) (err error) {
+	if err := dbdir.CheckTables(opt.Dir, dbdir.WasCleanClose(opt.Dir)); err != nil {
+		return err
+	}
+	defer dbdir.CatchPanic(&err)
 	var in inner
 	var db *badger.DB
 	if err := recovery.OpenReadOnly(opt, keys, func(opt badger.Options) (err error) {

@@ -190,7 +190,7 @@ func testRealENOSPC(t *testing.T, dir string) {
 // The store fails if an existing entry can't be read.
 func TestReadErrorLatches(t *testing.T) {
 	for name, fault := range map[string]struct{ err, want error }{
-		"I/O error": {syscall.EIO, ErrCorrupt},
+		"I/O error": {syscall.EIO, syscall.EIO},
 		"missing":   {raft.ErrLogNotFound, ErrHole},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -1,7 +1,6 @@
 package raftstore
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/binary"
 	"errors"
@@ -11,10 +10,10 @@ import (
 	"time"
 
 	badger "github.com/dgraph-io/badger/v2"
-	"github.com/hashicorp/go-msgpack/codec"
 	"github.com/hashicorp/raft"
 
 	"github.com/settkv/sett/internal/storage/dbdir"
+	"github.com/settkv/sett/internal/storage/raftlog"
 	"github.com/settkv/sett/internal/storage/supervisor"
 	"github.com/settkv/sett/internal/storage/tree"
 )
@@ -61,7 +60,7 @@ func (l *logStore) LastIndex() (uint64, error) {
 
 // GetLog reads the entry at index into out. Data and extensions may be shared with other readers and must not be changed.
 // raft.ErrLogNotFound means that index is outside the log. If an entry within the log is missing or unreadable, the store
-// fails with an error that matches ErrCorrupt.
+// fails (see readError).
 func (l *logStore) GetLog(index uint64, out *raft.Log) error {
 	if err := l.db.Usable(); err != nil {
 		return err
@@ -91,10 +90,18 @@ func (l *logStore) GetLog(index uint64, out *raft.Log) error {
 	case err == nil:
 		err = fmt.Errorf("%w: entry %d reads as entry %d", ErrCorrupt, index, fresh.Index)
 	default:
-		err = fmt.Errorf("%w: read entry %d: %w", ErrCorrupt, index, err)
+		err = readError(index, err)
 	}
 	dbdir.ScheduleVerify(l.db.opt.Dir)
 	return l.supervisor.Fail(err)
+}
+
+// readError returns the error of a failed read. It matches ErrCorrupt unless the system has caused it.
+func readError(index uint64, err error) error {
+	if dbdir.Environmental(err) && !dbdir.Missing(err) {
+		return fmt.Errorf("read entry %d: %w", index, err)
+	}
+	return fmt.Errorf("%w: read entry %d: %w", ErrCorrupt, index, err)
 }
 
 // valuePointerBytes is the size of what a table holds for an entry in the value log. Every encoded entry is longer.
@@ -112,7 +119,7 @@ func getVerified(in inner, lsm *tree.Tree, index uint64, out *raft.Log) error {
 	case !found:
 		return raft.ErrLogNotFound
 	case len(stored) > valuePointerBytes:
-		return codec.NewDecoder(bytes.NewBuffer(stored), &codec.MsgpackHandle{}).Decode(out) // as raft-badger does
+		return raftlog.Decode(stored, out)
 	}
 	return lsm.Verified(key, key, func() error { return in.GetLog(index, out) })
 }
@@ -345,7 +352,7 @@ func (l *logStore) load(found bounds, all bool) error {
 		case errors.Is(err, raft.ErrLogNotFound):
 			return fmt.Errorf("%w: no entry %d in %d to %d", ErrHole, i, b.first, b.last)
 		case err != nil:
-			return fmt.Errorf("%w: read entry %d: %w", ErrCorrupt, i, err)
+			return readError(i, err)
 		case log.Index != i:
 			return fmt.Errorf("%w: entry %d reads as entry %d", ErrCorrupt, i, log.Index)
 		}
@@ -355,9 +362,9 @@ func (l *logStore) load(found bounds, all bool) error {
 }
 
 // logPrefix is the first byte of raft-badger's log keys.
-const logPrefix = 0x00
+const logPrefix = raftlog.Prefix
 
-func logKey(index uint64) []byte { return binary.BigEndian.AppendUint64([]byte{logPrefix}, index) }
+func logKey(index uint64) []byte { return raftlog.Key(index) }
 
 // scanLog returns the bounds of the log. It reads the keys without the values, and fails at the first hole.
 func scanLog(db *badger.DB) (s bounds, err error) {

@@ -3,6 +3,7 @@ package dbdir
 import (
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"syscall"
@@ -45,6 +46,7 @@ var environment = []syscall.Errno{
 	syscall.EIO, syscall.ENOSPC, syscall.EDQUOT, syscall.EROFS, syscall.ENOMEM, syscall.EMFILE, syscall.ENFILE,
 	syscall.EACCES, syscall.EPERM, syscall.EAGAIN, syscall.EINTR, syscall.EBUSY, syscall.ENODEV, syscall.ENXIO,
 	syscall.ESTALE, syscall.ETIMEDOUT, syscall.EFBIG, syscall.ENOTDIR, syscall.ENAMETOOLONG, syscall.ENOENT,
+	syscall.ENOLCK, syscall.ENOSYS, syscall.EOPNOTSUPP, syscall.ENOTCONN, syscall.ECONNABORTED, syscall.EHOSTDOWN,
 }
 
 // Environmental reports whether err has a cause other than the files' content. If an error of a failing disk counted
@@ -55,6 +57,26 @@ func Environmental(err error) bool {
 		errors.Is(err, badger.ErrEncryptionKeyMismatch) || errors.Is(err, badger.ErrInvalidEncryptionKey) {
 		return true
 	}
-	// Badger converts most causes to text, so only the text can identify them.
-	return slices.ContainsFunc(environment, func(e syscall.Errno) bool { return strings.Contains(err.Error(), e.Error()) })
+	return names(err, environment...)
+}
+
+// ErrScratch is matched by errors of a temporary copy of a database. They tell nothing about the database itself.
+var ErrScratch = errors.New("set TMPDIR to a writable directory with free space")
+
+// Missing reports whether err means that a file of a database does not exist, or is of the wrong type.
+func Missing(err error) bool {
+	return !errors.Is(err, ErrScratch) &&
+		(errors.Is(err, os.ErrNotExist) || names(err, syscall.ENOENT, syscall.ENOTDIR, syscall.EISDIR))
+}
+
+// Unreadable reports whether err means that the disk or the encryption keys can't read a file. Only an operator knows
+// whether that is permanent.
+func Unreadable(err error) bool {
+	return errors.Is(err, badger.ErrEncryptionKeyMismatch) || names(err, syscall.EIO, syscall.EBADMSG)
+}
+
+// names reports whether the text of err has one of the causes. Badger converts most causes to text.
+func names(err error, causes ...syscall.Errno) bool {
+	return err != nil &&
+		slices.ContainsFunc(causes, func(e syscall.Errno) bool { return strings.Contains(err.Error(), e.Error()) })
 }

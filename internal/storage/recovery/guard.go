@@ -92,13 +92,20 @@ func tryTables(opt badger.Options) error {
 // fail to open. For example, macOS leaves ._000001.vlog beside 000001.vlog in archives and on file systems without
 // extended attributes.
 func hideFalseLogs(dir string) error {
-	entries, _ := os.ReadDir(dir) // Badger creates a missing directory, and reports other errors
-	for _, e := range entries {
-		if path := filepath.Join(dir, e.Name()); files.Incidental(e.Name()) && filepath.Ext(path) == ".vlog" {
-			if err := os.Rename(path, path+".ignored"); err != nil {
-				return fmt.Errorf("%s is no value log, but its name ends like one; delete it: %w", path, err)
-			}
+	for _, path := range falseLogs(dir) {
+		if err := os.Rename(path, path+".ignored"); err != nil {
+			return fmt.Errorf("%s is no value log, but its name ends like one; delete it: %w", path, err)
 		}
 	}
 	return nil
+}
+
+func falseLogs(dir string) (paths []string) {
+	entries, _ := os.ReadDir(dir) // Badger creates a missing directory, and reports other errors
+	for _, e := range entries {
+		if files.Incidental(e.Name()) && filepath.Ext(e.Name()) == ".vlog" {
+			paths = append(paths, filepath.Join(dir, e.Name()))
+		}
+	}
+	return paths
 }

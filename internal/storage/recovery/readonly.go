@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	badger "github.com/dgraph-io/badger/v2"
 
@@ -20,7 +21,7 @@ import (
 func ReadOnly(opt badger.Options, keys [][]byte) (badger.Options, error) {
 	present, err := dbdir.Exists(opt)
 	if err == nil && !present {
-		err = fmt.Errorf("there is no database in %s", opt.Dir)
+		err = fmt.Errorf("there is no database in %s: %w", opt.Dir, os.ErrNotExist)
 	}
 	if err != nil {
 		return opt, err
@@ -39,20 +40,29 @@ func ReadOnly(opt badger.Options, keys [][]byte) (badger.Options, error) {
 // Badger can replay a value log only by writing. After a crash, OpenReadOnly therefore recovers a temporary copy. The copy is
 // deleted when open returns, so it can't be left behind later; its open files stay readable.
 func OpenReadOnly(opt badger.Options, keys [][]byte, open func(badger.Options) error) error {
-	if !dbdir.WasCleanClose(opt.Dir) {
-		tmp, err := files.MkdirTemp("sett-inspect-")
-		if err == nil {
-			defer os.RemoveAll(tmp)
-			err = recoverInto(tmp, opt, keys)
-		}
-		if errors.Is(err, errCopy) || tmp == "" {
-			return fmt.Errorf("the node crashed, so %s must be recovered in a temporary directory: %w; set TMPDIR to a writable directory with free space", opt.Dir, err)
-		}
-		if err != nil {
+	if dbdir.WasCleanClose(opt.Dir) && len(falseLogs(opt.Dir)) == 0 { // the copy leaves those out
+		// A crash looks like a clean close once somebody has deleted the lock files.
+		err := openClosed(opt, keys, open)
+		if err == nil || !strings.Contains(err.Error(), badger.ErrReplayNeeded.Error()) {
 			return err
 		}
-		opt.Dir, opt.ValueDir = tmp, tmp
 	}
+	tmp, err := files.MkdirTemp("sett-inspect-")
+	if err == nil {
+		defer os.RemoveAll(tmp)
+		err = recoverInto(tmp, opt, keys)
+	}
+	if errors.Is(err, errCopy) || tmp == "" {
+		return fmt.Errorf("%s must be recovered in a temporary directory: %w; %w", opt.Dir, err, dbdir.ErrScratch)
+	}
+	if err != nil {
+		return err
+	}
+	opt.Dir, opt.ValueDir = tmp, tmp
+	return openClosed(opt, keys, open)
+}
+
+func openClosed(opt badger.Options, keys [][]byte, open func(badger.Options) error) error {
 	opt, err := ReadOnly(opt, keys)
 	if err != nil {
 		return err

@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"fmt"
-	"math"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -43,14 +42,14 @@ type costs interface {
 // admit reserves the disk space and the memory that c needs on the voters. It rejects writes that enlarge the store
 // while disks are nearly full. The caller must call release with the error of the proposal.
 func (r *Replica) admit(ctx context.Context, c command) (release func(error), err error) {
-	full, quorumFull := r.cfg.Disk.Full(), r.disks.quorumFull.Load()
-	if restored, ok := fsm.RestoredBytes(c.body); ok && (full || quorumFull || r.disks.left() < int64(min(restored, math.MaxInt64)/restoreShare)) {
+	if step, entries, ok := format.GrowingRestore(c.body); ok && !r.fitsRestore(ctx, step, entries) {
 		return nil, r.errDiskFull("a restore needs disk space for the old and the new data on every voter: " +
 			"free space there (sett status shows where)")
 	}
 	if !hasOps(c.txn) { // also every command that is not a transaction
 		return unclaimed, nil
 	}
+	full, quorumFull := r.cfg.Disk.Full(), r.disks.quorumFull.Load()
 	switch worst := fsm.MaxCost(c.txn); {
 	case (full || quorumFull) && format.OnlyClaims(&c.txn): // it waits for space, like a delete
 	case worst.GrowthBytes > 0 && full:

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,6 +29,8 @@ type diskBudget struct {
 	own func() int64 // returns the free space of this node's disk
 
 	quorumFull atomic.Bool // at the last query, too few voters had disk space for growth
+	voterFull  atomic.Bool // at the last query, some voter had none
+	restores   restoreSpace
 
 	mu     sync.Mutex
 	others *int64 // the smallest free space of the other voters at the last query; nil if none responded
@@ -58,6 +61,9 @@ func (r *diskBudget) survey(statuses func() []cluster.ServerStatus) []cluster.Se
 	servers := statuses()
 	growth := cluster.RoomForGrowth(servers)
 	r.quorumFull.Store(!growth)
+	r.voterFull.Store(slices.ContainsFunc(servers, func(s cluster.ServerStatus) bool {
+		return s.Voter && s.Answered && (s.DiskFull || s.Room <= 0)
+	}))
 	var others *int64
 	applied := uint64(math.MaxUint64) // the lowest applied index of the other voters
 	for i := range servers {

@@ -77,12 +77,18 @@ func DecodeRestore(d *codec.Decoder) Restore {
 // RestoredBytes returns by how many bytes a command of a restore enlarges the store. For the first command, these are all
 // bytes of the restore. ok is false for other commands.
 func RestoredBytes(cmd []byte) (n uint64, ok bool) {
+	c, entries, ok := GrowingRestore(cmd)
+	return c.Bytes + uint64(len(entries)), ok
+}
+
+// GrowingRestore decodes a command that begins a restore or loads entries. ok is false for other commands.
+func GrowingRestore(cmd []byte) (c Restore, entries []byte, ok bool) {
 	d := codec.Decoder{Buf: cmd}
 	if kind := d.Byte(); kind != KindRestore && (kind != KindStandby || DecodeStandby(&d).Step != StandbyCopy) {
-		return 0, false
+		return c, nil, false
 	}
-	c := DecodeRestore(&d)
-	return c.Bytes + uint64(len(d.Buf)), c.Step == RestoreBegin || c.Step == RestoreLoad
+	c = DecodeRestore(&d)
+	return c, d.Buf, c.Step == RestoreBegin || c.Step == RestoreLoad
 }
 
 // checkRestore validates a command of a restore, and returns the feature level that it needs.

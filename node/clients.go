@@ -19,7 +19,7 @@ import (
 
 // serveClients starts the front ends, with at most conns connections together.
 func (n *Node) serveClients(ports listeners, conns int, memory *budget.Budget) {
-	store := n.replica.Load()
+	store := n.served()
 	httpLog := n.log.With("component", "http")
 	shared := gate.New(gate.Config{
 		Store: store,

@@ -21,7 +21,8 @@ func (n *Node) serveEtcd(l net.Listener, shared *gate.Gate) {
 	}
 	log := n.log.With("component", "etcd")
 	n.etcd = etcdapi.New(etcdapi.Config{
-		Store: n.replica.Load(), Gate: shared, Native: n.http.Handler(), ServerID: n.identity.ServerID, ClusterID: n.clusterNumber, Term: n.consensus.Term,
+		Store: n.served(), Gate: shared, Native: n.http.Handler(),
+		ServerID: n.identity.ServerID, ClusterID: n.clusterNumber, Term: n.consensus.Term,
 		ProgressInterval: n.cfg.EtcdProgressInterval, TLS: n.clientTLS.server(), CertLogin: n.cfg.EtcdCertLogin,
 		AllowedHosts: n.cfg.AllowedHosts, CORSOrigins: n.cfg.CORSOrigins, FullServers: n.fullServers, SecurePeers: n.opts.PeerTLS != nil && !n.opts.PlainPeers,
 		Metrics: n.metrics.registry, Logger: log, Options: n.opts.Etcd,

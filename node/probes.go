@@ -34,15 +34,15 @@ func (c notReady) Ready() []kv.Check { return []kv.Check{kv.Check(c)} }
 
 // started is the health of a node that serves. etcd is nil without etcd-addr.
 type started struct {
-	*replica.Replica
+	served
 	etcd *etcdapi.Server
 }
 
 func (r started) Ready() []kv.Check {
 	if r.etcd == nil {
-		return r.Replica.Ready()
+		return r.served.Ready()
 	}
-	return r.etcd.WithQuota(r.Replica.Ready())
+	return r.etcd.WithQuota(r.served.Ready())
 }
 
 // openProbes listens on probe-addr, if it is set.

@@ -32,6 +32,9 @@ type install struct {
 	// received and size count the bytes of the stream. size is 0 until the header has arrived.
 	received, size atomic.Uint64
 
+	header  Header
+	reserve uint64 // the disk space that must stay free
+
 	// err is set before done is closed.
 	err error
 }
@@ -101,15 +104,16 @@ func (in *install) run(pr *io.PipeReader, stale *generation) {
 	}
 	g, err := in.receive(pr)
 	if err != nil {
-		in.err = fmt.Errorf("install snapshot: %w", err)
 		if rerr := os.RemoveAll(in.dir()); rerr != nil {
 			s.log.Warn("could not delete a failed install", "generation", in.name, "error", rerr)
 		}
+		in.err = fmt.Errorf("install snapshot: %w", in.recordFailure(err))
 	}
 	s.mu.Lock()
 	delete(s.installs, in)
 	if err == nil {
 		s.pending = g
+		s.failedInstall.Store(nil)
 	}
 	s.mu.Unlock()
 	_ = pr.CloseWithError(in.err)
@@ -128,6 +132,7 @@ func (in *install) receive(r io.Reader) (*generation, error) {
 	if err != nil {
 		return nil, err
 	}
+	in.header = d.header
 	if err := in.admit(d.header); err != nil {
 		return nil, err
 	}
@@ -158,7 +163,7 @@ func (in *install) receive(r io.Reader) (*generation, error) {
 		return nil, err
 	}
 	if err = s.verifyInstalled(g.eng, sum); err == nil {
-		err = s.checkSpace(0) // the tables of small records are bigger than their stream
+		err = in.checkSpace()
 	}
 	if err != nil {
 		return nil, errors.Join(err, g.eng.Close())
@@ -184,21 +189,7 @@ func (in *install) admit(h Header) error {
 			return err
 		}
 	}
-	return s.checkSpace(h.Size)
-}
-
-// checkSpace returns an error if the disk has no space for size more bytes of an install.
-func (s *Store) checkSpace(size uint64) error {
-	free, err := s.cfg.freeBytes(s.cfg.Dir)
-	if err != nil {
-		return fmt.Errorf("determine free disk space: %w", err)
-	}
-	// Switch closes the old database while both are on the disk, and an error there ends the process.
-	floor := max(s.cfg.Engine.MinFreeBytes, s.cfg.Engine.CloseBytes())
-	if free < floor || free-floor < size {
-		return kv.Errorf(kv.CodeDiskFull, "installing a snapshot needs %d bytes plus a reserve of %d, but only %d are free; add disk space", size, floor, free)
-	}
-	return nil
+	return in.reserveSpace()
 }
 
 // fill writes the stream's content into the new database and closes the database. It returns the fingerprint of the
@@ -208,6 +199,7 @@ func (in *install) fill(d *decoder) (*fingerprint, error) {
 	cfg := s.engineConfig(in.dir())
 	// Errors are returned. They do not affect the current database.
 	cfg.OnFatal = nil
+	cfg.MinFreeBytes = in.reserve // the writer measures the free space for each frame
 	w, err := engine.CreateRestore(cfg)
 	if err != nil {
 		return nil, err

@@ -201,7 +201,7 @@ func TestInstallRejected(t *testing.T) {
 		{name: "another term", stream: good, meta: func(m *raft.SnapshotMeta) { m.Term++ }, want: kv.ErrCorruption},
 		{name: "another configuration", stream: good, meta: func(m *raft.SnapshotMeta) { m.Configuration = raft.Configuration{} }, want: kv.ErrCorruption},
 		{name: "another configuration index", stream: good, meta: func(m *raft.SnapshotMeta) { m.ConfigurationIndex++ }, want: kv.ErrCorruption},
-		{name: "one byte of disk too few", stream: good, free: enough - 1, want: kv.ErrDiskFull},
+		{name: "one byte of disk too few", stream: good, free: enough - uint64(len(good)) - 1, want: kv.ErrDiskFull},
 		{name: "below the floor already", stream: good, free: 5, want: kv.ErrDiskFull},
 	}
 	for _, c := range cases {

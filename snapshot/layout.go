@@ -163,16 +163,21 @@ func Peek(dir string, keys [][]byte, fn func(generation string, l Label, r *engi
 // OpenReadOnly opens the current generation with engine.Config.ReadOnly, also after a crash. The store must neither
 // take nor install a snapshot.
 func OpenReadOnly(dir string, keys [][]byte) (*Store, error) {
+	return openReadOnly(StoreConfig{Dir: dir, Engine: engine.Config{EncryptionKeys: keys, ReadOnly: true}})
+}
+
+func openReadOnly(cfg StoreConfig) (*Store, error) {
+	dir := cfg.Dir
 	name, found, err := readCurrent(dir)
 	if err != nil || !found {
 		return nil, cmp.Or(err, fmt.Errorf("there is no %s in %s", currentName, dir))
 	}
 	g := &generation{name: name, dir: filepath.Join(dir, name)}
-	g.label, g.labeled, err = ReadLabel(g.dir)
+	s := &Store{cfg: cfg, current: g}
+	g.label, g.labeled, err = s.readLabel(g.dir)
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{cfg: StoreConfig{Dir: dir, Engine: engine.Config{EncryptionKeys: keys, ReadOnly: true}}, current: g}
 	g.eng, err = engine.Open(s.engineConfig(g.dir))
 	if err != nil {
 		return nil, err

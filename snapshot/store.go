@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/settkv/sett/engine"
@@ -55,7 +56,7 @@ type StoreConfig struct {
 	// Dir contains CURRENT and the generations. It is created if missing; its parent must exist.
 	Dir string
 	// Engine configures the database of every generation. Its Dir and OnFatal are ignored. An install must leave its
-	// MinFreeBytes and CloseBytes free.
+	// CloseBytes free, and after the switch its MinFreeBytes.
 	Engine engine.Config
 	Logger *slog.Logger
 	// OnFatal is called at most once, when the store's state can no longer be trusted. The process must then end. It
@@ -63,6 +64,9 @@ type StoreConfig struct {
 	OnFatal func(error)
 	// StallTimeout is how long a live stream waits for its consumer to read; 0 means DefaultStallTimeout.
 	StallTimeout time.Duration
+	// IgnoreCorruptLabel opens a generation with a corrupt label as one without a label. It is only for a recovery,
+	// which verifies the data and takes a new snapshot.
+	IgnoreCorruptLabel bool
 
 	// step, if set, is called at each point of an install at which tests simulate a crash.
 	step func(name string)
@@ -90,6 +94,8 @@ type Store struct {
 	log       *slog.Logger
 	fatalOnce sync.Once
 
+	failedInstall atomic.Pointer[failedInstall]
+
 	// handle keeps the current database open. It is read-locked while the database is synced, and write-locked while
 	// the database is replaced or closed.
 	handle sync.RWMutex
@@ -108,7 +114,11 @@ type Store struct {
 // OpenStore opens the current generation and its database, or creates the first one in an empty directory. It deletes the
 // leftovers of an interrupted install. Only one process may have the store open. If a pointer, label, directory or
 // database is corrupt, the error matches kv.ErrCorruption, and OpenStore deletes no generation.
+// With Engine.ReadOnly it works like OpenReadOnly.
 func OpenStore(cfg StoreConfig) (*Store, error) {
+	if cfg.Engine.ReadOnly {
+		return openReadOnly(cfg)
+	}
 	cfg.StallTimeout = cmp.Or(cfg.StallTimeout, DefaultStallTimeout)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	if cfg.step == nil {
@@ -130,7 +140,7 @@ func OpenStore(cfg StoreConfig) (*Store, error) {
 		return nil, fmt.Errorf("open snapshot store: %w", err)
 	}
 	g := &generation{name: name, dir: filepath.Join(cfg.Dir, name)}
-	label, found, err := ReadLabel(g.dir)
+	label, found, err := s.readLabel(g.dir)
 	if err != nil {
 		return nil, fmt.Errorf("open snapshot store: %w", err)
 	}
@@ -161,6 +171,15 @@ func OpenStore(cfg StoreConfig) (*Store, error) {
 		}
 	}
 	return s, nil
+}
+
+// readLabel is ReadLabel, with IgnoreCorruptLabel applied.
+func (s *Store) readLabel(dir string) (Label, bool, error) {
+	l, found, err := ReadLabel(dir)
+	if s.cfg.IgnoreCorruptLabel && errors.Is(err, kv.ErrCorruption) {
+		return Label{}, false, nil
+	}
+	return l, found, err
 }
 
 // findCurrent returns the current generation, or creates the first one. leftovers are the paths of files and directories that
@@ -265,7 +284,7 @@ func (s *Store) Label() (l Label, ok bool) {
 
 // LabelState reads the State of that label from disk. No local snapshot may be taken at the same time.
 func (s *Store) LabelState() ([]byte, error) {
-	l, _, err := ReadLabel(s.generation().dir)
+	l, _, err := s.readLabel(s.generation().dir)
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,57 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/replica"
+)
+
+// served is the replica as the front ends and the probes get it.
+type served struct {
+	*replica.Replica
+	n *Node
+}
+
+func (n *Node) served() served { return served{n.replica.Load(), n} }
+
+// Ready gives a failed install as the cause of a node that is behind, in place of the advice to wait.
+func (s served) Ready() []kv.Check {
+	checks := s.Replica.Ready()
+	index, err := s.n.store.InstallFailure()
+	applied, _ := s.n.fsm.Applied()
+	if err == nil || applied >= index {
+		return checks
+	}
+	cause := fmt.Sprint("this node could not install the leader's snapshot: ", err)
+	if errors.Is(err, kv.ErrDiskFull) {
+		cause += s.n.adviseSpace()
+	}
+	for i, c := range checks {
+		switch {
+		case c.OK:
+		case c.Name == "caught-up", c.Name == "serving":
+			checks[i].Detail = cause
+		case c.Name == "membership" && applied == 0 && !s.n.Removed(): // only the snapshot names this node
+			checks[i].Detail = "this node is being added to the cluster"
+		}
+	}
+	return checks
+}
+
+// adviseSpace returns the end of a sentence that names the data that this node no longer needs.
+func (n *Node) adviseSpace() (advice string) {
+	entries, _ := os.ReadDir(n.dir.root) // an error only shortens the advice
+	if slices.ContainsFunc(entries, func(e os.DirEntry) bool { return strings.HasPrefix(e.Name(), lostPrefix) }) {
+		advice = ", or move the directories " + lostPrefix + "TIME to another disk"
+	}
+	if lsm, _ := n.store.Engine().Sizes(); lsm>>20 > 0 {
+		advice += fmt.Sprintf(". Its old data takes %d MiB until the install is complete: if a quorum of other voters "+
+			"is healthy, it can start with an empty data directory instead", lsm>>20)
+	}
+	return advice
+}

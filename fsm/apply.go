@@ -64,6 +64,7 @@ func (f *FSM) applyLocked(logs []Log, out [][]Result) error {
 	}
 	defer b.close()
 	f.responseBytes = 0
+	before := f.state.Rev
 	rest := 0
 	for _, l := range logs {
 		rest += len(l.Data)
@@ -89,6 +90,13 @@ func (f *FSM) applyLocked(logs []Log, out [][]Result) error {
 	}
 	if err := b.flush(); err != nil {
 		return err
+	}
+	// A recovery without the log continues lostRevisions after the tables. If those lacked the jump of a restore or of
+	// an earlier recovery, it would repeat revisions that clients have seen.
+	if f.cfg.OnlyLog && f.state.Rev > before+lostRevisions/1000 {
+		if err := f.store.Engine().Sync(); err != nil {
+			return err
+		}
 	}
 	f.publish()
 	return nil

@@ -35,11 +35,15 @@ const (
 // corruption again, and if a quorum of voters is healthy without this node, so that it can be rebuilt. If the data can be
 // read, the node keeps its identity.
 func (n *Node) recoverCorruptData(ctx context.Context, found error, l net.Listener) error {
-	n.log.Error("this node's data seems corrupt; the node keeps the data, serves only the probes and checks the disk again", "found", found)
+	remedy := "If there are no other voters, or they are lost permanently, stop the node and run " +
+		n.dir.recoverCommand(n.keys) + ", which keeps intact data beside a corrupt, missing or older Raft log. If the " +
+		"data store itself is corrupt, restore the data directory from a copy, or move it away to start without its data"
+	n.log.Error("this node's data seems corrupt; the node keeps the data, serves only the probes and checks the disk "+
+		"again", "found", found, "remedy", remedy)
 	report := func(found, missing error) {
 		s := fmt.Sprintf("the data in %s seems corrupt: %v. The node keeps the data. It continues when the disk can be read again, or "+
-			"when a quorum of healthy voters can rebuild it, which is not possible yet: %v. If there are no other voters, or they are lost "+
-			"permanently, restore the data directory from a copy, or move it away to start without its data", n.dir.root, found, missing)
+			"when a quorum of healthy voters can rebuild it, which is not possible yet: %v. %s",
+			n.dir.root, found, missing, remedy)
 		n.showNotReady("storage", s)
 	}
 	report(found, errors.New("the voters have not been asked yet"))

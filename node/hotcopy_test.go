@@ -76,8 +76,10 @@ func TestLogThatLacksAppliedEntriesNeedsARecovery(t *testing.T) {
 	}
 	check := func() error {
 		n, err := openSurvivor(t.Context(), cfg.DataDir, nil)
-		failOn(t, err)
-		return errors.Join(n.reconcileLog(), n.closeSurvivor())
+		if err != nil {
+			return err
+		}
+		return n.closeSurvivor()
 	}
 	if err := check(); !errors.Is(err, errLost) {
 		t.Errorf("the check of a start: %v", err)
@@ -105,12 +107,10 @@ func TestRecoverRefusesACopyThatLacksEarlierWrites(t *testing.T) {
 		failOn(t, err)
 	})
 	err := Recover(t.Context(), cfg.DataDir, nil)
-	_, pattern, advised := strings.Cut(fmt.Sprint(err), "delete the file ")
-	if !advised {
+	if !strings.Contains(fmt.Sprint(err), "add --replace-log") {
 		t.Fatalf("the recovery: %v", err)
 	}
-	paths, err := filepath.Glob(pattern)
-	failOn(t, errors.Join(err, os.Remove(paths[0]), Recover(t.Context(), cfg.DataDir, nil)))
+	failOn(t, Recovery{Dir: cfg.DataDir, ReplaceLog: true}.Run(t.Context()))
 	n := openAlone(t, cfg)
 	defer stopNode(t, n)
 	if got := request(t, n, http.MethodGet, ""); got != "200 first" {

@@ -12,6 +12,7 @@ import (
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/raftstore"
 	"github.com/settkv/sett/snapshot"
 )
@@ -27,6 +28,7 @@ type Inspection struct {
 }
 
 // Inspect prints the content of a stopped node's data directory for people. Without Recover it changes nothing there.
+// Beside a corrupt, missing or older Raft log it prints the data that a recovery keeps, and fails if entries are lost.
 func Inspect(out io.Writer, dir string, what Inspection) error {
 	f, err := lockStopped(dir)
 	if err != nil {
@@ -42,9 +44,11 @@ func Inspect(out io.Writer, dir string, what Inspection) error {
 		return overwritten
 	}
 	w := bufio.NewWriter(out)
+	var corrupt error
 	if what.Recover {
-		if err := f.recover(what.EncryptionKeys); err != nil {
-			return err
+		corrupt = f.recover(what.EncryptionKeys)
+		if corrupt != nil && !isCorruption(corrupt) {
+			return corrupt
 		}
 	} else if crashed {
 		fmt.Fprintln(w, "last run: did not stop cleanly; this is the content after crash recovery, which its next start does")
@@ -53,7 +57,7 @@ func Inspect(out io.Writer, dir string, what Inspection) error {
 	if target, linkErr := os.Readlink(f.path(stateName)); err != nil && linkErr == nil && !isLinkedDir(f.path(stateName)) {
 		err = fmt.Errorf("%w; %s is a link to %s (badger.path), which is missing: mount the data store there", err, f.path(stateName), target)
 	}
-	return errors.Join(overwritten, err, w.Flush())
+	return errors.Join(overwritten, corrupt, err, w.Flush())
 }
 
 // lockStopped checks the format of the data directory of a stopped node, and locks the directory.
@@ -66,6 +70,9 @@ func lockStopped(dir string) (*dataDir, error) {
 
 // recover opens and closes the databases as a start of the node does.
 func (f *dataDir) recover(keys [][]byte) error {
+	if !f.has(raftName) {
+		return lost("the directory %s is gone", f.path(raftName))
+	}
 	if err := f.recoverLog(keys); err != nil {
 		return err
 	}
@@ -123,20 +130,36 @@ func (f *dataDir) print(w io.Writer, what Inspection) error {
 	if what.Log {
 		describe = fsm.DescribeEntry
 	}
-	if err := raftstore.Inspect(w, f.path(raftName), what.EncryptionKeys, describe); err != nil {
-		return err
+	fault := raftstore.Inspect(w, f.path(raftName), what.EncryptionKeys, describe)
+	return f.peek(what.EncryptionKeys, fault, func(store *snapshot.Store, s *salvage) error {
+		return errors.Join(f.printSalvage(w, s, what), printData(w, store, what))
+	})
+}
+
+// printSalvage prints the fault of the log, unless s is nil. It returns an error if entries are lost, or may be.
+func (f *dataDir) printSalvage(w io.Writer, s *salvage, what Inspection) (err error) {
+	if s == nil {
+		return nil
 	}
-	store, err := snapshot.OpenReadOnly(f.path(stateName), what.EncryptionKeys)
-	if err != nil {
-		return err
+	fmt.Fprintf(w, "warning: %s. If no other node can rebuild this one, run %s\n", s.warning(), f.recoverCommand(s.n.keys))
+	if what.Log {
+		err = s.printEntries(w)
 	}
-	redone := f.redo(store, what.EncryptionKeys) // after an error, the older data is still worth printing
-	err = store.Peek(func(generation string, l snapshot.Label, r *engine.Reader) error {
+	switch {
+	case s.known > s.last:
+		return errors.Join(err, lost("the Raft log can't bring back the entries %d to %d", s.last+1, s.known))
+	case dbdir.Unreadable(s.fault):
+		return errors.Join(err, s.fault)
+	}
+	return err
+}
+
+func printData(w io.Writer, store *snapshot.Store, what Inspection) error {
+	return store.Peek(func(generation string, l snapshot.Label, r *engine.Reader) error {
 		fmt.Fprintf(w, "snapshot in %s: %v\n", generation, l)
 		if err := fsm.PrintState(w, l, r); err != nil || !what.Keys {
 			return err
 		}
 		return fsm.PrintKeys(w, r)
 	})
-	return errors.Join(redone, err, store.Close())
 }

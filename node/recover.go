@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"slices"
 
 	"github.com/google/uuid"
@@ -13,46 +12,45 @@ import (
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/consensus"
 	"github.com/settkv/sett/fsm"
-	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/kv"
-	"github.com/settkv/sett/raftstore"
 	"github.com/settkv/sett/snapshot"
 )
 
 // LastEntry returns the term and the index of the last log entry of a stopped node. It changes nothing in the data directory
-// dir. keys are its encryption keys (see config.ReadKeyFile).
+// dir. keys are its encryption keys (see config.ReadKeyFile). Beside a corrupt, missing or older log, it returns the
+// last entry that a recovery keeps.
 func LastEntry(dir string, keys [][]byte) (term, index uint64, err error) {
 	f, err := lockSurvivor(dir)
 	if err != nil {
 		return 0, 0, err
 	}
 	defer f.close()
-	// After a crash the log must be recovered before it can be read. That changes its files, so it is done on a copy.
-	tmp, err := files.MkdirTemp("sett-recover-")
-	if err == nil {
-		defer os.RemoveAll(tmp)
-		err = files.CopyTree(f.path(raftName), tmp)
-	}
-	if err != nil {
-		return 0, 0, fmt.Errorf("copy the Raft log: %w; set TMPDIR to a directory with enough free space", err)
-	}
-	logs, err := raftstore.Open(raftstore.Config{Dir: tmp, EncryptionKeys: keys, MinFreeBytes: 1, OnFatal: func(error) {}})
-	if err != nil {
+	if err := f.checkOverwritten(); err != nil {
 		return 0, 0, unusable(err)
 	}
-	label, _, err := snapshot.PeekLabel(f.path(stateName))
-	if err == nil {
-		term, index, err = (&consensus.Survivor{Logs: logs.Logs(), Index: label.Index, Term: label.Term}).Last()
+	term, index, fault := f.lastEntry(keys)
+	err = f.peek(keys, fault, func(_ *snapshot.Store, s *salvage) error {
+		if s != nil {
+			term, index = s.term, s.last
+		}
+		return nil
+	})
+	if fault != nil && err != nil { // an intact log tells its last entry without the data
+		return 0, 0, unusable(err)
 	}
-	return term, index, errors.Join(unusable(err), logs.Close())
+	return term, index, nil
 }
 
 // Recovery has the arguments of Recover and ForceNewCluster, for a program that shows their warnings itself.
 type Recovery struct {
 	Dir            string
 	EncryptionKeys [][]byte
-	// Warn is called before writes are given up that the node had applied. By default it logs to slog.Default().
+	// Warn is called before a corrupt, missing or older Raft log is set aside. The message says which writes are given
+	// up. By default it is logged to slog.Default().
 	Warn func(message string)
+	// ReplaceLog sets such a log aside even if another disk, key or copy may give up fewer writes.
+	ReplaceLog bool
 }
 
 // Preview gives the warning that Run would give, and changes nothing in the data directory.
@@ -62,24 +60,22 @@ func (r Recovery) Preview() error {
 		return err
 	}
 	defer f.close()
-	store, err := snapshot.OpenReadOnly(f.path(stateName), r.EncryptionKeys)
-	if err != nil {
+	if err := f.checkOverwritten(); err != nil {
 		return unusable(err)
 	}
-	err = f.redo(store, r.EncryptionKeys)
-	if errors.Is(err, errLost) {
-		r.warnOfLoss(store.Engine().Reached().Index)
-		err = nil
+	_, _, fault := f.lastEntry(r.EncryptionKeys)
+	if errors.Is(fault, dbdir.ErrScratch) { // after a clean stop, peek needs no copy
+		fault = nil
 	}
-	return errors.Join(unusable(err), store.Close())
+	return unusable(f.peek(r.EncryptionKeys, fault, func(_ *snapshot.Store, s *salvage) error {
+		if s != nil {
+			r.warn(s.warning())
+		}
+		return nil
+	}))
 }
 
-// warnOfLoss reports that neither the data nor the log reaches the last applied entry.
-func (r Recovery) warnOfLoss(applied uint64) {
-	message := fmt.Sprintf("this node had applied the entries up to %d, but its Raft log can't bring back the last of "+
-		"them: a recovery gives up their acknowledged writes. The directories %s and %s are of different moments, as "+
-		"in a copy of a running node. Another node, or the original of the copy, may have these writes",
-		applied, raftName, stateName)
+func (r Recovery) warn(message string) {
 	if r.Warn != nil {
 		r.Warn(message)
 		return
@@ -89,18 +85,18 @@ func (r Recovery) warnOfLoss(applied uint64) {
 
 // Recover makes the stopped node of the data directory dir a cluster of one, with all entries of its log and a new cluster
 // id. It is for a cluster that has lost its quorum permanently. If it is interrupted, it can be run again. keys are the directory's
-// encryption keys (see config.ReadKeyFile).
+// encryption keys (see config.ReadKeyFile). Of a corrupt log it takes the entries that continue the data without a gap.
 func Recover(ctx context.Context, dir string, keys [][]byte) error {
 	return Recovery{Dir: dir, EncryptionKeys: keys}.Run(ctx)
 }
 
 // Run is Recover.
 func (r Recovery) Run(ctx context.Context) error {
-	n, err := openSurvivor(ctx, r.Dir, r.EncryptionKeys)
+	n, fault, err := r.open(ctx)
 	if err != nil {
 		return err
 	}
-	return errors.Join(unusable(n.recoverAlone(ctx, r)), n.closeSurvivor())
+	return errors.Join(unusable(n.recoverAlone(ctx, r, fault)), n.closeSurvivor())
 }
 
 // ForceNewCluster is Recover for a setting that stays in place across restarts. It does nothing, and returns false, if dir
@@ -114,12 +110,12 @@ func (r Recovery) Force(ctx context.Context) (recovered bool, err error) {
 	if st, err := cluster.OpenState(r.Dir); err == nil && !st.Started() {
 		return false, nil
 	}
-	n, err := openSurvivor(ctx, r.Dir, r.EncryptionKeys)
+	n, fault, err := r.open(ctx)
 	if err != nil {
 		return false, err
 	}
 	alone := false
-	if n.reconcileLog() == nil && !n.state.Restored() {
+	if fault == nil && n.reconcileLog() == nil && !n.state.Restored() {
 		alone, err = n.survivor().Alone()
 	}
 	// The records may be older than the log, so they count only for the members that no configuration shows.
@@ -127,20 +123,17 @@ func (r Recovery) Force(ctx context.Context) (recovered bool, err error) {
 		return r.ServerID != n.identity.ServerID && r.Number != 0 && r.HTTPAddr == "" && !r.Removed
 	})
 	if err == nil && (!alone || unstarted || n.dir.checkLostWrites() != nil) {
-		err = n.recoverAlone(ctx, r)
+		err = n.recoverAlone(ctx, r, fault)
 		recovered = err == nil
 	}
 	return recovered, errors.Join(unusable(err), n.closeSurvivor())
 }
 
-func (n *Node) recoverAlone(ctx context.Context, r Recovery) error {
+func (n *Node) recoverAlone(ctx context.Context, r Recovery, fault error) error {
 	if err := n.fsm.Scrub(ctx); err != nil { // the directory may be a copy of a running node's
 		return fmt.Errorf("verify the data: %w", err)
 	}
-	steps, err := n.recoverySteps()
-	if _, last, missing := n.fsm.Missing(); missing && err == nil {
-		r.warnOfLoss(last) // a step removes the evidence
-	}
+	steps, err := n.recoverySteps(ctx, r, fault)
 	for _, step := range steps {
 		if err = step(); err != nil {
 			break
@@ -157,37 +150,59 @@ func (n *Node) survivor() *consensus.Survivor {
 	}
 }
 
-// recoverySteps returns the steps that make this node a cluster of one, in their order.
+// recoverySteps returns the steps that make this node a cluster of one, in their order. fault is that of open.
 //
 // Invariant (one formation): the new cluster id comes first. After a crash between the steps, the node belongs to a new
 // cluster without a quorum. It can't do anything, and the others reject it. In another order it would lead the old cluster
 // alone, and overwrite the logs of lost nodes that return.
-func (n *Node) recoverySteps() ([]func() error, error) {
-	id, s := uuid.NewString(), n.survivor()
-	commands := [][]byte{fsm.EncodeRecover(id)}
-	if own, _ := n.fsm.Record(s.ServerID); own.Number != 0 { // the recovery drops all records, and the member's id must stay
-		own.Nonvoter, own.Learner, own.Removed = false, false, false
-		commands = append(commands, fsm.EncodeMember(own))
+func (n *Node) recoverySteps(ctx context.Context, r Recovery, fault error) (_ []func() error, err error) {
+	id := uuid.NewString()
+	var leadAlone []func() error
+	if fault == nil {
+		leadAlone, err = n.sameLogSteps(id)
+	} else {
+		leadAlone, err = n.newLogSteps(ctx, r, id, fault)
 	}
-	leadAlone, err := n.planLog(n.fsm.Batch(commands))
 	if err != nil {
 		return nil, err
 	}
-	return []func() error{
+	leave := []func() error{
 		func() error { return n.state.ReplaceClusterID(id) },
 		func() error {
 			n.identity.Rejoin = "" // it may name the lost cluster
 			_, err := n.dir.writeIdentity(n.identity)
 			return err
 		},
-		n.store.Engine().ForgetReached, // the log of a copy may end before that entry
-		leadAlone,
-		n.dir.releaseLostWrites,
-	}, nil
+	}
+	release := []func() error{n.dir.releaseLostWrites, func() error { return n.dir.removeMarker(verifyName) }}
+	return slices.Concat(leave, leadAlone, release), nil
 }
 
-// lockSurvivor locks the data directory of a stopped node. It rejects a node without Raft state, a removed one, and a
-// directory that an older copy has overwritten.
+// sameLogSteps returns the steps that append the entries of a recovery to a log that continues the data.
+func (n *Node) sameLogSteps(id string) ([]func() error, error) {
+	entries, err := n.survivor().Single(n.recoveryEntry(id))
+	if err != nil {
+		return nil, err
+	}
+	term, err := n.currentTerm()
+	return []func() error{
+		func() error { return n.logs.Stable().SetUint64([]byte(termKey), max(term, entries[0].Term)) },
+		func() error { return n.logs.Logs().StoreLogs(entries) },
+	}, err
+}
+
+// recoveryEntry returns the entry that gives the cluster the new id, and skips the revisions that may be lost.
+func (n *Node) recoveryEntry(id string) []byte {
+	commands := [][]byte{fsm.EncodeRecover(id)}
+	// The recovery drops all records, and the member's id must stay.
+	if own, _ := n.fsm.Record(n.identity.ServerID); own.Number != 0 {
+		own.Nonvoter, own.Learner, own.Removed = false, false, false
+		commands = append(commands, fsm.EncodeMember(own))
+	}
+	return n.fsm.Batch(commands)
+}
+
+// lockSurvivor locks the data directory of a stopped node. It rejects a node without Raft state, and a removed one.
 func lockSurvivor(dir string) (*dataDir, error) {
 	f, err := lockStopped(dir)
 	if err != nil {
@@ -200,8 +215,6 @@ func lockSurvivor(dir string) (*dataDir, error) {
 		err = fmt.Errorf("data directory %s holds no data of a cluster: use the directory of another node", dir)
 	case st.Removed(): // the log of a node that was down at its removal doesn't show it
 		err = consensus.ErrRemoved
-	default:
-		_, err = f.checkStamps()
 	}
 	if err != nil {
 		return nil, errors.Join(unusable(err), f.close())
@@ -209,21 +222,56 @@ func lockSurvivor(dir string) (*dataDir, error) {
 	return f, nil
 }
 
+// offlineNode returns a node without open stores, for a command on the directory of a stopped one.
+func (f *dataDir) offlineNode(keys [][]byte) (_ *Node, err error) {
+	n := &Node{dir: f, keys: keys, log: slog.New(slog.DiscardHandler), metrics: newMetrics(), done: make(chan struct{})}
+	n.cfg.Badger.MemoryMode = f.inMemory(raftName) != ""
+	n.identity, err = f.readIdentity()
+	return n, err
+}
+
 // openSurvivor opens and checks the stores of a stopped node as a start does. closeSurvivor closes them.
 func openSurvivor(ctx context.Context, dir string, keys [][]byte) (*Node, error) {
+	return openStopped(dir, keys, func(n *Node) error { return n.openStores(ctx) })
+}
+
+// open is openSurvivor, but opens only the data if the log is corrupt, missing or does not fit. fault then says why.
+func (r Recovery) open(ctx context.Context) (n *Node, fault, err error) {
+	n, err = openStopped(r.Dir, r.EncryptionKeys, func(n *Node) error {
+		dbdir.ScheduleVerify(n.dir.path(raftName, logName)) // otherwise only the newest entries are read
+		fault = n.openStores(ctx)
+		if !isLogFault(fault) || n.Err() != nil {
+			return fault
+		}
+		if n.fsm != nil && n.reconcileLogAt(anyTerm) == nil && checkReplayed(n.fsm) == nil {
+			fault = nil // only votes are lost
+			return nil
+		}
+		if err := n.checkNewLog(); err != nil && !r.ReplaceLog {
+			return err
+		}
+		if err := n.openWithoutLog(fault); err != nil || r.ReplaceLog {
+			return err
+		}
+		return n.dir.checkPermanent(fault)
+	})
+	return n, fault, err
+}
+
+// openStopped locks the directory of a stopped node, and calls open to open its stores.
+func openStopped(dir string, keys [][]byte, open func(*Node) error) (*Node, error) {
 	f, err := lockSurvivor(dir)
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{dir: f, keys: keys, log: slog.New(slog.DiscardHandler), metrics: newMetrics(), done: make(chan struct{})}
-	n.cfg.Badger.MemoryMode = f.inMemory(raftName) != ""
-	if n.identity, err = f.readIdentity(); err == nil {
+	n, err := f.offlineNode(keys)
+	if err == nil {
 		err = f.markRunning()
 	}
 	if err == nil {
-		err = n.openStores(ctx)
+		err = open(n)
 	}
-	if err != nil && !errors.As(err, new(logMismatchError)) { // planLog handles that
+	if err != nil {
 		n.closeStores()
 		return nil, errors.Join(unusable(err), f.close())
 	}
@@ -232,7 +280,11 @@ func openSurvivor(ctx context.Context, dir string, keys [][]byte) (*Node, error)
 
 func (n *Node) closeSurvivor() error {
 	n.fsm.Close()
-	err := errors.Join(n.store.Close(), n.logs.Close(), n.Err())
+	err := n.store.Close()
+	if n.logs != nil {
+		err = errors.Join(err, n.logs.Close())
+	}
+	err = errors.Join(err, n.Err())
 	if err == nil {
 		err = n.dir.unmarkRunning()
 	}
@@ -245,4 +297,13 @@ func unusable(err error) error {
 		return err
 	}
 	return fmt.Errorf("this node's data is corrupt: %w; use another node of the cluster, or restore this data directory from a copy", err)
+}
+
+// recoverCommand returns the command that previews a recovery of this directory.
+func (f *dataDir) recoverCommand(keys [][]byte) string {
+	command := "`sett node recover --data-dir " + shellWord(f.root)
+	if len(keys) > 0 {
+		command += " --encryption-key-file FILE"
+	}
+	return command + "`"
 }

@@ -85,7 +85,7 @@ func TestRecoverAfterCrash(t *testing.T) {
 	t.Run("corrupt", func(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "data")
 		err := os.CopyFS(dir, os.DirFS(crashed))
-		if err := errors.Join(err, os.WriteFile(filepath.Join(dir, raftName, "votes"), []byte("corrupt"), 0o600)); err != nil {
+		if err := errors.Join(err, os.WriteFile(filepath.Join(dir, clusterName), []byte("corrupt"), 0o600)); err != nil {
 			t.Fatal(err)
 		}
 		_, _, readErr := LastEntry(dir, nil)
@@ -116,7 +116,7 @@ func TestRecoverAfterCrash(t *testing.T) {
 			}
 		}
 	})
-	for steps := range 4 {
+	for steps := range 5 {
 		t.Run(fmt.Sprint(steps), func(t *testing.T) {
 			cfg.DataDir = filepath.Join(t.TempDir(), "data")
 			if err := os.CopyFS(cfg.DataDir, os.DirFS(crashed)); err != nil {
@@ -128,7 +128,7 @@ func TestRecoverAfterCrash(t *testing.T) {
 			}
 			old := n.state.ClusterID()
 			_, before := n.logs.Bounds()
-			all, err := n.recoverySteps()
+			all, err := n.recoverySteps(t.Context(), Recovery{}, nil)
 			if err != nil {
 				t.Fatal(err)
 			}

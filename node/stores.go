@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -24,6 +25,9 @@ const minFreeBytes = 256 << 20
 
 // logFileBytes is the size of a file of the Raft log. A file is deleted once most of its entries are.
 const logFileBytes = 32 << 20
+
+// logName is the directory of the entries within raftName.
+const logName = "log"
 
 // errLost means that this server's log or data has lost acknowledged entries. It must not continue under its identity.
 var errLost = errors.New("acknowledged entries or data are missing from this node's disk")
@@ -69,7 +73,7 @@ func (n *Node) openStores(ctx context.Context) (err error) {
 	if err := checkFormat(n.dir.root); err != nil {
 		return err
 	}
-	if err := n.dir.diverged(); err != nil {
+	if err := cmp.Or(n.dir.diverged(), n.dir.checkRecovered()); err != nil {
 		return err
 	}
 	if _, err := n.dir.checkStamps(); err != nil {
@@ -99,13 +103,36 @@ func (n *Node) openStores(ctx context.Context) (err error) {
 	// Both stores open at the same time, because after a crash each must be recovered.
 	var logs sync.WaitGroup
 	var logsErr error
-	logs.Go(func() {
-		n.logs, logsErr = raftstore.Open(raftstore.Config{
-			Dir: n.dir.path(raftName), EncryptionKeys: n.keys, MemTableBytes: max(b.MemTableBytes, 8<<20), MinFreeBytes: minFreeBytes,
-			ValueLogFileBytes: logFileBytes, Logger: n.log.With("component", "raftstore"), OnFatal: n.fatal, Phase: n.phase,
-		})
+	logs.Go(func() { logsErr = n.openLog() })
+	n.store, err = snapshot.OpenStore(n.storeConfig())
+	logs.Wait()
+	if err := cmp.Or(logsErr, err); err != nil {
+		return err
+	}
+	if err := n.claimLog(); err != nil {
+		return err
+	}
+	if err := n.openFSM(fsm.EntryLog(n.logs)); err != nil { // a plain RaftLog would not be replayed
+		return err
+	}
+	if err := n.reconcileLog(); err != nil {
+		return err
+	}
+	return n.verify(ctx)
+}
+
+func (n *Node) openLog() (err error) {
+	n.logs, err = raftstore.Open(raftstore.Config{
+		Dir: n.dir.path(raftName), EncryptionKeys: n.keys, MemTableBytes: max(n.cfg.Badger.MemTableBytes, 8<<20),
+		MinFreeBytes: minFreeBytes, ValueLogFileBytes: logFileBytes,
+		Logger: n.log.With("component", "raftstore"), OnFatal: n.fatal, Phase: n.phase,
 	})
-	n.store, err = snapshot.OpenStore(snapshot.StoreConfig{
+	return err
+}
+
+func (n *Node) storeConfig() snapshot.StoreConfig {
+	b := n.cfg.Badger
+	return snapshot.StoreConfig{
 		Dir: n.dir.path(stateName),
 		Engine: engine.Config{
 			MemTableBytes: b.MemTableBytes, NumMemTables: b.NumMemTables,
@@ -116,30 +143,18 @@ func (n *Node) openStores(ctx context.Context) (err error) {
 			MinFreeBytes: minFreeBytes, Logger: n.log.With("component", "engine"), Phase: n.phase,
 		},
 		Logger: n.log.With("component", "snapshot"), OnFatal: n.fatal,
-	})
-	logs.Wait()
-	if err := cmp.Or(logsErr, err); err != nil {
-		return err
 	}
-	if err := n.claimLog(); err != nil {
-		return err
-	}
+}
+
+func (n *Node) openFSM(log fsm.RaftLog) (err error) {
 	n.fsm, err = fsm.Open(fsm.Config{
-		Log:     fsm.EntryLog(n.logs), // a plain RaftLog would not be replayed
-		OnlyLog: n.serves,             // offline commands apply entries that are not committed, or not in the log
+		Log:     log,
+		OnlyLog: n.serves, // offline commands apply entries that are not committed, or not in the log
 		Store:   n.store, ServerID: n.identity.ServerID, Origin: rand.Uint64(),
 		Logger:  n.log.With("component", "fsm"),
 		OnFatal: n.fatal, OnLevel: n.state.RaiseFeatureLevel, Phase: n.phase,
 	})
-	if err != nil {
-		return err
-	}
-	if err := n.reconcileLog(); errors.Is(err, errLost) {
-		return logMismatchError{err}
-	} else if err != nil {
-		return err
-	}
-	return n.verify(ctx)
+	return err
 }
 
 // claimLog writes this server's id beside its votes. It fails if the votes belong to another server, for example because
@@ -150,10 +165,15 @@ func (n *Node) claimLog() error {
 	if errors.Is(err, raftstore.ErrNotFound) {
 		return n.logs.Stable().Set(key, []byte(n.identity.ServerID))
 	}
-	if err == nil && string(owner) != n.identity.ServerID {
-		err = lost("the Raft log and votes in %s belong to server %s, but this is server %s", n.dir.path(raftName), owner, n.identity.ServerID)
+	return cmp.Or(err, n.checkOwner(owner))
+}
+
+func (n *Node) checkOwner(owner []byte) error {
+	if owner == nil || string(owner) == n.identity.ServerID {
+		return nil
 	}
-	return err
+	return lost("the Raft log and votes in %s belong to server %s, but this is server %s",
+		n.dir.path(raftName), owner, n.identity.ServerID)
 }
 
 // verify reads all data if an earlier run has recorded corruption. A normal start reads only a small part and would not find
@@ -187,12 +207,28 @@ func checkReplayed(f *fsm.FSM) error {
 
 // reconcileLogAt checks that the log continues the data, for a server whose stored term will be raised to minTerm.
 func (n *Node) reconcileLogAt(minTerm uint64) error {
-	label, labelled := n.store.Label()
-	first, last := n.logs.Bounds()
+	current, err := n.currentTerm()
+	if err != nil {
+		return err
+	}
+	return n.compareLog(n.logs, current, minTerm, n.logs.Reset)
+}
+
+// anyTerm is the minTerm of a recovery. Lost votes don't matter in a new cluster.
+const anyTerm = math.MaxUint64
+
+func (n *Node) currentTerm() (uint64, error) {
 	current, err := n.logs.Stable().GetUint64([]byte(termKey))
 	if err != nil && err.Error() != raftstore.ErrNotFound.Error() {
-		return fmt.Errorf("read the current term: %w", err)
+		return 0, fmt.Errorf("read the current term: %w", err)
 	}
+	return current, nil
+}
+
+// compareLog is reconcileLogAt for any log and stored term. reset empties the log.
+func (n *Node) compareLog(log fsm.RaftLog, current, minTerm uint64, reset func() error) error {
+	label, labelled := n.store.Label()
+	first, last := log.Bounds()
 	switch {
 	case !n.state.Named() && (labelled || last > 0 || current > 0):
 		return lost("there is Raft state, but cluster.json does not name a cluster")
@@ -206,7 +242,7 @@ func (n *Node) reconcileLogAt(minTerm uint64) error {
 	if labelled && last > 0 {
 		stale := last < label.Index
 		if !stale && first <= label.Index {
-			term, err := n.logs.Term(label.Index)
+			term, err := log.Term(label.Index)
 			if err != nil {
 				return fmt.Errorf("read entry %d: %w", label.Index, err)
 			}
@@ -215,7 +251,7 @@ func (n *Node) reconcileLogAt(minTerm uint64) error {
 		}
 		if stale {
 			n.log.Warn("the log is older than the installed snapshot and is dropped", "first", first, "last", last, "snapshot", label.Index)
-			if err := n.logs.Reset(); err != nil {
+			if err := reset(); err != nil {
 				return err
 			}
 			first, last = 0, 0
@@ -227,7 +263,7 @@ func (n *Node) reconcileLogAt(minTerm uint64) error {
 	applied, term := n.fsm.Applied()
 	newest := max(label.Term, term)
 	if last > 0 {
-		t, err := n.logs.Term(last)
+		t, err := log.Term(last)
 		if err != nil {
 			return fmt.Errorf("read entry %d: %w", last, err)
 		}
@@ -241,7 +277,7 @@ func (n *Node) reconcileLogAt(minTerm uint64) error {
 		return lost("the data has applied entry %d, but the log ends at entry %d", applied, max(last, label.Index))
 	}
 	if applied >= first && applied <= last && applied > label.Index {
-		got, err := n.logs.Term(applied)
+		got, err := log.Term(applied)
 		if err != nil {
 			return fmt.Errorf("read entry %d: %w", applied, err)
 		}

@@ -87,18 +87,20 @@ needs space for a copy of them and of the Raft log.`,
 const neverOldData = "Never start another node with its old data: a majority of them would accept writes as a second cluster."
 
 func (a *app) nodeRecoverCommand(keyFile *string) *cobra.Command {
-	var yes bool
+	var yes, replaceLog bool
 	cmd := &cobra.Command{
 		Use:   "recover [--data-dir DIR] [--yes]",
 		Short: "Recover from quorum loss by making this node a one-node cluster",
 		Long: `Make a stopped node a cluster of one with all its data. This is for a cluster that
-has lost a majority of its voters for good.
+has lost a majority of its voters for good, or whose only node has lost its Raft log.
 
 Without --yes it only prints the term and the index of the node's last log entry, and
 changes nothing. Run it on every remaining node, and then with --yes on the one with
 the newest entry. Writes that only the lost nodes had are lost.
 
 The directory may be a copy that was made while its node ran. --yes verifies all data first.
+A corrupt, missing or older Raft log is used as far as it continues the data, and is then
+kept in DIR/lost-TIME. A warning names the entries that are given up, also without --yes.
 
 The recovered cluster has a new id, so it rejects nodes with data of the old one.
 ` + neverOldData,
@@ -111,7 +113,7 @@ The recovered cluster has a new id, so it rejects nodes with data of the old one
 			return err
 		}
 		warn := func(message string) { fmt.Fprintln(a.err, "sett: warning:", message) }
-		recovery := node.Recovery{Dir: dir, EncryptionKeys: keys, Warn: warn}
+		recovery := node.Recovery{Dir: dir, EncryptionKeys: keys, Warn: warn, ReplaceLog: replaceLog}
 		if yes {
 			err := recovery.Run(cmd.Context())
 			if err == nil {
@@ -132,6 +134,8 @@ The recovered cluster has a new id, so it rejects nodes with data of the old one
 		return err
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, "make this node a cluster of one")
+	cmd.Flags().BoolVar(&replaceLog, "replace-log", false,
+		"set an unusable Raft log aside even if another disk, key or copy may give up fewer writes")
 	return cmd
 }
 

@@ -101,6 +101,7 @@ var ours = map[string][]string{
 		"internal/front/gate", "internal/front/listener", "internal/front/tracing", "internal/state/setup",
 		"internal/front/httprules", "internal/standby", "internal/standby/etcdsource", "internal/standby/settsource",
 		"internal/storage/format1", "internal/storage/manifest", "kv", "peer", "raftstore", "replica", "snapshot",
+		"internal/state/command", "internal/storage/dbdir", "internal/storage/raftlog",
 	},
 
 	// Offers the whole store on every node.
@@ -198,7 +199,7 @@ var ours = map[string][]string{
 		"internal/state/command", "internal/state/mvcc", "internal/state/integrity", "internal/state/leasetimer", "internal/state/cost",
 		"internal/state/accessedit", "internal/state/results", "internal/base/author", "internal/base/undo",
 	},
-	"snapshot": {"kv", "engine", "internal/base/files", "internal/storage/framing"},
+	"snapshot": {"kv", "engine", "internal/base/files", "internal/storage/dbdir", "internal/storage/framing"},
 
 	// The parts of the state machine. The format of the log and the keyspaces don't know each other.
 	"internal/state/codec":      {"kv"},
@@ -270,7 +271,9 @@ var ours = map[string][]string{
 		"internal/storage/recovery", "internal/storage/supervisor", "internal/storage/table",
 		"internal/storage/tree",
 	},
+	"internal/storage/raftlog": {"internal/storage/recovery"},
 	"raftstore": {
+		"internal/storage/raftlog",
 		"internal/base/files", "internal/storage/dbdir", "internal/storage/framing", "internal/storage/recovery",
 		"internal/storage/supervisor", "internal/storage/tree", "kv",
 	},
@@ -445,17 +448,18 @@ const everywhere = "*"
 var doors = map[string]map[string]reach{
 	"github.com/hashicorp/raft": {
 		"raftstore": anywhere, "consensus": anywhere, "fsm": oneFile, "snapshot": oneFile, "internal/storage/format1": oneFile, "node": inTests, "internal/testing/testcluster": inTests,
-		"engine": inTests, "internal/testing/testfsm": oneFile,
+		"engine": inTests, "internal/testing/testfsm": oneFile, "internal/storage/raftlog": anywhere,
 	},
 	"github.com/BBVA/raft-badger": {"raftstore": anywhere, "internal/storage/format1": oneFile},
 	badger: {
-		"engine": anywhere, "raftstore": anywhere, "internal/storage/format1": anywhere, "backup": inTests, "internal/storage/framing": inTests,
+		"internal/storage/raftlog": oneFile,
+		"engine":                   anywhere, "raftstore": anywhere, "internal/storage/format1": anywhere, "backup": inTests, "internal/storage/framing": inTests,
 		"internal/storage/badgerhook": anywhere, "internal/storage/dbdir": anywhere, "internal/storage/table": anywhere,
 		"internal/storage/tree": anywhere, "internal/storage/recovery": anywhere, "internal/storage/supervisor": anywhere, "internal/testing/badgertest": anywhere,
 		"internal/storage/badgerdir": anywhere, "cmd/sett": inTests, "internal/storage/badgerfile": inTests, "snapshot": inTests,
 	},
 	"github.com/distribution/reference":  {"scripts/image": anywhere},
-	"github.com/golang/snappy":           {"internal/storage/table": anywhere},
+	"github.com/golang/snappy":           {"internal/storage/table": anywhere, "replica": oneFile},
 	"github.com/dgraph-io/ristretto":     {"internal/storage/badgerhook": oneFile, "internal/storage/table": anywhere},
 	"github.com/dgryski/go-farm":         {"internal/storage/table": anywhere},
 	"github.com/hashicorp/memberlist":    {"cluster": anywhere},
@@ -485,8 +489,8 @@ var doors = map[string]map[string]reach{
 		"internal/cli/contexts": oneFile, "internal/cli/devcluster": oneFile, "internal/cli/rolling": oneFile,
 		"internal/storage/badgerdir": oneFile, "node": anywhere,
 	},
-	"github.com/hashicorp/go-msgpack/codec":     {"raftstore": oneFile},
-	"github.com/hashicorp/go-msgpack/v2":        {"consensus": oneFile},
+	"github.com/hashicorp/go-msgpack/codec":     {"internal/storage/raftlog": oneFile},
+	"github.com/hashicorp/go-msgpack/v2":        {"consensus": oneFile, "internal/storage/raftlog": oneFile},
 	"github.com/grpc-ecosystem/grpc-gateway/v2": {"internal/front/etcdapi": oneFile},
 	"github.com/coder/websocket":                {"internal/front/etcdapi": oneFile},
 	"github.com/google/btree":                   {"engine": anywhere, "fsm": anywhere},

@@ -2,8 +2,10 @@ package fsm
 
 import (
 	"context"
+	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/settkv/sett/internal/testing/check"
@@ -128,4 +130,46 @@ func TestUrgentTrimIsNotSpread(t *testing.T) {
 	if awaited != 0 || background != 0.25 || erased != 0 {
 		t.Errorf("shares: awaited %v, background %v, erased %v; want 0, 0.25 and 0", awaited, background, erased)
 	}
+}
+
+// besideWrites is a context that writes a key before each step of a trim.
+type besideWrites struct {
+	context.Context
+	m *machine
+}
+
+func (c besideWrites) Err() error {
+	c.m.mustTxn(put("client", "v"))
+	return c.Context.Err()
+}
+
+// Work takes no time on the simulated clock, so the duration of a trim is the sum of its rests.
+func TestGradualTrimRestsWhileClientsWrite(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		m := newMachine(t)
+		var puts []kv.Op
+		for i := range 600 {
+			puts = append(puts, put(strconv.Itoa(i), "v"))
+		}
+		rests := func(ctx context.Context, trim func(context.Context) (int, error)) time.Duration {
+			for range 5 {
+				m.mustTxn(puts...)
+			}
+			m.apply(EncodeCompact(m.Info().Revision))
+			began := time.Now()
+			if n, err := trim(ctx); err != nil || n < 4*len(puts) {
+				t.Fatalf("the trim has removed %d changes: %v", n, err)
+			}
+			return time.Since(began)
+		}
+		writing := besideWrites{t.Context(), m}
+
+		if got := rests(writing, m.TrimGradually); got < 2*trimSpacing || got > 5*trimSpacing {
+			t.Errorf("beside writes the trim rests for %v, want %v between its steps", got, trimSpacing)
+		}
+		if idle, awaited := rests(t.Context(), m.TrimGradually), rests(writing, m.Trim); idle+awaited != 0 {
+			t.Errorf("an idle store rests for %v, and an awaited trim for %v; want no rests", idle, awaited)
+		}
+	})
 }

@@ -105,6 +105,7 @@ func (s *Session) PlanUndo(ctx context.Context, q kv.Undo, w *kv.Trace) (undo.Pl
 	}
 	pin := s.undoPinOf(&q.Selection, plan.From, plan.To)
 	plan.Pin, plan.Unpin = pin.take, pin.release
+	plan.Abandon = pin.abandon
 	return plan, err
 }
 

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/base/feature"
@@ -16,6 +17,9 @@ import (
 const (
 	// maxUndoPins bounds the unfinished undos of one token, so that it can't use up the cluster's pins.
 	maxUndoPins = 16
+	// undoPinRenewal is the age from which an attempt renews the pin of another one. A younger pin may belong to a
+	// concurrent attempt that is about to abandon it, and a renewal would bring it back.
+	undoPinRenewal = time.Minute
 	// undoPinFormat spells the fields of an undoID.
 	undoPinFormat = "undo-%d-%d-%x-%x"
 )
@@ -41,6 +45,8 @@ type undoPin struct {
 	s     *Session
 	id    undoID
 	taken bool
+	// created is true if take has found no pin of an earlier attempt, and may have made one.
+	created bool
 }
 
 func (s *Session) undoPinOf(q *kv.Selection, from, to kv.Revision) *undoPin {
@@ -75,8 +81,28 @@ func (p *undoPin) take(ctx context.Context) error {
 			"%d of your undos are unfinished; repeat the one of the revisions %d..%d, or delete its pin %s",
 			len(others), others[0].from, others[0].to, others[0])
 	}
+	pins := p.s.r.fsm.Pins()
+	i := slices.IndexFunc(pins, func(pin kv.Pin) bool { return pin.ID == p.id.String() })
+	now, known := p.s.r.fsm.ClusterTime()
+	if i >= 0 && known && pins[i].ExpiresAt.Sub(now) > kv.MaxPinTTL-undoPinRenewal {
+		return nil
+	}
+	err := p.propose(ctx, fsm.EncodeNamedPin(p.id.String(), p.id.from-1, kv.MaxPinTTL))
 	p.taken = true
-	return p.propose(ctx, fsm.EncodeNamedPin(p.id.String(), p.id.from-1, kv.MaxPinTTL))
+	p.created = i < 0 && (err == nil || kv.AsError(err).Outcome != kv.OutcomeNotApplied)
+	return err
+}
+
+// abandon deletes the pin after an attempt that has changed nothing, unless an earlier attempt needs it.
+func (p *undoPin) abandon(ctx context.Context) error {
+	if !p.created {
+		return nil
+	}
+	err := p.propose(ctx, fsm.EncodeUnpin(p.id.String()))
+	if err == nil || errors.Is(err, kv.ErrNotFound) {
+		return nil
+	}
+	return fmt.Errorf("the pin %s may remain: repeat the undo, or delete the pin", p.id)
 }
 
 // covers reports whether this undo leaves no work for another one.
@@ -99,7 +125,8 @@ func (p *undoPin) release(ctx context.Context) {
 	}
 }
 
+// propose acts as the node, because the caller's token may have been revoked during the undo.
 func (p *undoPin) propose(ctx context.Context, cmd []byte) error {
-	_, err := p.s.command(ctx, anyCaller, command{body: cmd}, idempotent, new(kv.Trace))
+	_, err := p.s.r.Own().command(ctx, anyCaller, command{body: cmd}, idempotent, new(kv.Trace))
 	return err
 }

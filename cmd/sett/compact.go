@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -22,7 +23,7 @@ func (a *app) compactCommand() *cobra.Command {
 afterwards, whatever undo-window says. REV may be a time, such as 1h (ago) or now.
 
 "sett compact now" also erases the values that the newest revision has replaced or deleted,
-such as a secret. Backups keep their copies.`,
+such as a secret. The exit code is 1 if it can't, as under a pin. Backups keep their copies.`,
 	}
 	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
 		res, err := a.compact(ctx, cl, args[0])
@@ -33,11 +34,15 @@ such as a secret. Backups keep their copies.`,
 		if len(res.HeldBy) > 0 {
 			sentence += " only, which these pins hold: " + strings.Join(res.HeldBy, ", ")
 		}
-		return conn.printResult(wire.Compaction(res), res.To, sentence)
+		err = conn.printResult(wire.Compaction(res), res.To, sentence)
+		if err == nil && input.Word(args[0]) == "now" && !res.Erased {
+			return errNotErased(res)
+		}
+		return err
 	})
 }
 
-// compact discards the history before a revision or a time. For "now" it warns if deleted values stay readable.
+// compact discards the history before a revision or a time.
 func (a *app) compact(ctx context.Context, cl *client.Client, before string) (kv.Compaction, error) {
 	if input.Word(before) != "now" {
 		rev, err := revisionOrTime(ctx, cl, before)
@@ -46,16 +51,16 @@ func (a *app) compact(ctx context.Context, cl *client.Client, before string) (kv
 		}
 		return cl.Compact(ctx, rev)
 	}
-	res, err := cl.CompactAll(ctx)
-	switch {
-	case err != nil || res.Erased:
-	case len(res.HeldBy) > 0:
-		a.warnOf("pins keep deleted values readable; to erase them, run sett unpin and compact again")
-	default:
-		a.warnOf("below feature level 4, watches can still read the values that the newest revision has replaced; " +
-			"to erase them, write any other key and compact again")
+	return cl.CompactAll(ctx)
+}
+
+// errNotErased says why deleted values stay readable after the compaction c.
+func errNotErased(c kv.Compaction) error {
+	if len(c.HeldBy) > 0 {
+		return errors.New("pins keep deleted values readable; to erase them, run sett unpin and compact again")
 	}
-	return res, err
+	return errors.New("below feature level 4, watches can still read the values that the newest revision has replaced; " +
+		"to erase them, write any other key and compact to its revision")
 }
 
 func (a *app) pinCommand() *cobra.Command {

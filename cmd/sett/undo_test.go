@@ -100,18 +100,21 @@ func TestInterruptedUndoKeepsItsHistory(t *testing.T) {
 		run("put shop/"+key+" <"+strings.Repeat("v", 400<<10), exitDone, "")
 	}
 	run("del --prefix shop/", exitDone, "revision 5")
-	run("quota set shop/ --keys 2", exitDone, "")
 	admin := " --token " + run("auth enable", exitDone, "")
 	token := func(name string) string {
 		run("policy put "+name+" --allow "+name+"/=read,write"+admin, exitDone, "")
 		return " --token " + run("token create "+name+" --policy "+name+admin, exitDone, "")
 	}
 	shop := token("shop")
+	run("quota set shop/ --keys 1"+admin, exitDone, "")
+	run("undo 5 --yes"+shop, exitOther, "quota")
+	run("pins -o raw"+admin, exitDone, "^$")
+	run("quota set shop/ --keys 2"+admin, exitDone, "")
 	run("undo 5 --yes"+shop, exitOutcomeUnknown, "2 keys were undone")
 	// These undos succeed, but don't finish the first one.
 	run("undo 5 --yes"+token("other"), exitDone, "Nothing to undo")
 	run("undo 5 --yes --prefix shop/a"+shop, exitDone, "Nothing to undo")
-	run("compact now"+admin, exitDone, "(?s)revision 4 only.*undo-5-5-.*keep deleted values readable")
+	run("compact now"+admin, exitOther, "(?s)revision 4 only.*undo-5-5-.*keep deleted values readable")
 	run("quota delete shop/"+admin, exitDone, "")
 	run("undo 5 --yes"+shop, exitDone, "1 key returned")
 	run("compact now"+admin, exitDone, "^compacted to revision 7\n$")

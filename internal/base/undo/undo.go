@@ -16,9 +16,11 @@ type Plan struct {
 	// Each calls visit once for each key that differs from its state before the selected changes, until ctx ends or visit fails.
 	Each func(ctx context.Context, visit func(*Step) error) error
 	// Pin keeps the plan's history on all nodes, even if the undo is interrupted. Unpin ends that once the undo is
-	// complete, for its earlier attempts too. The replica sets both.
-	Pin   func(ctx context.Context) error
-	Unpin func(ctx context.Context)
+	// complete, for its earlier attempts too. Abandon ends it only if this attempt has created the pin. The replica
+	// sets all three.
+	Pin     func(ctx context.Context) error
+	Unpin   func(ctx context.Context)
+	Abandon func(ctx context.Context) error
 }
 
 var errStopped = errors.New("the loop over the steps has ended")

@@ -15,6 +15,8 @@ const (
 	undoPartBytes = 32 << 20
 	// undoStepBytes estimates the memory of a step's nested transaction and of its result, without its key and its value.
 	undoStepBytes = 1 << 10
+	// undoPinTimeout bounds the change of the pin at the end of an undo.
+	undoPinTimeout = 5 * time.Second
 )
 
 // Now returns the cluster's time.
@@ -73,7 +75,7 @@ func (s Session) Undo(ctx context.Context, q kv.Undo, begin func(kv.UndoResult),
 	begin(u.result)
 	err = s.do(!q.DryRun, "", nil, func() error {
 		c.in.paced, c.about.Author.Cause = true, kv.CauseUndo
-		return u.explain(u.run(life))
+		return u.settlePin(life, u.explain(u.run(life)))
 	})
 	return u.result, err
 }
@@ -86,6 +88,8 @@ type undoing struct {
 	pinned bool
 	report func(kv.UndoKey) error
 	result kv.UndoResult
+	// inDoubt is true if the outcome of a transaction is unknown.
+	inDoubt bool
 
 	// ops are the next transaction, keys has their effects, and bytes is the size of their keys and values.
 	ops   []kv.Op
@@ -108,13 +112,28 @@ func (u *undoing) run(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := u.commit(); err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, u.s.c.Timeout)
+	return u.commit()
+}
+
+// settlePin keeps the pin only if the undo may be partly applied. It works even if the client has left or its timeout
+// is over. It returns err, the error of the undo, which then names a pin that could not be deleted.
+func (u *undoing) settlePin(ctx context.Context, err error) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoPinTimeout)
 	defer cancel()
-	u.plan.Unpin(ctx)
-	return nil
+	switch {
+	case err == nil && !u.q.DryRun:
+		u.plan.Unpin(ctx)
+	case !u.pinned:
+	case len(u.result.Revisions) > 0 || u.inDoubt:
+		_ = u.plan.Pin(ctx) // a concurrent attempt may have abandoned it; a repetition reports lost history
+	default:
+		if left := u.plan.Abandon(ctx); left != nil {
+			e := *kv.AsError(err)
+			e.Msg += "; " + left.Error()
+			return &e
+		}
+	}
+	return err
 }
 
 // preview reports the keys that would be skipped, and in a dry run the others too. It writes nothing.
@@ -185,6 +204,7 @@ func (u *undoing) commit() (err error) {
 	}
 	res, err := u.s.part(c.ctx, u.ops, kv.Idempotency{})
 	if err != nil {
+		u.inDoubt = kv.AsError(err).Outcome == kv.OutcomeUnknown
 		return err
 	}
 	if u.q.Strict && !res.Ops[0].Txn.Succeeded {

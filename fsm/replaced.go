@@ -108,6 +108,20 @@ func (f *FSM) ReplacedBefore(ms uint64) kv.Revision {
 	return 0
 }
 
+// ReplacedBeyond returns the revision of the newest restore whose replaced data must be discarded, so that the later
+// data sets have at most maxBytes. The newest data set is exempt, and does not count. It returns 0 if all fit.
+func (f *FSM) ReplacedBeyond(maxBytes uint64) kv.Revision {
+	list := f.pub.Load().replaced
+	var total uint64
+	for i := len(list) - 2; i >= 0; i-- {
+		total += list[i].Live + list[i].History
+		if total > maxBytes {
+			return list[i].Until
+		}
+	}
+	return 0
+}
+
 // replacedIn returns the replaced data sets of im's commit, the oldest first.
 func replacedIn(im *mvcc.Image) (list []replaced, err error) {
 	v, found, err := im.Reader.Get(mvcc.MetadataKey(metaReplaced))

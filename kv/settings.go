@@ -32,6 +32,15 @@ func (s ClusterSettings) UndoBudget() uint64 {
 	return min(cmp.Or(s.UndoWindowBytes, DefaultUndoWindowBytes), cmp.Or(s.HistoryRetentionBytes, HistoryBytesBound))
 }
 
+// RestoreUndoWindow returns how long a cluster keeps the data that its newest restore has replaced. An endless
+// retention does not count: it leaves compaction to a client of etcd's API, which can't discard that data.
+func (s ClusterSettings) RestoreUndoWindow() time.Duration {
+	if s.HistoryRetention >= HistoryRetentionBound {
+		return s.UndoWindow
+	}
+	return max(s.UndoWindow, s.HistoryRetention)
+}
+
 // DefaultUndoWindowBytes is the default of ClusterSettings.UndoWindowBytes.
 const DefaultUndoWindowBytes = 1 << 30
 

@@ -34,6 +34,7 @@ A moment that the target hasn't reached is an error if the cluster has later cha
 
 On a terminal the command shows what would change, and asks unless --yes is given.
 sett undo takes a restore back. The replaced data stays on disk until the undo window ends.
+After another restore it stays only if it fits into undo-window-bytes and the free space.
 
 With --prefix only keys with that prefix change: keys that differ from the backup are
 put or deleted in ordinary transactions, and the history of all keys is kept. With

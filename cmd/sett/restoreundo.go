@@ -22,12 +22,15 @@ func (c *connection) announceUndo() (undoable bool) {
 		if err != nil {
 			return err
 		}
+		if status.Disk.ReplacedBytes > 0 && isTerminal(c.app.err) {
+			c.app.warnOf("this restore can end the undo of the last one; if that was a mistake, run sett undo first")
+		}
 		const final = "this restore can't be undone, because %s; sett backup FILE saves the present data"
-		switch kept := replacedFor(info.Settings); {
+		switch kept := info.Settings.RestoreUndoWindow(); {
 		case info.FeatureLevel < feature.UndoOfRestore:
 			c.app.warnOf(fmt.Sprintf(final, "the cluster is below feature level 4"))
 		case kept == 0:
-			c.app.warnOf(fmt.Sprintf(final, "undo-window and history-retention are 0"))
+			c.app.warnOf(fmt.Sprintf(final, "undo-window is 0"))
 		default:
 			undoable = c.announceKeptData(kept, nodeReports(ctx, cl))
 		}
@@ -42,7 +45,8 @@ func (c *connection) announceKeptData(kept time.Duration, nodes []kv.NodeReport)
 	case tight != "":
 		c.app.warnOf(tight)
 	case isTerminal(c.app.err):
-		fmt.Fprintf(c.app.err, "sett: the replaced data stays on disk for %s, for sett undo\n", kv.FormatDuration(kept))
+		fmt.Fprintf(c.app.err, "sett: the replaced data stays on disk for %s, for sett undo; "+
+			"another restore can end that sooner\n", kv.FormatDuration(kept))
 	default: // a job stays silent
 		return false
 	}
@@ -91,13 +95,10 @@ func (c *connection) warnOfShorterUndo(ctx context.Context, cl *client.Client, c
 		return err
 	}
 	info, err := cl.Cluster(ctx)
-	kept := replacedFor(change.Apply(info.Settings))
-	if err == nil && kept < replacedFor(info.Settings) {
+	kept := change.Apply(info.Settings).RestoreUndoWindow()
+	if err == nil && kept < info.Settings.RestoreUndoWindow() {
 		c.app.warnOf("this also erases the data that a restore has replaced, " + kv.FormatDuration(kept) +
 			" after that restore; it can't be undone afterwards")
 	}
 	return err
 }
-
-// replacedFor returns how long a cluster keeps the data that a restore replaces.
-func replacedFor(s kv.ClusterSettings) time.Duration { return max(s.UndoWindow, s.HistoryRetention) }

@@ -38,6 +38,19 @@ func TestReplacedDataEnds(t *testing.T) {
 	}
 }
 
+func TestRepeatedRestoresStayWithinTheBudget(t *testing.T) {
+	t.Parallel()
+	o := newOperator(t, t.TempDir())
+	o.do("backup DIR/empty", "settings set undo-window=1h undo-window-bytes=1MiB")
+	var revs []string
+	for range 3 {
+		o.do("put catalog " + strings.Repeat("v", 600<<10))
+		revs = append(revs, o.run("restore DIR/empty", exitDone, `at revision (\d+)`)[1])
+	}
+	o.await("undo --dry-run "+revs[0], "does not reach back")
+	o.run("undo --yes "+revs[2], exitDone, "1 key returned")
+}
+
 func TestInterruptedUndoKeepsTheReplacedData(t *testing.T) {
 	t.Parallel()
 	o := newOperator(t, t.TempDir())
@@ -47,7 +60,8 @@ func TestInterruptedUndoKeepsTheReplacedData(t *testing.T) {
 	}
 	o.do("restore DIR/empty", "quota set shop/ --keys 2")
 	o.run("undo 5 --yes", exitOutcomeUnknown, "2 keys were undone")
-	o.do("compact now", "compact 6", "quota delete shop/")
+	o.run("compact now", exitOther, "pins keep deleted values readable")
+	o.do("compact 6", "quota delete shop/")
 	o.run("undo 5 --yes", exitDone, "1 key returned")
 }
 

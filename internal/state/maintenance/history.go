@@ -43,9 +43,6 @@ func retentionIn(phase kv.StandbyPhase, set time.Duration) time.Duration {
 // compact removes the history that neither the retention nor the undo window keeps. full counts the calls for which no quorum of
 // voters has had free space.
 func (j *Jobs) compact(ctx context.Context, full *int) error {
-	if err := j.forgetReplaced(ctx); err != nil {
-		return err
-	}
 	if j.store.QuorumFull() {
 		*full++
 		return j.compactAll(ctx, *full > pinsAfter)
@@ -76,18 +73,6 @@ func (j *Jobs) compact(ctx context.Context, full *int) error {
 		}
 	}
 	return j.compactTo(ctx, oldest)
-}
-
-// forgetReplaced discards the data that restores have replaced before both the undo window and the retention. It may be
-// the only copy of acknowledged writes, so neither a budget nor a full disk ends it sooner.
-func (j *Jobs) forgetReplaced(ctx context.Context) (err error) {
-	s := j.store.Settings()
-	kept := uint64(max(s.UndoWindow, s.HistoryRetention).Milliseconds())
-	now := j.cfg.FSM.Stamp()
-	if rev := j.cfg.FSM.ReplacedBefore(now - min(now, kept)); rev != 0 {
-		_, err = j.propose(ctx, fsm.EncodeForgetReplaced(rev))
-	}
-	return err
 }
 
 // compactAll removes all history, and with pins also the pins that hold some, so that a full cluster recovers without an

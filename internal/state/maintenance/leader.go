@@ -91,10 +91,12 @@ func (j *Jobs) lead(ctx context.Context) {
 func (j *Jobs) watchVoters(ctx context.Context) {
 	defer j.store.Survey(func() []cluster.ServerStatus { return nil })
 	disks := newDiskWatch(j.cfg.ServerID)
+	var forgotten forgetAttempt
 	for {
 		servers := j.store.Survey(func() []cluster.ServerStatus { return j.cfg.Cluster.Statuses(ctx) })
 		j.windowRoom.Store(windowRoom(servers))
 		j.logFailure("raise the feature level", j.raiseLevel(ctx, servers))
+		j.logFailure("discard replaced data", j.forgetReplaced(ctx, servers, &forgotten))
 		if next := successorWithSpace(j.cfg.ServerID, servers); next != nil {
 			j.handOver(next, fullPause, "this leader's disk is nearly full; transferring leadership to a node with free space; free up space on this disk")
 		} else if next := disks.successor(servers); next != nil {

@@ -18,7 +18,7 @@ const (
 	adviceWatch = "GET /v1/watch?key=KEY follows a key, and GET /v1/watch?prefix=KEY all keys with that prefix"
 	adviceLease = `POST /v1/leases with {"ttl":"10s"} grants a lease, POST /v1/leases/ID/renew renews it, ` +
 		"and DELETE /v1/leases/ID revokes it and deletes its keys"
-	adviceLock = "POST /v1/locks/NAME?lease=ID takes a lock, and DELETE /v1/locks/NAME?lease=ID&fence=N releases it; " +
+	adviceLock = "POST /v1/locks/NAME?lease=ID takes a lock, and DELETE /v1/locks/NAME?fence=N&lease=ID releases it; " +
 		"the lease has the ttl"
 	adviceQueue = "POST /v1/queues/NAME/add adds its body as a job, POST /v1/queues/NAME/take takes one, " +
 		"and POST /v1/queues/NAME/finish?id=ID&fence=N finishes it"

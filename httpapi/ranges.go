@@ -149,12 +149,13 @@ func (s *Server) deleteRange(ctx context.Context, x *exchange) error {
 	named := p.has("prefix") || p.has("start") || p.has("end")
 	switch {
 	case all && named:
-		return badParam("all", "it does not go with prefix, start or end")
+		return badParam("all", "it does not go with prefix, start or end; leave all out")
 	case !all && match != nil && r == (kv.Range{}):
-		return badParam("match", "it could match anywhere; give a prefix too, or all=true to search all keys")
+		// Advice names one parameter only, because a shell cuts a URL without quotes at its first &.
+		return badParam("match", "it could match anywhere; begin all patterns with the same text, as in match=logs/*.tmp")
 	case !all && r == (kv.Range{}):
 		// An empty prefix is more likely an unset variable than the wish to delete every key.
-		return kv.Errorf(kv.CodeInvalidArgument, "name what to delete: key=K, prefix=P, start=A and end=B, or all=true for every key there is")
+		return kv.Errorf(kv.CodeInvalidArgument, "name what to delete: key=K or prefix=P (is a shell variable unset?)")
 	}
 	if err := x.call.Grow(gate.RequestBytes + int64(len(r.Start)+len(r.End))); err != nil {
 		return err

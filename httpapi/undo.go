@@ -34,7 +34,7 @@ func (x *exchange) selection(ctx context.Context) (kv.Selection, error) {
 		from, to, err = only, only, p.reject("it does not go with revision", "from", "to", "since", "until")
 	}
 	if p.has("author") && p.get("author") == "" {
-		err = badParam("author", "it is empty; leave it out to select all authors")
+		err = badParam("author", "it is empty; give it a value (is a shell variable unset?)")
 	}
 	q := kv.Selection{From: from, To: to, Since: since, Until: until, Prefixes: p.all("prefix"), Patterns: p.all("match"), Author: p.get("author")}
 	return q, cmp.Or(badOnly, badFrom, badTo, badSince, err)

@@ -65,7 +65,7 @@ func (s *Selection) Check() error {
 	case s.To != 0 && s.From > s.To || !s.Until.IsZero() && s.Since.After(s.Until):
 		problem = "the changes end before they begin; swap the bounds"
 	case slices.Contains(s.Prefixes, "") || slices.Contains(s.Patterns, ""):
-		problem = "a prefix or a pattern is empty; leave it out to select all keys"
+		problem = "a prefix or a pattern is empty; give it a value (is a shell variable unset?)"
 	case len(s.Prefixes)+len(s.Patterns) > maxSelectors:
 		return Errorf(CodeInvalidArgument, "there may be %d prefixes and patterns at most", maxSelectors)
 	default:

@@ -470,11 +470,12 @@ func TestErrorLines(t *testing.T) {
 		"get old":                     "sett: what; to do\n",
 		"get k --no-flag":             "sett: unknown flag: --no-flag; see \"sett get --help\"\n",
 		"snapshot save f --rate 1000": "sett: --rate is in bytes per second, 262144 or more: nodes close slower connections\n",
-		"dev --data-dir= --nodes 0":   "sett: invalid argument \"\" for \"--data-dir\" flag: it is empty; give it a value, or leave the flag out; see \"sett dev --help\"\n",
-		"put k --ttl x v":             "sett: bad value \"x\" for --ttl: want a duration such as 30s, 1h30m or 7d, or a number of seconds\n",
-		"serve --id a/b":              "sett: bad value \"a/b\" for id (flag --id): want 1 to 128 letters, digits, dots, dashes or underscores\n",
-		"get k --output x":            "sett: bad value \"x\" for --output (or SETT_OUTPUT): want table, wide, json or raw\n",
-		"get k --timeout x":           "sett: bad value \"x\" for --timeout (or SETT_TIMEOUT): want a duration such as 30s, 1h30m or 7d, or a number of seconds\n",
+		"dev --data-dir= --nodes 0": "sett: invalid argument \"\" for \"--data-dir\" flag: " +
+			"it is empty; give it a value (is a shell variable unset?); see \"sett dev --help\"\n",
+		"put k --ttl x v":   "sett: bad value \"x\" for --ttl: want a duration such as 30s, 1h30m or 7d, or a number of seconds\n",
+		"serve --id a/b":    "sett: bad value \"a/b\" for id (flag --id): want 1 to 128 letters, digits, dots, dashes or underscores\n",
+		"get k --output x":  "sett: bad value \"x\" for --output (or SETT_OUTPUT): want table, wide, json or raw\n",
+		"get k --timeout x": "sett: bad value \"x\" for --timeout (or SETT_TIMEOUT): want a duration such as 30s, 1h30m or 7d, or a number of seconds\n",
 	} {
 		if r := sett(t, "", env, strings.Fields(line)...); r.stderr != want {
 			t.Errorf("%s: got %q, want %q", line, r.stderr, want)

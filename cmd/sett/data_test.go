@@ -175,7 +175,8 @@ func TestDataCommands(t *testing.T) {
 		{"del --prefix a --match=", "", 2, "-", ""},
 		{"del k --match a", "", 2, "--match needs --prefix P, which bounds the keys that it can delete", ""},
 		{"del --prefix huge", "", 1, "too many; sett del --prefix with --paged deletes a range in pages", "-"},
-		{"del --prefix=", "", 2, `invalid argument "" for "--prefix" flag: it is empty; give it a value, or leave the flag out; see "sett del --help"`, ""},
+		{"del --prefix=", "", 2, `invalid argument "" for "--prefix" flag: ` +
+			`it is empty; give it a value (is a shell variable unset?); see "sett del --help"`, ""},
 		{"del k --prefix a", "", 2, "--prefix can't be combined with a KEY or --if-match", ""},
 		{"del --prefix a --if-match 3", "", 2, "--prefix can't be combined with a KEY or --if-match", ""},
 		{"del", "", 2, "del takes a KEY or --prefix P; --paged and --dry-run need --prefix", ""},

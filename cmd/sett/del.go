@@ -17,7 +17,7 @@ func (a *app) delCommand() *cobra.Command {
 	var match *kv.Patterns
 	var o client.WriteOptions
 	cmd := &cobra.Command{
-		Use:     "del KEY | del --prefix P [--match PATTERN]",
+		Use:     "del KEY | del [--match 'PATTERN'] --prefix P",
 		Aliases: []string{"rm", "delete"},
 		Short:   "Delete a key (exit code 3 if it is absent), or all keys with a prefix",
 		Args:    cobra.MaximumNArgs(1),

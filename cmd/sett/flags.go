@@ -38,7 +38,7 @@ func (s *nonEmpty) Type() string   { return "string" }
 
 func (s *nonEmpty) Set(v string) error {
 	if v == "" {
-		return errors.New("it is empty; give it a value, or leave the flag out")
+		return errors.New("it is empty; give it a value (is a shell variable unset?)")
 	}
 	*s = nonEmpty(v)
 	return nil

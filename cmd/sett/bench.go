@@ -244,7 +244,7 @@ func runBench(ctx context.Context, conn *connection, t bench.Target, l bench.Loa
 // showStatus writes a line that replaces the last one, if standard error is a terminal.
 func (a *app) showStatus(text string) {
 	if isTerminal(a.err) {
-		fmt.Fprint(a.err, "\r\x1b[K"+text)
+		fmt.Fprint(verbatim(a.err), "\r\x1b[K"+text)
 	}
 }
 

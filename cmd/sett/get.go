@@ -44,7 +44,7 @@ one revision. --output raw prints only the values, and --output json a line for 
 				if err != nil {
 					return err
 				}
-				return a.write(item.Value)
+				return a.writeVerbatim(item.Value)
 			}
 			// The response with the bare value does not tell whether a content type was stored with it.
 			r, err := cl.View(ctx, kv.Txn{Then: []kv.Op{{Kind: kv.OpGet, Key: args[0]}}}, o.ReadOptions)
@@ -68,11 +68,11 @@ func (c *connection) printValues(entries []kv.ScanEntry) error {
 	var text []byte
 	for _, e := range entries {
 		if c.output != outputRaw {
-			text = append(append(text, e.Item.Key...), '\n')
+			text = append(append(text, c.app.listed(e.Item.Key)...), '\n')
 		}
 		text = append(append(text, e.Item.Value...), '\n')
 	}
-	return c.app.write(text)
+	return c.app.writeVerbatim(text)
 }
 
 // printItems prints items as JSON or as a table.

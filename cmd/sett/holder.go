@@ -98,7 +98,7 @@ func (h *holder) hold(acquire acquirer) error {
 	}
 	a, grace := h.app, min(ttl/8, 2*time.Second)
 	cmd := &supervise.Command{
-		Args: h.command, Environ: a.environ, Stdin: a.in, Stdout: a.out, Stderr: a.err, Grace: grace,
+		Args: h.command, Environ: a.environ, Stdin: a.in, Stdout: verbatim(a.out), Stderr: verbatim(a.err), Grace: grace,
 	}
 	defer cmd.PassInterrupt() // after the release
 	return h.stream(func(ctx context.Context, cl *client.Client) error {

@@ -21,8 +21,9 @@ func (a *app) lsCommand() *cobra.Command {
 		Use:     "ls [PREFIX]",
 		Aliases: []string{"list"},
 		Short:   "List keys, one per line",
-		Long: `List all keys, or those that begin with PREFIX, one per line and unescaped. All come
-from one revision. --output json prints each key with its value as a line of JSON.
+		Long: `List all keys, or those that begin with PREFIX, one per line. All come from one revision.
+On a terminal, a key with control characters is quoted; a pipe gets every key unescaped.
+--output json prints each key with its value as a line of JSON.
 --output table shows revision, version and size.
 
   sett ls app/
@@ -129,7 +130,7 @@ func (c *connection) printEntries(entries []kv.ScanEntry) error {
 	for _, e := range entries {
 		switch {
 		case c.output != outputJSON:
-			text = append(text, nameOf(e)...)
+			text = append(text, c.app.listed(nameOf(e))...)
 		case e.CommonPrefix != "":
 			text = wire.AppendCommonPrefix(text, e.CommonPrefix)
 		default:

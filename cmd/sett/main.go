@@ -44,6 +44,7 @@ type app struct {
 
 // run executes one command line and returns the exit code.
 func (a *app) run(ctx context.Context, args []string) int {
+	a.out, a.err = screenOf(a.out), screenOf(a.err)
 	root := a.root()
 	if err := cmdline.CheckCommand(root, args); err != nil {
 		return a.fail(asUsage(err), "")

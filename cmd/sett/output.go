@@ -72,6 +72,12 @@ func (a *app) write(data []byte) error {
 	return err
 }
 
+// writeVerbatim is like write, but a terminal receives control characters too.
+func (a *app) writeVerbatim(data []byte) error {
+	_, err := verbatim(a.out).Write(data)
+	return err
+}
+
 // printJSON writes v as one line.
 func (c *printer) printJSON(v any) error {
 	data, err := wire.Marshal(v)
@@ -84,6 +90,11 @@ func (c *printer) printJSON(v any) error {
 // printTable prints v as JSON, or else rows in columns. The first row is the header. Raw output has no header, and
 // tabs separate its cells.
 func (c *printer) printTable(v any, rows [][]string) error {
+	for _, row := range rows[min(1, len(rows)):] {
+		for i, cell := range row {
+			row[i] = c.app.listed(cell)
+		}
+	}
 	switch c.output {
 	case outputJSON:
 		return c.printJSON(v)

@@ -33,7 +33,7 @@ func (a *app) keysBar(total int64) *progressbar.ProgressBar {
 func (a *app) progressBar(what string, size int64, unit progressbar.Option) *progressbar.ProgressBar {
 	w := io.Discard
 	if isTerminal(a.err) {
-		w = a.err
+		w = verbatim(a.err)
 	}
 	return progressbar.NewOptions64(size, unit,
 		progressbar.OptionSetWriter(w),
@@ -50,7 +50,10 @@ func (a *app) progressBar(what string, size int64, unit progressbar.Option) *pro
 // and done removes it. Elsewhere at most one line is written in each interval.
 func (a *app) progressLine(interval time.Duration) (show func(string), done func()) {
 	if isTerminal(a.err) {
-		show = func(line string) { fmt.Fprintf(a.err, "%-79.79s\r", line) }
+		show = func(line string) {
+			fmt.Fprintf(a.err, "%-79.79s", line)
+			fmt.Fprint(verbatim(a.err), "\r")
+		}
 		return show, func() { show("") }
 	}
 	last := time.Now()

@@ -84,7 +84,7 @@ is no job within --wait.`,
 		case conn.output == outputJSON:
 			return a.printf("%s\n", wire.AppendJob(nil, job, func(b []byte) []byte { return b }))
 		}
-		return a.printf("%s %d %d\n%s", shownName(job.ID), job.Fence, job.Attempt, job.Value)
+		return a.writeVerbatim(fmt.Appendf(nil, "%s %d %d\n%s", shownName(job.ID), job.Fence, job.Attempt, job.Value))
 	})
 }
 

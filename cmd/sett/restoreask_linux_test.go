@@ -17,6 +17,17 @@ import (
 func (o operator) onTerminal(line, answer string, want int, pattern string) {
 	t := o.t
 	t.Helper()
+	code, screen := withTerminal(t, answer+"\n", func(terminal *os.File) int {
+		return (&app{in: terminal, out: io.Discard, err: terminal, environ: o.env}).run(t.Context(), o.args(line))
+	})
+	if code != want || !regexp.MustCompile("(?s)"+pattern).Match(screen) {
+		t.Fatalf("%s: exit code %d and %s\nwant %d and %s", line, code, screen, want, pattern)
+	}
+}
+
+// withTerminal calls run with a terminal at which the user types an answer, if any. It returns run's result and output.
+func withTerminal(t *testing.T, answer string, run func(*os.File) int) (int, []byte) {
+	t.Helper()
 	user, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	long.Need(t, "a pseudo-terminal", err, os.ErrNotExist, os.ErrPermission)
 	defer user.Close()
@@ -25,17 +36,14 @@ func (o operator) onTerminal(line, answer string, want int, pattern string) {
 	check.Must(t, err)
 	terminal, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
 	check.Must(t, err)
-	fmt.Fprintln(user, answer)
+	fmt.Fprint(user, answer)
 	done := make(chan int, 1)
 	go func() {
 		defer terminal.Close()
-		done <- (&app{in: terminal, out: io.Discard, err: terminal, environ: o.env}).run(t.Context(), o.args(line))
+		done <- run(terminal)
 	}()
 	screen, _ := io.ReadAll(user) // it ends with an error when the terminal is closed
-	code := <-done
-	if code != want || !regexp.MustCompile("(?s)"+pattern).Match(screen) {
-		t.Fatalf("%s: exit code %d and %s\nwant %d and %s", line, code, screen, want, pattern)
-	}
+	return <-done, screen
 }
 
 func TestRestoreAsksOnATerminal(t *testing.T) {

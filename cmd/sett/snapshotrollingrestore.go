@@ -130,7 +130,7 @@ func (r *rollingRestore) config(args []string) (c rolling.Config, err error) {
 	case r.compose:
 		c.Replacer, err = r.conn.openCompose()
 	case strings.TrimSpace(r.replace) != "":
-		c.Replacer = rolling.Command{Line: r.replace, Environ: a.environ, In: r.conn.cmd.InOrStdin(), Out: a.err}
+		c.Replacer = rolling.Command{Line: r.replace, Environ: a.environ, In: r.conn.cmd.InOrStdin(), Out: verbatim(a.err)}
 	default:
 		c.Replacer = &rolling.Dev{}
 	}

@@ -126,7 +126,7 @@ func (s *switching) confirm(ctx context.Context) error {
 func (s *switching) runLine(ctx context.Context) error {
 	a, cmd := s.conn.app, shellCommand(ctx, s.line)
 	cmd.Env = a.environ
-	cmd.Stdout, cmd.Stderr = a.err, a.err
+	cmd.Stdout, cmd.Stderr = verbatim(a.err), verbatim(a.err)
 	return cmd.Run()
 }
 

@@ -52,6 +52,9 @@ func wrap(text string, width int) string {
 
 // isTerminal reports whether a reader or a writer is a terminal.
 func isTerminal(stream any) bool {
+	if _, ok := stream.(*screen); ok {
+		return true
+	}
 	f, ok := stream.(*os.File)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
@@ -76,7 +79,7 @@ func readHidden(in io.Reader) (string, error) {
 
 // screenLines returns the height of a terminal, or 0 if w is none.
 func screenLines(w io.Writer) (lines int) {
-	if f, ok := w.(*os.File); ok {
+	if f, ok := verbatim(w).(*os.File); ok {
 		_, lines, _ = term.GetSize(int(f.Fd()))
 	}
 	return lines

@@ -57,7 +57,7 @@ The token needs the permission debug, and sees only prefixes and keys that it ma
 			}
 			top, err := cl.Top(ctx, q)
 			if err == nil && live {
-				err = a.printf(clearScreen)
+				err = a.writeVerbatim([]byte(clearScreen))
 			}
 			if err == nil {
 				err = conn.printTop(top)

@@ -36,7 +36,7 @@ An undo is an ordinary write, so it can be undone too. Up to 33333 keys and 32 M
 revision. If a bigger one is interrupted, run it again with the same revisions: it continues.
 
   sett undo 8412
-  sett undo --since 10m --prefix shop/ --author deploy-ci`,
+  sett undo --prefix shop/ --author deploy-ci --since 10m`,
 		Args: cobra.MaximumNArgs(1),
 	}
 	conn := a.connectionFlags(cmd)
@@ -93,7 +93,8 @@ func (c *connection) undo(q kv.Undo, shown uint64, preview *kv.UndoResult) (res 
 		}
 		if k.Action == kv.UndoSkip || changing <= shown || c.output == outputJSON {
 			_ = bar.Clear() // an error of the bar affects only the display
-			unprinted = cmp.Or(unprinted, c.printResult(wire.NewUndoKey(k), fmt.Sprintf("%s\t%s", k.Action, k.Key), describeUndoKey(k)))
+			raw := fmt.Sprintf("%s\t%s", k.Action, c.app.listed(k.Key))
+			unprinted = cmp.Or(unprinted, c.printResult(wire.NewUndoKey(k), raw, describeUndoKey(k)))
 		}
 		_ = bar.Add(1)
 	}

@@ -154,7 +154,7 @@ func (c *connection) printBatch(b kv.WatchBatch, o client.WatchOptions) error {
 		}
 		switch {
 		case c.output == outputRaw:
-			text = fmt.Appendf(text, "%d\t%s\t%s\n", e.Revision, e.Type, e.Item.Key)
+			text = fmt.Appendf(text, "%d\t%s\t%s\n", e.Revision, e.Type, c.app.listed(e.Item.Key))
 		case e.Type == kv.EventPut:
 			text = fmt.Appendf(text, "%d\t%s\t%q\t%s\n", e.Revision, e.Type, e.Item.Key, shortened(e.Item.Value))
 		default:
@@ -224,7 +224,8 @@ func (a *app) execOne(ctx context.Context, command, kind string, e *kv.Event) er
 	cmd := shellCommand(ctx, command)
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = execStop
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(e.Item.Value), a.out, a.err
+	cmd.Stdin = bytes.NewReader(e.Item.Value)
+	cmd.Stdout, cmd.Stderr = verbatim(a.out), verbatim(a.err)
 	// Remove the variables of an outer `sett watch --exec`.
 	outer := func(v string) bool { return strings.HasPrefix(v, "SETT_EVENT_") }
 	cmd.Env = append(slices.DeleteFunc(slices.Clone(a.environ), outer),

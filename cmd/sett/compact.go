@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -23,7 +22,7 @@ func (a *app) compactCommand() *cobra.Command {
 afterwards, whatever undo-window says. REV may be a time, such as 1h (ago) or now.
 
 "sett compact now" also erases the values that the newest revision has replaced or deleted,
-such as a secret. The exit code is 1 if it can't, as under a pin. Backups keep their copies.`,
+such as a secret. Backups keep their copies.`,
 	}
 	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
 		res, err := a.compact(ctx, cl, args[0])
@@ -34,15 +33,11 @@ such as a secret. The exit code is 1 if it can't, as under a pin. Backups keep t
 		if len(res.HeldBy) > 0 {
 			sentence += " only, which these pins hold: " + strings.Join(res.HeldBy, ", ")
 		}
-		err = conn.printResult(wire.Compaction(res), res.To, sentence)
-		if err == nil && input.Word(args[0]) == "now" && !res.Erased {
-			return errNotErased(res)
-		}
-		return err
+		return conn.printResult(wire.Compaction(res), res.To, sentence)
 	})
 }
 
-// compact discards the history before a revision or a time.
+// compact discards the history before a revision or a time. For "now" it warns if deleted values stay readable.
 func (a *app) compact(ctx context.Context, cl *client.Client, before string) (kv.Compaction, error) {
 	if input.Word(before) != "now" {
 		rev, err := revisionOrTime(ctx, cl, before)
@@ -51,16 +46,16 @@ func (a *app) compact(ctx context.Context, cl *client.Client, before string) (kv
 		}
 		return cl.Compact(ctx, rev)
 	}
-	return cl.CompactAll(ctx)
-}
-
-// errNotErased says why deleted values stay readable after the compaction c.
-func errNotErased(c kv.Compaction) error {
-	if len(c.HeldBy) > 0 {
-		return errors.New("pins keep deleted values readable; to erase them, run sett unpin and compact again")
+	res, err := cl.CompactAll(ctx)
+	switch {
+	case err != nil || res.Erased:
+	case len(res.HeldBy) > 0:
+		a.warnOf("pins keep deleted values readable; to erase them, run sett unpin and compact again")
+	default:
+		a.warnOf("below feature level 4, watches can still read the values that the newest revision has replaced; " +
+			"to erase them, write any other key and compact again")
 	}
-	return errors.New("below feature level 4, watches can still read the values that the newest revision has replaced; " +
-		"to erase them, write any other key and compact to its revision")
+	return res, err
 }
 
 func (a *app) pinCommand() *cobra.Command {

@@ -60,7 +60,7 @@ func TestInterruptedUndoKeepsTheReplacedData(t *testing.T) {
 	}
 	o.do("restore DIR/empty", "quota set shop/ --keys 2")
 	o.run("undo 5 --yes", exitOutcomeUnknown, "2 keys were undone")
-	o.run("compact now", exitOther, "pins keep deleted values readable")
+	o.run("compact now", exitDone, "pins keep deleted values readable")
 	o.do("compact 6", "quota delete shop/")
 	o.run("undo 5 --yes", exitDone, "1 key returned")
 }

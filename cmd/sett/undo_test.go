@@ -114,7 +114,7 @@ func TestInterruptedUndoKeepsItsHistory(t *testing.T) {
 	// These undos succeed, but don't finish the first one.
 	run("undo 5 --yes"+token("other"), exitDone, "Nothing to undo")
 	run("undo 5 --yes --prefix shop/a"+shop, exitDone, "Nothing to undo")
-	run("compact now"+admin, exitOther, "(?s)revision 4 only.*undo-5-5-.*keep deleted values readable")
+	run("compact now"+admin, exitDone, "(?s)revision 4 only.*undo-5-5-.*keep deleted values readable")
 	run("quota delete shop/"+admin, exitDone, "")
 	run("undo 5 --yes"+shop, exitDone, "1 key returned")
 	run("compact now"+admin, exitDone, "^compacted to revision 7\n$")

@@ -3,6 +3,7 @@ package tree
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/dgraph-io/badger/v2/skl"
@@ -57,9 +58,9 @@ func (t *Tree) flush(in *opened, task badgerhook.FlushTask, b *table.Builder) er
 		}
 	}
 	var joined []*sst.Table
-	if len(tails) > 0 && t.affords(0) {
+	if (len(tails) > 0 || t.FlushesEarly) && t.affords(0) {
 		var release func()
-		joined, release = in.holdRemnant()
+		joined, release = in.holdRemnant(in.joinBytes(task.Memtable.MemSize()))
 		defer release()
 	}
 	if err := out.writeRemnant(task.Memtable, tails, joined, b); err != nil {
@@ -79,20 +80,35 @@ func (t *Tree) flush(in *opened, task badgerhook.FlushTask, b *table.Builder) er
 	return in.levels[0].Delete(joined)
 }
 
-// holdRemnant returns the newest table of level 0 if it is small and in no compaction, and keeps compactions from it
-// until release. It does not wait for a compaction.
+// holdRemnant returns the newest table of level 0 if it is smaller than limit and in no compaction, and keeps
+// compactions from it until release. It does not wait for a compaction.
 //
 // Little remains of a memtable without its tails. If each remnant became a table, every few of them would make a
 // compaction rewrite all of level 1, and the remnants that arrive meanwhile would start the next one. So a flush joins
-// its remnant with the last one.
-func (in *opened) holdRemnant() (remnant []*sst.Table, release func()) {
+// its remnant with the last one. The same holds for a memtable that is flushed early.
+func (in *opened) holdRemnant(limit int64) (remnant []*sst.Table, release func()) {
 	in.joining.Lock()
 	if all := in.levels[0].List(); len(all) > 0 {
-		if last := all[len(all)-1]; last.ID() > in.claimed && last.Size() < in.options.MaxTableSize/tailShare {
-			remnant = []*sst.Table{last}
+		if last := all[len(all)-1]; last.ID() > in.claimed && last.Size() < limit {
+			return []*sst.Table{last}, in.joining.Unlock
 		}
 	}
-	return remnant, in.joining.Unlock
+	in.joining.Unlock()
+	return nil, func() {}
+}
+
+// joinBytes returns the size below which a table of level 0 is worth joining with a memtable of the given size.
+//
+// Each join rewrites the table, and each new table costs its share of the next compaction. If tables grow to s bytes,
+// a flush costs s/2 + share*memtable/s on average, which is least at s = sqrt(2*share*memtable). With 30 MB on the
+// levels 0 and 1 and a compaction at three tables, flushes of 2 KB are joined up to 200 KB.
+func (in *opened) joinBytes(memtable int64) int64 {
+	full := in.options.MaxTableSize
+	zero, _ := in.levels[0].Bytes()
+	one, _ := in.levels[1].Bytes()
+	share := max(full/tailShare, (zero+one)/int64(in.options.NumLevelZeroTables))
+	cheapest := int64(math.Sqrt(2 * float64(share) * float64(memtable)))
+	return min(cheapest, max(full-memtable, full/tailShare))
 }
 
 // claim is choose, and keeps flushes from joining the chosen tables.
@@ -140,6 +156,9 @@ func (t *Tree) Flush() bool {
 	in.nextMemtable = nil
 	return true
 }
+
+// MemtableEmpty reports whether Flush has nothing to do. No write may be in progress.
+func (t *Tree) MemtableEmpty() bool { return t.open.Load().db.Memtable().Empty() }
 
 // Flushes counts the memtables that were handed to the flush, and those of them that are in tables. They are written in
 // order. So begun is also the number of the current memtable, which is durable once done is greater.

@@ -31,6 +31,7 @@ func (o *output) read(bytes int) {
 	if s.bytes < restBytes || o.flushes {
 		return
 	}
+	t.merged.Add(1)
 	writes := t.writes.Load()
 	if !s.began.IsZero() && writes != s.writes && t.affords(0) && !t.nearStall() {
 		rest := o.in.restAfter(time.Since(s.began))
@@ -54,6 +55,9 @@ func (in *opened) restAfter(work time.Duration) time.Duration {
 	factor := max(0, restFactor-max(0, fill-1))
 	return min(time.Duration(factor*float64(work)), maxRest)
 }
+
+// Merged returns a number that rises while compactions make progress.
+func (t *Tree) Merged() uint64 { return t.merged.Load() + t.compactions.Load() }
 
 // Rested returns the total time for which compactions and merges have rested.
 func (t *Tree) Rested() time.Duration { return time.Duration(t.rested.Load()) }

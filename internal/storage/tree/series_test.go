@@ -117,6 +117,23 @@ func TestRemnantsShareATable(t *testing.T) {
 	a.compare()
 }
 
+func TestTinyFlushesLeaveAMuchBiggerTable(t *testing.T) {
+	t.Parallel()
+	a := newAppending(t, tinyTables(t).WithMaxTableSize(1<<20))
+	a.tree.FlushesEarly = true
+	a.extend("k", 200)
+	a.flush()
+	big := a.ids()[0]
+	for i := range 5 {
+		a.put(fmt.Sprint("only", i), []byte("here"))
+		a.flush()
+	}
+	if ids := a.ids(); len(ids) != 2 || !slices.Contains(ids, big) {
+		t.Errorf("the tables are %v, want %d and one more", ids, big)
+	}
+	a.compare()
+}
+
 func TestFlushLeavesTheRemnantOfARunningCompaction(t *testing.T) {
 	t.Parallel()
 	opt, meanwhile := tinyTables(t), func() {}

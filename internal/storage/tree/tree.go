@@ -45,6 +45,9 @@ type Tree struct {
 	// SeriesSpace, if not 0, is the first byte of keys that mostly ascend, and are then written once (see series.go).
 	// It must be below 0xff, and be set before the first write.
 	SeriesSpace byte
+	// FlushesEarly says that the caller often flushes memtables that are not full. Their tables are then joined (see
+	// holdRemnant). It must be set before the first write.
+	FlushesEarly bool
 	// MaxLevelZero is the number of tables on level 0 at which the caller's writes wait, or 0 if they never do.
 	MaxLevelZero int
 	// Affords reports whether so many bytes can be written without making the disk nearly full. nil means yes. It must
@@ -58,6 +61,7 @@ type Tree struct {
 	compactions atomic.Uint64 // see Compactions
 	writes      atomic.Uint64 // counts the transactions
 	rested      atomic.Int64  // see Rested
+	merged      atomic.Uint64 // see Merged
 
 	// fullSync makes a file durable after a write with O_DSYNC; nil if the system needs none. Tests set it before Options.
 	fullSync func(path string) error

@@ -1,10 +1,30 @@
 package supervisor
 
 import (
+	"errors"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/settkv/sett/internal/storage/tree"
 )
+
+func TestWaitForLevelZeroHangsOnlyIfCompactionsDo(t *testing.T) {
+	for speed, want := range []error{ErrStalled, nil} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			k := keep(t, func(c *Config, db *DatabaseConfig) {
+				c.StallTimeout = time.Second
+				db.LevelZero = func() int { return 10 - int(time.Since(began).Seconds()) }
+				db.Merged = func() uint64 { return 1 + uint64(speed)*uint64(time.Since(began)) }
+			})
+			k.Start()
+			if err := k.write(nothing); !errors.Is(err, want) {
+				t.Errorf("at speed %d: %v, want %v", speed, err, want)
+			}
+		})
+	}
+}
 
 func TestWritesContinueWhileTheTablesOfABurstAreCompacted(t *testing.T) {
 	var burst tree.Burst

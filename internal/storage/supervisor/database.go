@@ -29,6 +29,9 @@ type DatabaseConfig struct {
 	MaxLevelZero int
 	// Burst, if not nil, raises MaxLevelZero for big commits. It must be that of the database's Tree.
 	Burst *tree.Burst
+	// Merged, if not nil, is Tree.Merged. A write that waits for level 0 does not count as hanging while it rises. After
+	// a burst, that wait can exceed any timeout on a slow machine, and would do so again at each start.
+	Merged func() uint64
 
 	// NewestLog is Tree.NewestLog for a database without SyncWrites, and otherwise nil.
 	NewestLog func() uint32
@@ -122,7 +125,11 @@ const checkPeriod = 10 * time.Millisecond
 
 // awaitLevelZero waits until level 0 is not full.
 func (d *Database) awaitLevelZero() error {
-	for d.levelZeroFull() {
+	for merged := uint64(0); d.levelZeroFull(); {
+		if d.cfg.Merged != nil && d.cfg.Merged() != merged {
+			merged = d.cfg.Merged()
+			d.progress(0)
+		}
 		select {
 		case <-time.After(checkPeriod):
 		case <-d.supervisor.failed:
@@ -143,11 +150,11 @@ func (d *Database) watched(f func() error) error {
 	return f()
 }
 
-// progress records that n writes have begun, or have ended if n is negative.
+// progress records that n writes have begun, or have ended if n is negative. 0 records that a write has advanced.
 func (d *Database) progress(n int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.writing == 0 || n < 0 {
+	if d.writing == 0 || n <= 0 {
 		d.moved = time.Now()
 	}
 	d.writing += n

@@ -99,6 +99,10 @@ type Config struct {
 
 	// pollInterval is the interval at which the engine checks free space, hanging writes and the age of readers.
 	pollInterval time.Duration
+	// unflushedAge replaces maxUnflushedAge. Tests set it.
+	unflushedAge time.Duration
+	// completing, if not nil, is called before the transaction that completes a commit. Tests set it.
+	completing func()
 	// commitFault, if not nil, is called after each written transaction and may return an error for it. Tests set it.
 	commitFault func(seq uint64) error
 	// synced, if not nil, is called after each sync. Tests set it.
@@ -126,6 +130,7 @@ func (c Config) withDefaults() Config {
 	c.CloseGrace = cmp.Or(c.CloseGrace, 5*time.Second)
 	c.StallTimeout = cmp.Or(c.StallTimeout, time.Minute)
 	c.pollInterval = cmp.Or(c.pollInterval, time.Second)
+	c.unflushedAge = cmp.Or(c.unflushedAge, maxUnflushedAge)
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	if c.Phase == nil {
 		c.Phase = func(string, bool) {}
@@ -249,7 +254,7 @@ func openDB(c Config, sup *supervisor.Supervisor) (db *badger.DB, lsm *tree.Tree
 	lsm = &tree.Tree{CacheBytes: max(0, c.BlockCacheBytes), FilterBytes: c.IndexCacheBytes, PlainUpperLevels: c.Compression == "auto"}
 	if sup != nil {
 		lsm.Affords, lsm.SeriesSpace = sup.Affords, AscendingSpace
-		lsm.MaxLevelZero = c.NumLevelZeroTablesStall
+		lsm.MaxLevelZero, lsm.FlushesEarly = c.NumLevelZeroTablesStall, true
 		o = lsm.Options(o, func(err error) { _ = sup.Fail(err) })
 	} else {
 		o.NumCompactors = 0

@@ -47,9 +47,10 @@ type Engine struct {
 	// batchBytes is the maximum size of a Badger transaction, as entryBytes counts it.
 	batchBytes int
 
-	// writing is held from Begin until the writer has ended. It guards spare.
+	// writing is held from Begin until the writer has ended. It guards the next two fields.
 	writing sync.Mutex
 	spare   buffers
+	torn    bool // the parts of an incomplete commit wait for their rollback
 
 	// inserting is held while the memtable is written or replaced. It guards the next three fields.
 	inserting   sync.Mutex
@@ -130,6 +131,7 @@ func (e *Engine) open() (err error) {
 	e.data = e.supervisor.Add(supervisor.DatabaseConfig{
 		Name: "data", Dir: e.cfg.Dir, DropLog: e.tree.DropLog, Round: e.collecting, Close: e.closeDB,
 		LevelZero: e.tree.LevelZero, MaxLevelZero: e.cfg.NumLevelZeroTablesStall, Burst: &e.tree.Burst, NewestLog: e.tree.NewestLog,
+		Merged: e.tree.Merged,
 	})
 	tasks := []func(context.Context) error{e.expireReaders}
 	if e.cfg.GCEnabled {
@@ -152,10 +154,15 @@ func (e *Engine) recover() error {
 		return err
 	}
 	_, _, torn, err := e.getAt(nil, partKey(0), math.MaxUint64)
-	if err != nil || !torn {
+	e.torn = torn
+	// A read-only rollback stays in memory as a whole. Readers see no parts, so it is left to the first writer.
+	if err != nil || e.cfg.ReadOnly {
 		return err
 	}
-	return e.rollBack()
+	if err := e.repair(); err != nil {
+		return err
+	}
+	return e.dropOldLists()
 }
 
 // findNewest reads the newest complete commit from the database and publishes it.
@@ -188,12 +195,13 @@ func (e *Engine) Sync() error {
 		return err
 	}
 	defer e.data.Leave()
-	return e.sync()
+	return e.sync(false)
 }
 
-func (e *Engine) sync() error {
+// sync makes all transactions durable. direct says that some of them have bypassed the write-ahead log.
+func (e *Engine) sync(direct bool) error {
 	return e.data.Write("sync", func() error {
-		if e.unlogged.Load() {
+		if direct || e.unlogged.Load() {
 			return e.flush(context.Background())
 		}
 		err := e.db.Sync()

@@ -29,6 +29,9 @@ var reachedFormat = framing.Format{Magic: "SETTRCHD", Version: 1, Name: "log pos
 // maxReplayWork bounds the time that writers have spent on one memtable, and with it the time of a replay.
 const maxReplayWork = 500 * time.Millisecond
 
+// maxUnflushedAge bounds the time for which a commit is only in the caller's log, where one corrupt bit can lose it.
+const maxUnflushedAge = 10 * time.Second
+
 // Replayable tells the engine that the caller can repeat this commit, and all before it, by applying its own log up to
 // entry. That log must be durable. From then on until Close, the engine keeps no write-ahead log, unless
 // Config.SyncWrites is set. A crash may then lose all commits since the last Sync, newest first; see Reached.
@@ -82,17 +85,18 @@ func (e *Engine) readReached() error {
 	return nil
 }
 
-// store writes one transaction. entry is zero unless it belongs to a replayable commit.
-func (e *Engine) store(txn []tree.Change, seq uint64, entry LogEntry) error {
+// store writes one transaction. entry is zero unless it belongs to a replayable commit. direct is Writer.direct.
+func (e *Engine) store(txn []tree.Change, seq uint64, entry LogEntry, direct bool) error {
 	e.inserting.Lock()
 	defer e.inserting.Unlock()
-	if !e.unlogged.Load() {
-		if entry.Index == 0 {
-			return e.supervisor.Await(func() error { return e.tree.Write(txn, seq) })
-		}
+	switch {
+	case e.unlogged.Load():
+	case entry.Index != 0:
 		if err := e.endLogLocked(); err != nil {
 			return err
 		}
+	case !direct:
+		return e.supervisor.Await(func() error { return e.tree.Write(txn, seq) })
 	}
 	if err := e.poll(context.Background(), e.tree.MakeSpace); err != nil {
 		return err
@@ -141,6 +145,28 @@ func (e *Engine) boundReplay(took time.Duration) {
 	e.work.took += took
 	if e.work.took > maxReplayWork && e.Err() == nil {
 		e.tree.Flush() // if too many memtables wait, the next writer tries again
+	}
+}
+
+// unflushed says since when a memtable is known to have commits.
+type unflushed struct {
+	memtable uint64
+	since    time.Time
+}
+
+// flushOld begins a flush if an earlier call with u has seen commits in the memtable too long ago. It never waits for
+// a writer.
+func (e *Engine) flushOld(u *unflushed, now time.Time) {
+	if !e.unlogged.Load() || !e.inserting.TryLock() {
+		return
+	}
+	defer e.inserting.Unlock()
+	switch current, _ := e.tree.Flushes(); {
+	case e.Err() != nil || e.tree.MemtableEmpty():
+	case u.since.IsZero() || u.memtable != current:
+		*u = unflushed{current, now}
+	case now.Sub(u.since) >= e.cfg.unflushedAge:
+		e.tree.Flush() // if too many memtables wait, the next call tries again
 	}
 }
 

@@ -75,6 +75,33 @@ func TestSlowCommitsAreFlushed(t *testing.T) {
 	}
 }
 
+func TestQuietEngineFlushesIntoOneTable(t *testing.T) {
+	e := open(t, freshDir(t), small, func(c *Config) { c.pollInterval, c.unflushedAge = time.Millisecond, 1 })
+	for n := range 5 {
+		must(t, commitReplayably(e, n+1, instantly))
+		eventually(t, "a flush", func() bool { _, done := e.tree.Flushes(); return done == uint64(n+1) })
+	}
+	if got := afterKill(t, e); got != "commit 5 of 5" || e.tree.LevelZero() != 1 || e.tree.Compactions() > 0 {
+		t.Errorf("%s, in the tables %v", got, e.db.Tables(false))
+	}
+}
+
+func TestOnlyOldCommitsAreFlushed(t *testing.T) {
+	e := open(t, freshDir(t), small, func(c *Config) { c.pollInterval = 1000 * time.Hour })
+	var oldest unflushed
+	now := time.Now()
+	for n := range uint64(2) {
+		must(t, commitReplayably(e, int(n+1), instantly))
+		for step, want := range []uint64{n, n, n + 1, n + 1, n + 1, n + 1, n + 1} {
+			now = now.Add(maxUnflushedAge / 2)
+			e.flushOld(&oldest, now)
+			if begun, _ := e.tree.Flushes(); begun != want {
+				t.Fatalf("commit %d, step %d: %d flushes, want %d", n+1, step, begun, want)
+			}
+		}
+	}
+}
+
 func TestFileOfTheReachedEntry(t *testing.T) {
 	dir := freshDir(t)
 	e := open(t, dir, small)

@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"sync/atomic"
+	"time"
 
 	"github.com/settkv/sett/internal/base/sleep"
 )
@@ -14,10 +15,13 @@ type counters struct {
 }
 
 // expireReaders is the background task that revokes old readers and lets Badger drop versions that no reader can see.
+// It also flushes old commits.
 func (e *Engine) expireReaders(ctx context.Context) error {
+	var oldest unflushed
 	for sleep.For(ctx, sleep.UntilTick(e.cfg.pollInterval)) {
 		e.revokeOld()
 		e.purge()
+		e.flushOld(&oldest, time.Now())
 	}
 	return nil
 }

@@ -21,10 +21,12 @@ const (
 	storedOverheadBytes = 32
 	// keyListBytes is the approximate size of one list of keys in a part.
 	keyListBytes = 64 << 10
+	// listsAtOnce is the number of key lists that one transaction deletes. It is part of the format: see dropLists.
+	listsAtOnce = 1000
 	// spareBytes is the size of the biggest buffer that is kept for the next writer.
 	spareBytes = 1 << 20
 	// A commit becomes a burst (see tree.Burst) when it has filled burstMemTables memtables. maxBurstBytes bounds
-	// level 0 meanwhile; it is more than the largest transaction writes.
+	// level 0 meanwhile.
 	burstMemTables = 2
 	maxBurstBytes  = 1 << 30
 )
@@ -81,6 +83,9 @@ func (e *Engine) unseal(key, stored []byte) ([]byte, error) {
 // number of the parts is that of the newest commit plus one. The last transaction, which completes the commit, has
 // that number plus two, and only it contains the state. No reader uses a sequence number between two commits, so
 // nobody sees the parts early. Each part lists its keys, so that a rollback can restore their previous values.
+//
+// A commit in parts must be durable before the values that it replaces may go. A rollback and a burst get there by a
+// flush, so they bypass the write-ahead log even if the engine keeps one.
 type Writer struct {
 	e   *Engine
 	seq uint64 // sequence number of the transaction that completes the commit
@@ -90,6 +95,7 @@ type Writer struct {
 	lists       uint32 // key lists in the parts
 	burst       bool   // the commit has begun a burst
 	undo        bool   // set for a rollback, whose parts list no keys
+	direct      bool   // the rest of the commit bypasses the write-ahead log
 	err         error  // the first error of Set or Delete
 	ended       bool
 	pending     *pendingCommit // of the last Continue, until Wait
@@ -126,6 +132,11 @@ func (e *Engine) Begin() (*Writer, error) {
 	if err := e.data.Enter(); err != nil {
 		e.writing.Unlock()
 		return nil, err
+	}
+	if err := e.repair(); err != nil {
+		e.data.Leave()
+		e.writing.Unlock()
+		return nil, e.supervisor.Fail(err)
 	}
 	return e.writer(), nil
 }
@@ -229,7 +240,7 @@ func (w *Writer) writePart() error {
 		seq--
 		w.listKeys()
 		if table := w.e.cfg.MemTableBytes; !w.burst && int64(w.total) > burstMemTables*table {
-			w.burst = true
+			w.burst, w.direct = true, true
 			w.e.tree.Burst.Begin(int(maxBurstBytes / table))
 		}
 	}
@@ -283,7 +294,8 @@ func (w *Writer) Commit(state []byte) error {
 
 // fits reports whether the open transaction has space for the entries that complete the commit.
 func (w *Writer) fits(state []byte) bool {
-	return w.size+int(w.lists)*entryBytes(len(partPrefix)+4, 0)+entryBytes(len(stateKey), len(state)) <= w.e.batchBytes
+	lists := int(min(w.lists, listsAtOnce)) * entryBytes(len(partPrefix)+4, 0)
+	return w.size+lists+entryBytes(len(stateKey), len(state)) <= w.e.batchBytes
 }
 
 func (w *Writer) complete(state []byte) error {
@@ -292,7 +304,10 @@ func (w *Writer) complete(state []byte) error {
 			return err
 		}
 	}
-	for i := range w.lists {
+	if w.e.cfg.completing != nil {
+		w.e.cfg.completing()
+	}
+	for i := range min(w.lists, listsAtOnce) {
 		w.change(partKey(i), nil)
 	}
 	stored := sealed(stateKey, state)
@@ -301,17 +316,41 @@ func (w *Writer) complete(state []byte) error {
 		return err
 	}
 	if w.lists > 0 {
+		if err := w.dropLists(); err != nil {
+			return err
+		}
 		// Once the commit is published, a compaction may drop the values that its parts replaced. A crash that lost
 		// only this transaction would then leave parts that cannot be rolled back.
 		if w.e.unlogged.Load() {
 			w.e.rollbacks.add(w.e.tree, w.seq-2)
-		} else if err := w.e.sync(); err != nil {
+		} else if err := w.e.sync(w.direct); err != nil {
 			return err
 		}
 	}
 	w.e.publish(w.seq, stored[:len(state):len(state)])
 	w.e.counters.commits.Add(1)
 	w.e.counters.bytes.Add(uint64(w.total))
+	return nil
+}
+
+// dropLists deletes the key lists that the last transaction of a commit has left.
+//
+// Invariant (bounded steps): no transaction grows with its commit. The delete of a big range has more lists than one
+// transaction can delete. Of 2500 lists, the last transaction deletes 0 to 999, and without list 0 the commit is
+// complete. dropLists then deletes 2499 to 1500, and 1499 to 1000. So after a crash, list 1000 exists if any is left.
+// Versions up to 0.2.0 don't look for it. If a later rollback of theirs reads such a list, it only gives those keys
+// the values that they have.
+func (w *Writer) dropLists() error {
+	for w.lists > listsAtOnce {
+		w.reset()
+		for range min(w.lists-listsAtOnce, listsAtOnce) {
+			w.lists--
+			w.change(partKey(w.lists), nil)
+		}
+		if err := w.write(w.seq); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
@@ -360,12 +399,35 @@ func (w *Writer) write(seq uint64) error {
 		return err
 	}
 	return e.data.Write("commit", func() error {
-		err := e.store(w.buf.txn, seq, w.entry)
+		err := e.store(w.buf.txn, seq, w.entry, w.direct)
 		if err == nil && e.cfg.commitFault != nil {
 			err = e.cfg.commitFault(seq)
 		}
 		return err
 	})
+}
+
+// repair rolls back the commit that a crash has interrupted, if there is one.
+func (e *Engine) repair() error {
+	if !e.torn {
+		return nil
+	}
+	e.torn = false
+	return e.rollBack()
+}
+
+// dropOldLists finishes a dropLists that a crash has interrupted.
+func (e *Engine) dropOldLists() error {
+	w := &Writer{e: e, seq: e.newest.Load().seq}
+	for w.lists = listsAtOnce; ; w.lists++ {
+		_, _, found, err := e.getAt(nil, partKey(w.lists), w.seq)
+		if err != nil {
+			return err
+		}
+		if !found {
+			return w.dropLists()
+		}
+	}
 }
 
 // rollBack restores all keys that an incomplete commit has written to their values at the newest complete commit. It
@@ -374,7 +436,9 @@ func (w *Writer) write(seq uint64) error {
 func (e *Engine) rollBack() error {
 	last := e.newest.Load()
 	w := e.writer()
-	w.undo = true
+	w.undo, w.direct = true, true
+	near := new(tree.Recent)
+	defer near.Release()
 	for ; ; w.lists++ {
 		list, _, found, err := e.getAt(nil, partKey(w.lists), last.seq+1)
 		if err != nil {
@@ -383,7 +447,7 @@ func (e *Engine) rollBack() error {
 		if !found {
 			break
 		}
-		if err := w.restore(last, list); err != nil {
+		if err := w.restore(near, last, list); err != nil {
 			return fmt.Errorf("roll back: %w", err)
 		}
 	}
@@ -395,7 +459,7 @@ func (e *Engine) rollBack() error {
 }
 
 // restore writes the values that the keys in list had at commit last.
-func (w *Writer) restore(last *commit, list []byte) error {
+func (w *Writer) restore(near *tree.Recent, last *commit, list []byte) error {
 	for len(list) > 0 {
 		n, used := binary.Uvarint(list)
 		if used <= 0 || n > uint64(len(list)-used) {
@@ -403,7 +467,7 @@ func (w *Writer) restore(last *commit, list []byte) error {
 		}
 		key := list[used : used+int(n)]
 		list = list[used+int(n):]
-		value, _, found, err := w.e.getAt(nil, key, last.seq)
+		value, _, found, err := w.e.getAt(near, key, last.seq)
 		if err != nil {
 			return err
 		}

@@ -50,6 +50,7 @@ func (x *Index) commit() error {
 	if err != nil {
 		return err
 	}
+	w.Replayable(engine.LogEntry{Index: 1}) // no write-ahead log, because nobody opens the index after a crash
 	for key, value := range x.pending {
 		if value == nil {
 			w.Delete([]byte(key))

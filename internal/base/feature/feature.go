@@ -58,4 +58,6 @@ const (
 	OwnerlessLeases   = Level4 // leases outlive their user
 	OneLog            = Level4 // the data store has no write-ahead log of its own (ADR 0066)
 	LoneMarks         = Level4 // cluster.json marks a restored or recovered node
+
+	BigPolicies = Level5 // policies and tokens that exceed one value of the data store
 )

@@ -60,6 +60,9 @@ func (b *batch) changeAccess(c kv.AccessChange) Result {
 	if r.Err == nil && c.Edit != nil {
 		r = d.edit(c.Edit)
 	}
+	if r.Err == nil {
+		r.Err = b.checkSizes(d)
+	}
 	switch {
 	case r.Err != nil:
 	case d.locksOut():
@@ -94,7 +97,7 @@ func (b *batch) storeAccess(d draft) {
 	}
 	b.set(metaAccess, codec.EncodeJSON(d.accessJSON))
 	for name, v := range d.writes {
-		b.set(name, v)
+		b.setInPieces(name, v, b.f.metadata.access.storedBytes(name))
 	}
 	b.f.metadata.access = d.access
 }

@@ -80,9 +80,14 @@ func loadMetadata(r *engine.Reader) (*metadata, *integrity.Checkpoint, error) {
 	it := r.Scan(engine.ScanOptions{Start: mvcc.MetadataKey(""), End: []byte{mvcc.SpaceMetadata + 1}})
 	defer it.Close()
 	for it.Next() {
-		name, v := string(it.Key()[1:]), it.Value()
+		name := string(it.Key()[1:])
+		v, err := joinPieces(r, name, it.Value())
+		if err != nil {
+			return nil, nil, err
+		}
 		d := &codec.Decoder{Buf: v}
 		switch {
+		case strings.HasPrefix(name, metaMore):
 		case name == metaCluster:
 			c := codec.FromJSON[clusterJSON](d)
 			s.clusterID, s.clusterName, s.etcdID = c.ID, c.Name, c.EtcdID

@@ -94,6 +94,9 @@ func (b *batch) mirrorAccess(c command.Mirror) Result {
 	if len(d.policies) > kv.MaxAccessEntries || d.memory() > maxRuleBytes {
 		return rejected(kv.CodeTooLarge, "the source and the standby have too many policies or prefixes; delete some")
 	}
+	if err := b.checkSizes(d); err != nil {
+		return Result{Err: err}
+	}
 	if d.locksOut() {
 		return rejected(kv.CodeConflict, command.MsgLastAdministrator)
 	}

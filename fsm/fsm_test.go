@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -42,6 +43,13 @@ type machine struct {
 	// closeGrace is how long the store waits for readers, if not 0. It applies from the next restart.
 	closeGrace time.Duration
 	cacheBytes int64
+	configure  func(*engine.Config) // may be nil; it applies from the next restart
+}
+
+// setHook sets one of the unexported fields that the engine has for tests.
+func setHook(c *engine.Config, name string, hook any) {
+	field := reflect.ValueOf(c).Elem().FieldByName(name)
+	reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Elem().Set(reflect.ValueOf(hook))
 }
 
 // Get reads a key without a limit on memory.
@@ -69,9 +77,13 @@ func (m *machine) openWith(log RaftLog) {
 	m.t.Helper()
 	rots := new(atomic.Bool)
 	m.rots = rots
+	cfg := engine.Config{MinFreeBytes: 1 << 20, CloseGrace: m.closeGrace, BlockCacheBytes: m.cacheBytes}
+	if m.configure != nil {
+		m.configure(&cfg)
+	}
 	var err error
 	m.store, err = snapshot.OpenStore(snapshot.StoreConfig{
-		Dir: m.dir, Engine: engine.Config{MinFreeBytes: 1 << 20, CloseGrace: m.closeGrace, BlockCacheBytes: m.cacheBytes}, Logger: slog.New(slog.DiscardHandler),
+		Dir: m.dir, Engine: cfg, Logger: slog.New(slog.DiscardHandler),
 		OnFatal: func(err error) {
 			if !rots.Load() || !errors.Is(err, engine.ErrCorrupt) {
 				panic(fmt.Sprintf("fatal: %v", err))
@@ -297,6 +309,7 @@ func (m *machine) install(t *testing.T) {
 	t.Helper()
 	m.snapshot()
 	next := &machine{t: t, dir: filepath.Join(t.TempDir(), "state"), index: m.index, log: m.log, batch: m.batch, step: m.step, group: m.group, origin: m.origin}
+	next.configure = m.configure
 	next.open()
 	t.Cleanup(func() { _ = next.store.Close() })
 	if err := next.receive(m); err != nil {

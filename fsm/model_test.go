@@ -14,11 +14,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/internal/base/author"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/internal/state/results"
+	"github.com/settkv/sett/internal/testing/badgertest"
+	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
@@ -230,6 +233,8 @@ type modelRun struct {
 	term   uint64
 	big    []*bigTxn // not complete yet
 	copies []*modelCopy
+
+	deepRounds int // see sink
 }
 
 // bigTxn is a transaction that is split over several entries.
@@ -244,8 +249,16 @@ type bigTxn struct {
 func runModel(t *testing.T, seed uint64) {
 	r := &modelRun{t: t, rng: rand.New(rand.NewPCG(seed, 1)), m: newMachine(t), o: newModel(), term: 1}
 	r.m.tiny(r.rng)
+	deep := seed%deepSeeds == 0 && long.Enabled()
+	if deep {
+		r.m.configure = func(c *engine.Config) { setHook(c, "tune", badgertest.SmallLevels(256<<(seed/deepSeeds%3))) }
+		r.m.restart()
+	}
 	r.log(command.EncodeBatch(r.o.clock, testOrigin, [][]byte{EncodeLevel(Level)}), []Result{r.o.done()})
-	for range 20 + r.rng.IntN(30) {
+	for round, rounds := 0, 20+r.rng.IntN(30); round < rounds || deep && r.deepRounds < minDeepRounds; round++ {
+		if deep {
+			r.sink(round)
+		}
 		for range 1 + r.rng.IntN(4) {
 			r.entry()
 		}
@@ -272,6 +285,32 @@ func runModel(t *testing.T, seed uint64) {
 	if got, want := other.dump(), r.m.dump(); got != want {
 		t.Fatalf("the same log has left different states:\n%s", firstDifference(got, want))
 	}
+}
+
+// In the long test, one seed in deepSeeds has small tables and levels. It goes on until minDeepRounds of its rounds
+// have begun with data on the deepest level of the tree.
+const (
+	deepSeeds     = 5
+	minDeepRounds = 10
+	maxRounds     = 1000
+)
+
+// sink flushes the memtable in every other round, and counts the round if the deepest level is in use.
+func (r *modelRun) sink(round int) {
+	if round == maxRounds {
+		r.t.Fatalf("the deepest level was in use in only %d of %d rounds", r.deepRounds, round)
+	}
+	if round%2 == 1 {
+		check.Must(r.t, r.m.store.Engine().Sync())
+	}
+	if badgertest.UsesDeepestLevel(r.t, r.m.databaseDir()) {
+		r.deepRounds++
+	}
+}
+
+// databaseDir returns the directory of the current generation's database.
+func (m *machine) databaseDir() string {
+	return reflect.ValueOf(m.store.Engine()).Elem().FieldByName("cfg").FieldByName("Dir").String()
 }
 
 // tiny chooses random sizes for batches, their steps, and the groups of commands that are prepared ahead.

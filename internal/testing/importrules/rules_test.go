@@ -415,7 +415,7 @@ var oursInTests = map[string][]string{
 	"engine":                      {"internal/testing/crash", "kv", "fsm", "snapshot"},
 	"raftstore":                   {"internal/testing/crash"},
 	"snapshot":                    {"internal/testing/crash"},
-	"fsm":                         {"internal/testing/crash", "internal/base/numbered"},
+	"fsm":                         {"internal/testing/crash", "internal/base/numbered", "internal/testing/badgertest"},
 	"backup":                      {"internal/storage/dbdir"},
 
 	"internal/state/cost":       {"fsm", "internal/testing/testfsm"},

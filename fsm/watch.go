@@ -51,11 +51,11 @@ func (f *FSM) RouseWatchers() { f.hub.Rouse() }
 // Each watcher reads bigger values from disk.
 const freshBytes = 256 << 10
 
-// events returns the events of a transaction that is about to be settled, nil if they are too big for memory. It
-// copies keys and values, because they may be slices of whole log entries.
+// events returns the events of a transaction that is about to be settled, or only its bounds if they are too big for
+// memory. It copies keys and values, because they may be slices of whole log entries.
 func (f *FSM) events(t *txn) *watch.Revision {
 	if t.tail.count > 0 {
-		return nil
+		return t.bounds()
 	}
 	re := &watch.Revision{Rev: t.rev, Events: make([]*kv.Event, 0, len(t.slots))}
 	var stored []storedValue
@@ -67,7 +67,7 @@ func (f *FSM) events(t *txn) *watch.Revision {
 			stored = append(stored, storedValue{event: i, record: *s.cur, hot: f.hot.Get(s.cur)})
 		}
 		if !re.Reserve(len(s.key), size) {
-			return nil
+			return t.bounds()
 		}
 		key := strings.Clone(s.key)
 		e := &kv.Event{Type: s.eventType(), Revision: t.rev, Item: kv.Item{Key: key}}
@@ -87,6 +87,19 @@ func (f *FSM) events(t *txn) *watch.Revision {
 		re.WithPrevious = sync.OnceValue(func() []*kv.Event { return f.withPrevious(re.Events, stored, base) })
 	}
 	return re
+}
+
+// bounds returns a revision without events that covers the keys of t, which must have a slot. It returns nil if they
+// have no upper bound.
+func (t *txn) bounds() *watch.Revision {
+	if t.tail.count > 0 && t.tail.keys.End == "" {
+		return nil
+	}
+	first, last := t.slots[0].key, t.tail.keys.End // a tail follows the slots
+	for _, s := range t.slots {
+		first, last = min(first, s.key), max(last, s.key)
+	}
+	return watch.BigRevision(t.rev, first, last)
 }
 
 // shares reports whether r, which may be nil, has a value in one piece that all watchers share.

@@ -81,12 +81,12 @@ type awaitedValue struct {
 
 // addChanges offers the changes from revision from on, until the batch is complete.
 func (b *storedBatch) addChanges(from kv.Revision) error {
-	r := b.r
+	r, ranges := b.r, b.r.Ranges()
 	for part, err := range b.im.Changes(from) {
 		if err != nil {
 			return err
 		}
-		for c := range part.In(r.Range()) {
+		for c := range part.In(ranges...) {
 			if r.Offer(c.Rev, c.Key) {
 				err = b.addEvent(c)
 			}

@@ -67,9 +67,14 @@ func (p *Patterns) Narrow(r Range) Range {
 	for _, one := range p.parsed {
 		prefix = commonPrefix(prefix, one[0])
 	}
-	r.Start = max(r.Start, prefix)
-	if end := PrefixEnd(prefix); end != "" && (r.End == "" || end < r.End) {
-		r.End = end
+	return r.intersect(PrefixRange(prefix))
+}
+
+// intersect returns the keys that lie in both ranges. The result may be empty.
+func (r Range) intersect(other Range) Range {
+	r.Start = max(r.Start, other.Start)
+	if other.End != "" && (r.End == "" || other.End < r.End) {
+		r.End = other.End
 	}
 	return r
 }
@@ -89,7 +94,9 @@ func parsePattern(text string) (p pattern) {
 	var part []byte
 	for i := 0; i < len(text); i++ {
 		if text[i] == '*' {
-			p, part = append(p, string(part)), nil
+			if len(p) == 0 || len(part) > 0 { // adjacent stars are one
+				p, part = append(p, string(part)), nil
+			}
 			continue
 		}
 		if text[i] == '\\' && i+1 < len(text) {
@@ -98,6 +105,14 @@ func parsePattern(text string) (p pattern) {
 		part = append(part, text[i])
 	}
 	return append(p, string(part))
+}
+
+// keys returns the range in which p can match.
+func (p pattern) keys() Range {
+	if len(p) == 1 {
+		return Range{Start: p[0], End: p[0] + "\x00"}
+	}
+	return PrefixRange(p[0])
 }
 
 func (p pattern) matches(key string) bool {

@@ -103,6 +103,26 @@ func (w *Watch) Ranges() []Range {
 	return *w.parts
 }
 
+// Narrowed returns the parts of the Ranges in which a pattern of Match can match: config/ and flags/ for the patterns
+// config/*.json and flags/*. They are sorted, don't overlap, and must not be modified. There may be none.
+func (w *Watch) Narrowed() (parts []Range) {
+	if w.Match == nil {
+		return w.Ranges()
+	}
+	var matching []Range
+	for _, p := range w.Match.parsed {
+		matching = append(matching, p.keys())
+	}
+	for _, keys := range mergeRanges(matching) {
+		for _, r := range w.Ranges() {
+			if part := r.intersect(keys); !part.Empty() {
+				parts = append(parts, part)
+			}
+		}
+	}
+	return parts
+}
+
 // Covers reports whether key lies in one of the Ranges.
 func (w *Watch) Covers(key string) bool {
 	if w.parts == nil {

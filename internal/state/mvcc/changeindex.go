@@ -69,11 +69,11 @@ func (s *segment) part(from, last kv.Revision) Part {
 // Len returns the number of changes in p.
 func (p Part) Len() int { return p.to - p.from }
 
-// In returns the changes of the keys in r, in their order.
-func (p Part) In(r kv.Range) iter.Seq[*KeyChange] {
+// In returns the changes of the keys in the ranges, in their order. The ranges must be sorted, and must not overlap.
+func (p Part) In(ranges ...kv.Range) iter.Seq[*KeyChange] {
 	return func(yield func(*KeyChange) bool) {
 		changes := p.of.changes
-		if found, few := p.search(r); few {
+		if found, few := p.search(ranges); few {
 			for _, i := range found {
 				if int(i) >= p.from && int(i) < p.to && !yield(&changes[i]) {
 					return
@@ -82,15 +82,17 @@ func (p Part) In(r kv.Range) iter.Seq[*KeyChange] {
 			return
 		}
 		for i := p.from; i < p.to; i++ {
-			if r.Contains(changes[i].Key) && !yield(&changes[i]) {
+			key := changes[i].Key
+			next := sort.Search(len(ranges)-1, func(k int) bool { return key < ranges[k].End })
+			if next < len(ranges) && ranges[next].Contains(key) && !yield(&changes[i]) {
 				return
 			}
 		}
 	}
 }
 
-// search returns the positions of the segment's changes in r, ascending. few is false if a pass over p is cheaper.
-func (p Part) search(r kv.Range) (found []int32, few bool) {
+// search returns the positions of the segment's changes in ranges, ascending. few is false if a pass over p is cheaper.
+func (p Part) search(ranges []kv.Range) (found []int32, few bool) {
 	s := p.of
 	if !s.full() { // it may grow, and would be sorted again and again
 		return nil, false
@@ -105,14 +107,18 @@ func (p Part) search(r kv.Range) (found []int32, few bool) {
 	at := func(key string) int {
 		return sort.Search(len(s.byKey), func(i int) bool { return s.changes[s.byKey[i]].Key >= key })
 	}
-	lo, hi := at(r.Start), len(s.byKey)
-	if r.End != "" {
-		hi = max(lo, at(r.End))
+	for _, r := range ranges {
+		lo, hi := at(r.Start), len(s.byKey)
+		if r.End != "" {
+			hi = max(lo, at(r.End))
+		}
+		if 16*(len(found)+hi-lo) > p.Len() {
+			return nil, false
+		}
+		found = append(found, s.byKey[lo:hi]...)
 	}
-	if 16*(hi-lo) > p.Len() {
-		return nil, false
-	}
-	return slices.Sorted(slices.Values(s.byKey[lo:hi])), true
+	slices.Sort(found)
+	return found, true
 }
 
 // Changes returns the changes from revision from to the newest one of the commit. The image must have an Index, and the

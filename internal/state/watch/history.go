@@ -47,8 +47,14 @@ func (r *Reading) Previous(old bool) bool {
 // Unpinned returns the field of kv.Watch.
 func (r *Reading) Unpinned() bool { return r.w.watch.Unpinned }
 
-// Range returns the keys whose changes r needs.
-func (r *Reading) Range() kv.Range { return r.w.watch.Range }
+// Ranges returns the keys whose changes r needs. They are sorted, and don't overlap.
+func (r *Reading) Ranges() []kv.Range {
+	ranges := make([]kv.Range, len(r.w.spans))
+	for i := range ranges {
+		ranges[i] = r.w.spans[i].keys
+	}
+	return ranges
+}
 
 // Reach tells r that it was offered all changes before revision rev, and reports whether the batch goes on. The History must
 // reach its last revision, even if that has no change for r.

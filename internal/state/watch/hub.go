@@ -3,6 +3,7 @@ package watch
 import (
 	"context"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,7 +19,7 @@ const (
 	// eventOverheadBytes estimates the memory of an event without keys and values.
 	eventOverheadBytes = 256
 
-	// matchBudget bounds the watchers and events that the dispatcher checks while it holds the lock. Apply needs the
+	// matchBudget bounds the spans and events that the dispatcher checks while it holds the lock. Apply needs the
 	// same lock at the end of each delivery.
 	matchBudget = 2000
 )
@@ -33,6 +34,17 @@ type Revision struct {
 	// call returns the complete events, or nil if that has failed.
 	WithPrevious func() []*kv.Event
 	bytes        int
+	// big is set if Events is left out. All changed keys then lie from first to last.
+	big         bool
+	first, last string
+}
+
+// BigRevision stands for a revision whose events are too big for memory. Only the watchers of a key from first to last
+// read it from the History.
+func BigRevision(rev kv.Revision, first, last string) *Revision {
+	re := &Revision{Rev: rev, big: true, first: strings.Clone(first), last: strings.Clone(last)}
+	re.Reserve(len(first)+len(last), 0)
+	return re
 }
 
 // eventsFor returns the events for a watch, or nil if it must read them from the History.
@@ -59,8 +71,8 @@ type ring struct {
 	bytes int
 }
 
-// add appends a revision and drops the oldest ones beyond limit bytes. re is nil if the revision is too big for memory;
-// the ring is then empty.
+// add appends a revision and drops the oldest ones beyond limit bytes. re is nil if its keys are unknown; the
+// ring is then empty.
 func (r *ring) add(re *Revision, limit int) {
 	if re == nil || len(r.revs) > 0 && r.revs[len(r.revs)-1].Rev+1 != re.Rev {
 		*r = ring{}
@@ -99,38 +111,23 @@ type Hub struct {
 	base   kv.Revision // first revision of the data set
 	copies uint32      // counts the calls of Replace
 	seen   kv.Revision // newest revision that the dispatcher has checked
-	// Idle watchers, indexed by their range. An idle watcher has received every event that concerns it. It is removed
-	// when a new one concerns it, and added again when it has caught up.
-	idle    map[group]watchers
-	lengths map[int]int // number of idle prefixes of each length
-	roused  []func()    // what unlock calls
+	// An idle watcher has received every event that concerns it. It is removed when a new one concerns it, and added
+	// again when it has caught up.
+	idle map[*Watcher]struct{}
+	// spans has all ranges of the idle watchers. A change removes only the spans that it hits, so an event costs a
+	// watcher of 100 prefixes no more than a watcher of one.
+	spans    *span
+	numbered uint64   // counts the spans
+	roused   []func() // what unlock calls
 
 	published sync.Cond // signals a change of newest
-}
-
-type watchers map[*Watcher]struct{}
-
-// group names the watchers of one key or one prefix. The zero value names those of all other ranges.
-type group struct {
-	key    string
-	prefix bool
-}
-
-func groupOf(r kv.Range) group {
-	if r.End == r.Start+"\x00" {
-		return group{key: r.Start}
-	}
-	if _, ok := r.Prefix(); ok {
-		return group{r.Start, true}
-	}
-	return group{}
 }
 
 // NewHub returns a hub whose watchers read older revisions from history.
 func NewHub(history History) *Hub {
 	h := &Hub{
 		RingBytes: ringBytes, history: history, wake: make(chan struct{}, 1),
-		idle: map[group]watchers{{}: {}}, lengths: map[int]int{},
+		idle: map[*Watcher]struct{}{},
 	}
 	h.published.L = &h.mu
 	h.life, h.end = context.WithCancelCause(context.Background())
@@ -147,10 +144,8 @@ func (h *Hub) Stop(reason error) {
 func (h *Hub) Rouse() {
 	h.mu.Lock()
 	defer h.unlock()
-	for _, set := range h.idle {
-		for w := range set {
-			h.rouseLocked(w)
-		}
+	for w := range h.idle {
+		h.rouseLocked(w)
 	}
 }
 
@@ -184,7 +179,7 @@ func (h *Hub) Close() {
 // Watched reports whether there is a watcher. Without one, the state machine need not call Add.
 func (h *Hub) Watched() bool { return h.watching.Load() > 0 }
 
-// Add keeps the next revision for Publish. re is nil if the revision is too big for memory.
+// Add keeps the next revision for Publish. re is nil if its keys are unknown.
 func (h *Hub) Add(re *Revision) { h.fresh.add(re, h.RingBytes) }
 
 // batchBytes returns the size in bytes at which a watcher's batch ends.
@@ -227,10 +222,8 @@ func (h *Hub) Replace(base kv.Revision) {
 	defer h.unlock()
 	h.base = base
 	h.copies++
-	for _, set := range h.idle {
-		for w := range set {
-			h.wakeLocked(w, w.next)
-		}
+	for w := range h.idle {
+		h.wakeLocked(w, w.next)
 	}
 }
 
@@ -294,12 +287,14 @@ func (h *Hub) dispatch() (more bool) {
 	cost := 0
 	for h.seen < h.newest && cost < matchBudget {
 		re := h.ring.revs[int(h.seen+1-h.ring.revs[0].Rev)]
+		if re.big {
+			cost += h.matchLocked(re.first, re.last, re.Rev)
+		}
 		for _, e := range re.Events {
-			ranges := len(h.idle[group{}])
-			if ranges == 0 && len(h.idle) == 1 {
-				break // no watcher is idle
+			if len(h.idle) == 0 {
+				break
 			}
-			cost += 1 + h.matchLocked(e.Item.Key, re.Rev) + ranges + len(h.lengths)
+			cost += 1 + h.matchLocked(e.Item.Key, e.Item.Key, re.Rev)
 		}
 		cost++
 		h.seen = re.Rev
@@ -307,77 +302,48 @@ func (h *Hub) dispatch() (more bool) {
 	return h.seen < h.newest
 }
 
-// matchLocked wakes the idle watchers whose range contains key.
-func (h *Hub) matchLocked(key string, rev kv.Revision) (woken int) {
-	wake := func(g group) {
-		for w := range h.idle[g] {
-			if w.watch.Covers(key) { // the watcher tries its patterns itself, because Apply needs this lock
-				woken += h.wakeLocked(w, rev)
-			}
-		}
-	}
-	wake(group{})
-	wake(group{key: key})
-	for n := range h.lengths {
-		if n <= len(key) {
-			wake(group{key[:n], true})
-		}
-	}
-	return woken
+// matchLocked wakes the idle watchers whose ranges contain a key from first to last. They try their patterns
+// themselves, because Apply needs this lock. It returns the number of spans that it has checked.
+func (h *Hub) matchLocked(first, last string, rev kv.Revision) (checked int) {
+	q := search{first: first, last: last}
+	h.spans = q.in(h.spans, func(w *Watcher) bool {
+		h.wakeLocked(w, rev)
+		return !w.idle
+	})
+	return q.visited
 }
 
 // wakeAllLocked wakes all idle watchers. Each reads from rev on, or from its own position if that is later.
 func (h *Hub) wakeAllLocked(rev kv.Revision) {
-	for _, set := range h.idle {
-		for w := range set {
-			if at := max(rev, w.next); at <= h.newest {
-				h.wakeLocked(w, at)
-			}
+	for w := range h.idle {
+		if at := max(rev, w.next); at <= h.newest {
+			h.wakeLocked(w, at)
 		}
 	}
 }
 
-// wakeLocked wakes an idle watcher to read from rev on, unless it has received rev already.
-func (h *Hub) wakeLocked(w *Watcher, rev kv.Revision) int {
-	if rev < w.next {
-		return 0
+// wakeLocked wakes w to read from rev on, if it is idle and has not received rev.
+func (h *Hub) wakeLocked(w *Watcher, rev kv.Revision) {
+	if !w.idle || rev < w.next {
+		return
 	}
 	h.leaveLocked(w)
 	w.next = rev
 	signal(w.wake)
 	h.rouseLocked(w)
-	return 1
 }
 
 // restLocked makes w idle. w must have received all events that concern it before w.next.
 func (h *Hub) restLocked(w *Watcher) {
 	w.idle = true
-	if h.idle[w.group] == nil {
-		h.idle[w.group] = watchers{}
-		if w.group.prefix {
-			h.lengths[len(w.group.key)]++
-		}
+	h.idle[w] = struct{}{}
+	for i := range w.spans {
+		h.spans = h.spans.insert(&w.spans[i])
 	}
-	h.idle[w.group][w] = struct{}{}
 }
 
 // leaveLocked removes w from the idle watchers.
 func (h *Hub) leaveLocked(w *Watcher) {
-	if !w.idle {
-		return
-	}
 	w.idle = false
-	g := w.group
-	delete(h.idle[g], w)
-	if len(h.idle[g]) > 0 || g == (group{}) { // the zero group is never removed
-		return
-	}
-	delete(h.idle, g)
-	if g.prefix {
-		n := len(g.key)
-		h.lengths[n]--
-		if h.lengths[n] == 0 {
-			delete(h.lengths, n)
-		}
-	}
+	delete(h.idle, w)
 }

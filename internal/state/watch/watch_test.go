@@ -113,7 +113,7 @@ func TestClosedWatcherLeavesTheHub(t *testing.T) {
 	if b, err := w.Next(t.Context()); !errors.Is(err, kv.ErrNotReady) {
 		t.Errorf("%+v: %v", b, err)
 	}
-	if len(s.idle) > 1 || len(s.lengths) > 0 || s.Watched() {
+	if len(s.idle) > 0 || s.spans != nil || s.Watched() {
 		t.Errorf("%v are idle of %d watchers", s.idle, s.watching.Load())
 	}
 }

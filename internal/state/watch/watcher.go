@@ -29,7 +29,7 @@ type Watcher struct {
 	hub   *Hub
 	hold  *budget.Hold
 	watch kv.Watch
-	group group
+	spans []span // all but their keys are guarded by hub.mu
 	begun kv.Revision
 	wake  chan struct{} // one token
 	// since is when Next began to wait. A call that ctx ended leaves it to the next one.
@@ -63,11 +63,16 @@ type Watcher struct {
 // Watch starts to follow changes. It returns invalid-argument if watch.From is later than the revision after the newest
 // one, unless watch.Future is set. The caller must check afterwards that watch.From is not compacted, and must close the watcher.
 func (h *Hub) Watch(watch kv.Watch) (*Watcher, error) {
-	w := &Watcher{hub: h, watch: watch, group: groupOf(watch.Range), wake: make(chan struct{}, 1)}
+	ranges := watch.Narrowed()
+	w := &Watcher{hub: h, watch: watch, spans: make([]span, len(ranges)), wake: make(chan struct{}, 1)}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if err := context.Cause(h.life); err != nil {
 		return nil, err
+	}
+	for i, keys := range ranges {
+		h.numbered++
+		w.spans[i] = span{keys: keys, watcher: w, number: h.numbered}
 	}
 	w.begun, w.base, w.next = h.newest, h.base, max(watch.From, h.base+1) // the first revision has no changes
 	w.copies = h.copies
@@ -113,6 +118,9 @@ func (w *Watcher) Close() {
 	w.closed = true
 	w.releaseLocked()
 	h.leaveLocked(w)
+	for i := range w.spans {
+		h.spans = h.spans.remove(&w.spans[i])
+	}
 	signal(w.wake) // for a waiting Next
 	h.rouseLocked(w)
 	if h.watching.Add(-1) == 0 {
@@ -327,6 +335,9 @@ func (w *Watcher) pick(revs []*Revision, at kv.Revision, limit int) (batch []*kv
 	size := 0
 	concerns := func(e *kv.Event) bool { return w.watch.Selects(e.Item.Key) }
 	for _, re := range revs {
+		if re.big && w.overlaps(re.first, re.last) {
+			break
+		}
 		if first := slices.IndexFunc(re.Events, concerns); first >= 0 {
 			events := re.eventsFor(&w.watch)
 			if events == nil {
@@ -345,6 +356,16 @@ func (w *Watcher) pick(revs []*Revision, at kv.Revision, limit int) (batch []*kv
 		}
 	}
 	return batch, next, next > at
+}
+
+// overlaps reports whether the ranges of w contain a key from first to last.
+func (w *Watcher) overlaps(first, last string) bool {
+	for i := range w.spans {
+		if overlaps(w.spans[i].keys, first, last) {
+			return true
+		}
+	}
+	return false
 }
 
 func eventBytes(e *kv.Event) int {

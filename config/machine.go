@@ -127,8 +127,7 @@ const (
 	// By default badger.block_cache_size is this share of the node's memory, up to ampleBlockCacheBytes.
 	blockCacheShare, ampleBlockCacheBytes = 64, 256 << 20
 	// connectionBytes is the node's memory for each connection of the default of max-connections. An idle connection takes
-	// at least 20 KiB, as in etcd, and the memory of a node is three quarters of its control group's. So the default
-	// rejects no connection that would fit.
+	// at least 20 KiB, which the listener counts. So the default rejects no connection that would fit.
 	connectionBytes = 15 << 10
 	// revisionKeyBytes is the node's memory for each key of max-revision-keys. A transaction may hold a tenth of
 	// them in memory, each with about 2 KiB if it has a long name and a value in its record.

@@ -34,6 +34,9 @@ func newMetrics(s *Server) *metrics {
 		used("sett_http_inflight_bytes", "Bytes of bodies and proposals in flight, bounded by max-inflight-bytes.", b.Requests.Used),
 		used("sett_http_requests_serving", "Requests being served, without watches. Their number is bounded by max-inflight-bytes.", s.gate.Calls.Used),
 		used("sett_http_watches", "Open watches.", s.gate.Watches.Used),
+		used("sett_waiting_bytes", "Bytes that connections, watches and waiting requests hold.", s.gate.Conns.Waits.Used),
+		used("sett_waiting_limit_bytes", "Value of sett_waiting_bytes from which further watches are rejected.",
+			func() int64 { return s.gate.Conns.Waits.Max }),
 		used("sett_response_bytes", "Bytes that responses to clients and to other nodes hold, bounded by shares of max-inflight-bytes.", b.ResponseBytes),
 		used("sett_responses_waiting", "Responses, streams, watches, backups and restores that wait for memory.", func() int64 { return int64(b.Waiting()) }),
 	)

@@ -97,6 +97,10 @@ func (x *exchange) writeProblem(err error) {
 	if p.Status == http.StatusServiceUnavailable && x.s.cfg.Store.Absent() != nil {
 		h.Set("Connection", "close") // behind a load balancer, only a new connection can reach another node
 	}
+	if p.Status == http.StatusTooManyRequests && x.part == nil && x.r.ProtoMajor == 1 &&
+		listener.ConnOf(x.r).Evictable() {
+		h.Set("Connection", "close") // otherwise the rejected clients would keep the node full
+	}
 	if c := listener.ConnOf(x.r); c != nil && e.Code == kv.CodeStandby {
 		c.Misdirected.Store(true)
 	}

@@ -283,6 +283,11 @@ func (x *exchange) run(rt *route) (err error) {
 			return err
 		}
 	}
+	if rev, _ := p.revision("min_revision", ""); rev != 0 && rev > x.s.cfg.Store.Revision() { // the handler checks it
+		if err := x.session.ExpectRevision(); err != nil {
+			return err
+		}
+	}
 	if e.waits || e.follows { // otherwise such requests could keep out the one that they wait for
 		defer http2Conn(x.r).Park()()
 	}

@@ -27,7 +27,8 @@ type Server struct {
 	site          *httprules.Site
 	buffers       bufferPool
 	eventBuffers  bufferPool
-	parts         sync.Pool // of idle *part values
+	smallBuffers  bufferPool // they begin empty, and grow with the events
+	parts         sync.Pool  // of idle *part values
 	commonHeaders http.Header
 	waiters       queues.Waiters
 

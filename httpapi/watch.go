@@ -139,7 +139,11 @@ func (f *feed) run(ctx context.Context, w kv.Watcher, from kv.Revision) {
 			}
 			return
 		}
-		pooled := f.x.s.eventBuffers.get()
+		buffers := &f.x.s.eventBuffers
+		if !f.x.call.Hold.Counted() { // all watchers may hold such a batch at once
+			buffers = &f.x.s.smallBuffers
+		}
+		pooled := buffers.get()
 		f.buf = *pooled
 		if b.Initial {
 			f.keys(b)
@@ -148,7 +152,7 @@ func (f *feed) run(ctx context.Context, w kv.Watcher, from kv.Revision) {
 		}
 		f.flush()
 		*pooled, f.buf = f.buf, nil
-		f.x.s.eventBuffers.put(pooled)
+		buffers.put(pooled)
 		if b.Restored && b.Revision != from {
 			return // the client must read the data again
 		}

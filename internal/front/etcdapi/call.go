@@ -29,10 +29,6 @@ const (
 	leaderCheckInterval = 500 * time.Millisecond
 	// openRequestBytes bounds the request of a method that needs no token.
 	openRequestBytes = 16 << 10
-	// duplexBytes is the node's memory for each stream of watches or renewals. An idle one takes 36 KiB.
-	duplexBytes = 48 << 10
-	// For each renewalShare of those streams, one more is reserved for renewals.
-	renewalShare = 8
 )
 
 // call is an admitted call of the gate.
@@ -163,12 +159,15 @@ func (s *Server) serve(ctx context.Context, x *exchange) (err error) {
 	}
 	if m.duplex { // it lasts as long as its client wants, so it must not keep a slot among the calls in flight
 		x.call.End()
-		slot, ok := s.takeDuplexSlot(m)
-		if !ok {
-			return s.interruption(x.ctx, kv.Errorf(kv.CodeOverloaded, "this node has no memory for another stream of "+
-				"watches or renewals; let them share streams, use another node, or give the node more memory"))
+		hold := x.call.HoldRenewalStream
+		if m.Route == watchRoute {
+			hold = x.call.HoldWatchStream
 		}
-		defer slot.Release()
+		release, err := hold()
+		if err != nil {
+			return s.interruption(x.ctx, err)
+		}
+		defer release()
 	} else {
 		defer func() {
 			if err != nil {
@@ -181,21 +180,6 @@ func (s *Server) serve(ctx context.Context, x *exchange) (err error) {
 		x.conn.Admit()
 	}
 	return s.run(x)
-}
-
-// maxDuplex returns the number of feeds up to which a node admits streams of watches or renewals. It differs from the
-// capacity for feeds, which has a minimum that such streams would not fit in.
-func maxDuplex(g *gate.Gate) int64 { return cmp.Or(g.MemoryBytes()/duplexBytes, g.Feeds.Capacity()) }
-
-// takeDuplexSlot counts a stream of watches or renewals, if it fits. Renewals use their reserve first, so no number of
-// watches makes a client lose its lease.
-func (s *Server) takeDuplexSlot(m *method) (slot *budget.Grant, ok bool) {
-	slot = &budget.Grant{Account: s.renewalStreams}
-	if m.Route != watchRoute && slot.Grow(1) == nil {
-		return slot, true
-	}
-	slot = &budget.Grant{Account: s.gate.Feeds, Spare: maxDuplex(s.gate) - s.gate.Feeds.Capacity()}
-	return slot, slot.Grow(1) == nil
 }
 
 // run calls the handler of an admitted exchange.

@@ -34,6 +34,10 @@ const (
 	// renewalRun and eventRun are the numbers of messages in a run of sendSmall.
 	renewalRun = 32
 	eventRun   = 128
+	// The runs of all streams of changes take one part in runShare of the node's memory. queuedBytes is the memory of a
+	// message in gRPC's queue, without its content.
+	runShare    = 64
+	queuedBytes = 256
 	// streamWorkers is the number of goroutines that keep their grown stacks between calls.
 	streamWorkers = 128
 	// readBufferBytes is small, because an idle connection keeps its buffer. Longer frames bypass it.
@@ -83,8 +87,8 @@ type grpcStream struct {
 
 	begun pieceEncoder // the first fields of the next response, if its handler has encoded them
 
-	sent       int        // small messages
-	runWritten signalPool // see sendSmall
+	sent, sentBytes int        // small messages of the current run, and their memory
+	runWritten      signalPool // see sendSmall
 }
 
 // newTransfer completes cfg. A watch may stall for as long as nobody needs its memory.
@@ -113,6 +117,10 @@ func (s *Server) serveGRPC(m *method, st grpc.ServerStream) error {
 	x.ServerStream, x.request.Method = g, "gRPC"
 	if phase := s.cfg.Store.StandbyPhase(); phase != kv.StandbyNone {
 		_ = st.SetHeader(metadata.Pairs(httprules.HeaderStandby, string(phase))) // it fails if the client is gone
+	}
+	if m.follows() {
+		s.followers.Add(1)
+		defer s.followers.Add(-1)
 	}
 	defer s.dismiss(x.conn)
 	return s.serveCall(ctx, x)
@@ -319,14 +327,11 @@ func (g *grpcStream) sendSmall(message proto.Message) error {
 	if err != nil {
 		return err
 	}
-	run := renewalRun
-	if g.x.method.follows() {
-		run = eventRun
-	}
-	g.sent++
-	if g.sent%run != 0 {
+	g.sent, g.sentBytes = g.sent+1, g.sentBytes+queuedBytes+len(data)
+	if !g.runIsFull() {
 		return g.ServerStream.SendMsg(mem.BufferSlice{mem.SliceBuffer(data)})
 	}
+	g.sent, g.sentBytes = 0, 0
 	if g.runWritten == nil {
 		g.runWritten = make(signalPool, 1)
 	} else {
@@ -338,6 +343,16 @@ func (g *grpcStream) sendSmall(message proto.Message) error {
 	}
 	last := slices.Grow(data, max(0, reportedBytes-len(data)))
 	return g.ServerStream.SendMsg(mem.BufferSlice{mem.NewBuffer(&last, g.runWritten)})
+}
+
+// runIsFull reports whether the current run ends. Runs of events are the shorter the more streams there are, because
+// all of their clients may stop reading.
+func (g *grpcStream) runIsFull() bool {
+	if !g.x.method.follows() {
+		return g.sent == renewalRun
+	}
+	all := g.s.gate.MemoryBytes() / runShare
+	return g.sent == eventRun || all > 0 && int64(g.sentBytes)*g.s.followers.Load() >= all
 }
 
 // signalPool is a mem.BufferPool that reports each buffer that gRPC has finished with.

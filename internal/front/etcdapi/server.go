@@ -16,7 +16,6 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/settkv/sett/internal/base/backend"
-	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/internal/front/httprules"
@@ -88,7 +87,7 @@ type Server struct {
 	latency  *prometheus.HistogramVec
 	counts   counts
 
-	renewalStreams *budget.Account // the reserve for streams of renewals
+	followers atomic.Int64 // counts the gRPC streams that send changes
 
 	alarmBytes atomic.Int64       // the size of the data when the quota last rejected a put, or 0 without that alarm
 	sockets    sync.RWMutex       // locked for reading while a WebSocket is served, so that Shutdown can wait for it
@@ -109,7 +108,6 @@ func New(cfg Config) *Server {
 		cfg: cfg, gate: cfg.Gate, paths: map[string]*method{}, methods: map[string]*method{},
 		site: &httprules.Site{AllowedHosts: cfg.AllowedHosts, CORSOrigins: cfg.CORSOrigins},
 	}
-	s.renewalStreams = budget.NewAccount(maxDuplex(s.gate) / renewalShare)
 	s.latency = prometheus.NewHistogramVec(prometheus.HistogramOpts{
 		Name:    "sett_etcd_request_seconds",
 		Help:    "Time from the start of a request or stream of etcd's API to its end, in seconds, by method and gRPC code.",

@@ -90,7 +90,7 @@ func TestWritesBeyondTheBacklogAreRejected(t *testing.T) {
 
 func TestStreamsOfRenewalsFitTheMemory(t *testing.T) {
 	long.Test(t)
-	const memoryBytes, fitting = 144 << 20, 3072 + 384
+	const memoryBytes, fitting = 144 << 20, 3189 // of 26 KiB in 81 MiB, beside the connection
 	ctx, c := withinAMinute(t), connect(t, startWithin(t, memoryBytes))
 	renew := func(context.Context, int) error {
 		stream, err := pb.NewLeaseClient(c.ActiveConnection()).LeaseKeepAlive(ctx)
@@ -108,7 +108,7 @@ func TestStreamsOfRenewalsFitTheMemory(t *testing.T) {
 
 func TestWatchesLeaveStreamsForRenewals(t *testing.T) {
 	long.Test(t)
-	const memoryBytes, fitting = 144 << 20, 3072
+	const memoryBytes, fitting = 144 << 20, 1734 // of 42.5 KiB in 72 MiB, beside the connection
 	ctx, c := withinAMinute(t), connect(t, startWithin(t, memoryBytes))
 	create := &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{Key: []byte("a")}}
 	watch := func(context.Context, int) error {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -223,6 +224,9 @@ func (st *watchStream) parse(req *pb.WatchCreateRequest) (q kv.Watch, reason str
 	keys, _ := keyRange(key, req.GetRangeEnd())
 	if q.Range = shorten(keys); q.Range.Empty() { // unless keys is empty too, the watch is valid and gets no events
 		q.Range.End = kv.PrefixEnd(q.Range.Start)
+	}
+	if q.Range != keys { // the watch must not keep the long bounds
+		q.Range = kv.Range{Start: strings.Clone(q.Range.Start), End: strings.Clone(q.Range.End)}
 	}
 	if req.GetProgressNotify() {
 		q.Progress = st.s.cfg.ProgressInterval

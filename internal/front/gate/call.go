@@ -87,6 +87,8 @@ type Call struct {
 	span    Span         // nil unless the call is traced
 	carries bool         // see Carry
 	about   backend.Call // what the backend learns about the call
+
+	waitBytes int64 // its part of listener.Waits
 }
 
 // Begin begins a call. ctx ends when the client is gone; it has no timeout. The caller must call End.
@@ -174,6 +176,9 @@ func (c *Call) takeSlot() error {
 	c.slot = budget.Grant{Account: c.g.Calls, Token: c.memory.Token}
 	if c.Reserved {
 		c.slot.Spare = reservedCalls
+	}
+	if err := c.countInCrowd(); err != nil {
+		return err
 	}
 	if c.Reserved || c.Impatient || !c.Authenticated() {
 		return c.slot.Grow(1)
@@ -279,6 +284,7 @@ func (c *Call) End() {
 	c.slot.Release()
 	c.memory.Release()
 	c.Hold.Release()
+	c.freeWaiting()
 	if c.span != nil {
 		c.span.End(c.record.status, c.record.failure)
 	}

@@ -25,17 +25,8 @@ const (
 	waitingBytes = 14 << 10
 	// reservedCalls is how many calls of Reserved operations are admitted beyond the limit.
 	reservedCalls = 64
-	// WatchBytes is the memory of an idle watch that shares a stream, and whose bounds have shortBounds bytes at most.
-	// Such watches may take two thirds of the node's memory. feedBytes is the memory of a stream, with its goroutines
-	// and buffers.
-	WatchBytes  = 2560
-	shortBounds = 256
-	feedBytes   = 64 << 10
-	// unsentBytes is the memory of the responses that gRPC queues for a stream. unsentWatchBytes is one watch's part.
-	unsentBytes      = 128 << 10
-	unsentWatchBytes = 8 << 10
-	// minWatches is how many watches and feeds fit on any node.
-	minWatches = 16384
+	// defaultWatches is how many watches fit on a node whose memory is unknown.
+	defaultWatches = 16384
 )
 
 // Config configures a Gate. Store and Login are required.
@@ -53,7 +44,7 @@ type Config struct {
 	Budget           *budget.Budget
 	// MemoryBytes is the memory of the node, or 0 if it is unknown. The limits of streams and watches grow with it.
 	MemoryBytes int64
-	// MaxWatches bounds the open watches. By default MemoryBytes decides, but 16384 always fit.
+	// MaxWatches bounds the open watches. By default MemoryBytes decides, or they are 16384 without it.
 	MaxWatches int
 	// Conns configures the pool of connections. The gate sets Connect, Logger and MemoryBytes.
 	Conns listener.Config
@@ -77,12 +68,9 @@ type Gate struct {
 	// Budget is the node's memory. Calls counts the calls in flight other than watches, and Watches counts those.
 	Budget         *budget.Budget
 	Calls, Watches *budget.Account
-	// Feeds counts the watches that have a stream of their own or long bounds, and the streams that carry many watches
-	// or renewals.
-	Feeds *budget.Account
 	// Scratch is that of the Config.
 	Scratch etcdfile.Disk
-	// Conns limits the connections of all listeners.
+	// Conns limits the connections of all listeners. Its Waits bounds the memory of those and of all waiting calls.
 	Conns *listener.Pool
 	// Draining ends when Drain is called.
 	Draining context.Context
@@ -91,6 +79,7 @@ type Gate struct {
 
 	logins  chan struct{} // has an element for each awaitLogin
 	clients clients
+	waits   waits
 	stalls  stallList
 	slow    seldom.Limiter // an overloaded node has thousands of slow calls a second
 	ration  bucket         // of audit records that no other limit bounds
@@ -106,16 +95,16 @@ type Gate struct {
 func New(cfg Config) *Gate {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	inflight := cmp.Or(cfg.MaxInflightBytes, 64<<20)
-	watches := cmp.Or(int64(cfg.MaxWatches), max(minWatches, cfg.MemoryBytes/3*2/WatchBytes))
+	watches := cmp.Or(int64(cfg.MaxWatches), cfg.MemoryBytes/WatchBytes, defaultWatches)
 	g := &Gate{
 		cfg: cfg, Budget: cmp.Or(cfg.Budget, budget.New(inflight)),
 		Calls: budget.NewSlots(max(1, inflight/waitingBytes)), Watches: budget.NewAccount(watches),
-		Feeds:   budget.NewAccount(max(minWatches, int64(cfg.MaxWatches), cfg.MemoryBytes/feedBytes)),
 		clients: clients{limits: cfg.Limits, all: map[string]*client{}}, slow: seldom.Limiter{Every: time.Second}, ration: newBucket(rationedRecords),
 	}
 	g.activity.since = time.Now()
 	cfg.Conns.Connect, cfg.Conns.Logger, cfg.Conns.MemoryBytes = g.connect, cfg.Logger, cfg.MemoryBytes
 	g.Conns = listener.NewPool(cfg.Conns)
+	g.waits.account, g.waits.byToken = &g.Conns.Waits, map[string]int64{}
 	g.logins = make(chan struct{}, max(1, g.Calls.Capacity()/4))
 	g.Draining, g.Drain = context.WithCancel(context.Background())
 	g.Scratch, g.etcdSnapshots = cfg.Scratch, make(chan struct{}, maxEtcdSnapshots)
@@ -130,29 +119,19 @@ func (g *Gate) Store() backend.Store { return g.cfg.Store }
 // MemoryBytes returns the memory of the node, or 0 if it is unknown.
 func (g *Gate) MemoryBytes() int64 { return g.cfg.MemoryBytes }
 
-// watchMemory returns what the watches take when a change concerns all of them.
-func (g *Gate) watchMemory() int64 {
-	watches := g.Watches.Used()
-	return watches*WatchBytes + min(g.Feeds.Used()*unsentBytes, watches*unsentWatchBytes)
-}
-
-// watchesFit reports whether the open watches leave room for another one. Watches alone doesn't know of their streams.
-func (g *Gate) watchesFit() bool {
-	return g.cfg.MaxWatches > 0 || g.Watches.Used() < minWatches || g.watchMemory() < g.cfg.MemoryBytes/3*2
-}
-
-// MaxResponseBytes returns how much memory one response may take: 3/8 of the node's, less half of what the watches
-// take. The budget admits one of any size, so whatever builds a response of many items needs this limit.
+// MaxResponseBytes returns how much memory one response may take: 3/8 of the node's, less half of the use of
+// Waits. The budget admits one of any size, so whatever builds a response of many items needs this limit.
 func (g *Gate) MaxResponseBytes() int64 {
 	const most = 2 << 30 // a gRPC message has less
 	all := g.cfg.MemoryBytes
-	return min(most, cmp.Or(max(all/24, all/8*3-g.watchMemory()/2), most))
+	return min(most, cmp.Or(max(all/24, all/8*3-g.Conns.Waits.Used()/2), most))
 }
 
-// MaxStreams returns the limit of streams for an HTTP/2 server. It is more than all calls and feeds of the node, so
+// MaxStreams returns the limit of streams for an HTTP/2 server. It is more than all calls and streams of the node, so
 // that only the allowance of a connection binds.
 func (g *Gate) MaxStreams() int {
-	return int(min(2*(g.Calls.Capacity()+g.Feeds.Capacity()), 1<<28))
+	waiting := max(defaultWatches, int64(g.cfg.MaxWatches), g.cfg.MemoryBytes/callBytes)
+	return int(min(2*(g.Calls.Capacity()+waiting), 1<<28))
 }
 
 // Stopping returns the error that ends long calls once Drain was called, and nil until then.

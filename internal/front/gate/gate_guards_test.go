@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -91,30 +90,9 @@ func TestSimultaneousStreamsTakeTurns(t *testing.T) {
 	all.Wait()
 }
 
-func TestWatchWithLongBoundsCountsAsAFeed(t *testing.T) {
-	t.Parallel()
-	r := newRig(t, startNode(t), gate.Config{})
-	for _, tt := range []struct{ bytes, feeds int }{{100, 0}, {4000, 1}} {
-		call := r.Begin(t.Context(), gate.Request{Remote: here, Token: "app"})
-		defer call.End()
-		s, err := call.Admit()
-		if err != nil {
-			t.Fatal(err)
-		}
-		keys := kv.PrefixRange("app/" + strings.Repeat("k", tt.bytes))
-		w, _, err := s.Watch(t.Context(), kv.Watch{Range: keys, Stream: 1})
-		if err != nil {
-			t.Fatal(err)
-		}
-		if w.Close(); r.Feeds.Used() != int64(tt.feeds) {
-			t.Errorf("%+v: %d feeds", tt, r.Feeds.Used())
-		}
-	}
-}
-
 func TestLimitOfWatchesGrowsWithTheMemory(t *testing.T) {
 	t.Parallel()
-	if n := gate.New(gate.Config{MemoryBytes: 384 << 20}).Watches.Capacity(); n < 100_000 {
+	if n := gate.New(gate.Config{MemoryBytes: 384 << 20}).Conns.Waits.Max / gate.WatchBytes; n < 100_000 {
 		t.Errorf("a node of 512 MiB allows %d watches", n)
 	}
 }

@@ -269,24 +269,6 @@ func TestFrontEndsShareTheLimits(t *testing.T) {
 			r.wantHTTP(http.StatusOK, "/v1/watch?prefix=app/")
 		}
 	})
-	t.Run("watches by memory", func(t *testing.T) {
-		for memory, want := range map[int64]int64{384 << 20: 104_857, 4 << 30: 1_118_481} {
-			r := newRig(t, n, gate.Config{MemoryBytes: memory})
-			(&budget.Grant{Account: r.Watches, Token: "app"}).Add(want - 1)
-			r.wantHTTP(http.StatusOK, "/v1/watch?prefix=app/")
-			(&budget.Grant{Account: r.Watches, Token: "app"}).Add(1)
-			r.wantHTTP(http.StatusTooManyRequests, "/v1/watch?prefix=app/")
-		}
-		for watches, want := range map[int64]int{40_000: http.StatusOK, 60_000: http.StatusTooManyRequests} {
-			r := newRig(t, n, gate.Config{MemoryBytes: 384 << 20})
-			(&budget.Grant{Account: r.Feeds}).Add(1000)
-			(&budget.Grant{Account: r.Watches}).Add(watches)
-			r.wantHTTP(want, "/v1/watch?prefix=app/")
-		}
-		r := newRig(t, n, gate.Config{MemoryBytes: 4 << 30})
-		(&budget.Grant{Account: r.Feeds, Token: "app"}).Add(65536)
-		r.wantHTTP(http.StatusTooManyRequests, "/v1/watch?prefix=app/")
-	})
 	t.Run("connections", func(t *testing.T) {
 		for _, cfg := range []gate.Config{{Conns: listener.Config{MaxConns: 1}}, {Limits: gate.Limits{Connections: 1}}} {
 			r, lines, web := newRig(t, n, cfg), listen(t), listen(t)

@@ -37,8 +37,10 @@ func (c *Call) beginStep(ctx context.Context) *Call {
 }
 
 // Linger makes the call count as a watch of key until it ends. life ends when the client is gone, or the gate drains.
-func (s Session) Linger(key string) (life context.Context, err error) {
-	if err := s.read(key, nil, func() error { return s.c.countAsWatch(false) }); err != nil {
+// The caller makes at most so many calls of Follow at once, and keeps ownBytes meanwhile.
+func (s Session) Linger(key string, follows, ownBytes int) (life context.Context, err error) {
+	n := int64(callBytes + follows*followBytes + keyCopies*len(key) + ownBytes)
+	if err := s.read(key, nil, func() error { return s.c.countAsWatch(n) }); err != nil {
 		return nil, err
 	}
 	return s.c.stream(&s.c.out), nil

@@ -203,7 +203,7 @@ func startWatch[W kv.Watcher](
 ) (w W, life context.Context, err error) {
 	c := s.c
 	err = s.read(q.Range.Start, q.Range.Check(), func() error {
-		if err := c.countAsWatch(q.Stream != 0 && len(q.Range.Start)+len(q.Range.End) <= shortBounds); err != nil {
+		if err := c.countAsWatch(watchMemory(&q)); err != nil {
 			return err
 		}
 		if _, ok := ctx.Deadline(); !ok { // as bound does, but the timer must not outlast the start
@@ -228,29 +228,6 @@ func startWatch[W kv.Watcher](
 
 // Dozer is a watcher that can wait without a goroutine.
 type Dozer = backend.Dozer
-
-// countAsWatch makes the call count as a watch, instead of a call in flight, until it ends. Unless it is light,
-// it counts as a feed too.
-func (c *Call) countAsWatch(light bool) error {
-	g := c.g
-	c.slot.Release() // watches have a limit of their own
-	c.slot = budget.Grant{Account: g.Watches, Token: c.memory.Token}
-	fits := g.watchesFit()
-	err := c.slot.Grow(1)
-	if err == nil && !light {
-		feed := &budget.Grant{Account: g.Feeds, Token: c.memory.Token}
-		err, c.cleanup = feed.Grow(1), append(c.cleanup, feed.Release)
-	}
-	if err != nil || !fits {
-		return kv.Errorf(kv.CodeOverloaded, "this node has reached its limit of open watches; use another node, or give it more memory")
-	}
-	release, full := g.clients.open(c.names, "open watches", g.cfg.Limits.Watches, func(u *client) *int { return &u.watches })
-	if full != nil {
-		return full
-	}
-	c.cleanup = append(c.cleanup, release)
-	return nil
-}
 
 // meteredWatcher counts the bytes of each batch if the front end does not count them itself.
 type meteredWatcher struct {

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/internal/front/listener"
 	"github.com/settkv/sett/kv"
 )
 
@@ -39,7 +39,7 @@ func TestListHoldsItsItemsAndAtMostAStepMore(t *testing.T) {
 func TestWatchesLowerTheLimitOfAResponse(t *testing.T) {
 	t.Parallel()
 	g := New(Config{MemoryBytes: 384 << 20})
-	(&budget.Grant{Account: g.Watches}).Add(g.Watches.Capacity())
+	g.Conns.Waits.Take(g.Conns.Waits.Max, listener.ForWatch)
 	if got := g.MaxResponseBytes() >> 20; got != 16 {
 		t.Errorf("beside all watches, a response may take %d MiB", got)
 	}

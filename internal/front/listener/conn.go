@@ -27,6 +27,8 @@ type Conn struct {
 	share    share
 	release  func() // idempotent
 
+	footprint footprint
+
 	Opened time.Time
 	// Misdirected is set once a standby has rejected a write of the connection.
 	Misdirected atomic.Bool
@@ -61,6 +63,8 @@ func (l *Listener) newConn(nc net.Conn, release func()) *Conn {
 		c.ledger.Load().begin()
 		close(c.known)
 	})
+	c.footprint.counted = int(l.firstBytes(nc))
+	c.addFootprint(l.firstBytes(nc))
 	return c
 }
 
@@ -95,6 +99,9 @@ func (c *Conn) Read(p []byte) (int, error) {
 	if err := c.secure(); err != nil {
 		return 0, &net.OpError{Op: "read", Err: err}
 	}
+	if !c.growFootprint(len(p)) {
+		return 0, c.fail(errFull)
+	}
 	if c.frames != nil {
 		if err := c.awaitBacklog(); err != nil {
 			return 0, c.fail(err)
@@ -118,6 +125,9 @@ func (c *Conn) fail(err error) error {
 
 // count takes memory for bytes that were read.
 func (c *Conn) count(p []byte) error {
+	if c.Evictable() {
+		c.footprint.heard.Store(new(time.Now()))
+	}
 	if n := min(len(p), len(Preface)-len(c.opening)); n > 0 {
 		if len(c.opening) == 0 {
 			// The HTTP server counts the time for the headers from the start of the connection. If it ends between two
@@ -333,6 +343,7 @@ func (c *Conn) CloseIfStalled(d time.Duration) {
 func (c *Conn) Close() error {
 	c.endCount() // before the client can notice
 	c.ledger.Load().end()
+	c.freeFootprint()
 	defer c.release()
 	if c.l.Stopping() {
 		// The server closes connections in turn, and TLS would wait up to 5 s for each client to take its last alert.

@@ -42,12 +42,16 @@ type ledger struct {
 	backlog   backlog
 	continued bool // the server's last frame left headers unfinished
 
+	// waits counts the long headers of a connection with parked streams, because the allowance hides them from memory.
+	waits       *Waits
+	longHeaders int64
+
 	requests, responses Flow
 }
 
 func newLedger(p *Pool) *ledger {
 	return &ledger{
-		memory: &p.Ledgers, streams: map[uint32]int{},
+		memory: &p.Ledgers, streams: map[uint32]int{}, waits: &p.Waits,
 		allowance: allowance{pool: &p.streams}, backlog: backlog{memory: &p.Backlog},
 	}
 }
@@ -62,7 +66,14 @@ func (l *ledger) update(change func()) {
 	change()
 	l.allowance.settle(len(l.streams), l.ended)
 	l.settleBacklogLocked()
-	var need int64
+	var need, long int64
+	if l.allowance.parked > 0 && !l.ended {
+		long = int64(l.open - len(l.streams)*streamBytes)
+	}
+	if long != l.longHeaders {
+		l.waits.used.Add(long - l.longHeaders)
+		l.longHeaders = long
+	}
 	if l.counts && !l.ended {
 		streams := max(0, l.open+l.reset-(l.admitted+l.allowance.paid)*streamBytes)
 		need = max(0, int64(streams+2*l.longest+l.unacked*controlBytes+l.windows.wide*wideningBytes)-freeLedgerBytes)

@@ -31,6 +31,9 @@ const (
 
 var errConnections = kv.NotApplied(kv.CodeOverloaded, "this node has reached max-connections; close some or use another node")
 
+var errFull = kv.NotApplied(kv.CodeOverloaded,
+	"this node has no memory for another connection; close some, use another node, or give it more memory")
+
 // The defaults of Config.
 const (
 	DefaultHeaderTimeout   = 5 * time.Second
@@ -41,7 +44,7 @@ const (
 // Config configures a Pool. Connect and Logger are required.
 type Config struct {
 	MaxConns int
-	// MemoryBytes is the memory of the node, or 0 if it is unknown. The memory for streams grows with it.
+	// MemoryBytes is the memory of the node, or 0 if it is unknown. Waits and the memory for streams grow with it.
 	MemoryBytes int64
 	// Connect counts a connection from an address until release is called, or returns why there are too many.
 	Connect func(net.Addr) (release func(), err *kv.Error)
@@ -60,6 +63,8 @@ type Pool struct {
 	Headers, Ledgers Memory
 	// Backlog counts the calls of authenticated HTTP/2 clients that wait, and the bodies that no handler has read.
 	Backlog Memory
+	// Waits counts the connections, and the calls that last as long as their clients want.
+	Waits Waits
 
 	cfg            Config
 	streams        streamPool
@@ -77,7 +82,7 @@ func NewPool(cfg Config) *Pool {
 	streams := max(32<<20, cfg.MemoryBytes/16)
 	return &Pool{
 		Headers: Memory{Max: 32 << 20}, Ledgers: Memory{Max: streams}, streams: streamPool{capacity: streams / streamBytes},
-		Backlog: Memory{Max: backlogFactor * streams},
+		Backlog: Memory{Max: backlogFactor * streams}, Waits: Waits{Memory: Memory{Max: waitsCapacity(cfg.MemoryBytes)}},
 
 		cfg: cfg, handshakes: seldom.Limiter{Every: 10 * time.Second},
 	}
@@ -89,8 +94,8 @@ func (p *Pool) Open() int64 { return p.open.Load() }
 // Rejected returns the number of connections that a limit has rejected.
 func (p *Pool) Rejected() int64 { return p.rejected.Load() }
 
-// admitConnection counts a connection until release is called.
-func (p *Pool) admitConnection(addr net.Addr) (release func(), err *kv.Error) {
+// admitConnection counts a connection until release is called. It takes the first bytes of its footprint.
+func (p *Pool) admitConnection(addr net.Addr, bytes int64) (release func(), err *kv.Error) {
 	p.accepting.Lock()
 	defer p.accepting.Unlock()
 	if p.open.Load() >= int64(p.cfg.MaxConns) {
@@ -99,6 +104,10 @@ func (p *Pool) admitConnection(addr net.Addr) (release func(), err *kv.Error) {
 	disconnect, err := p.cfg.Connect(addr)
 	if err != nil {
 		return nil, err
+	}
+	if !p.Waits.Take(bytes, forConnection) {
+		disconnect()
+		return nil, errFull
 	}
 	p.open.Add(1)
 	return func() { disconnect(); p.open.Add(-1) }, nil
@@ -178,7 +187,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		release, why := l.Pool.admitConnection(c.RemoteAddr())
+		release, why := l.Pool.admitConnection(c.RemoteAddr(), l.firstBytes(c))
 		if why == nil {
 			return l.newConn(c, release), nil
 		}

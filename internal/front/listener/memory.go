@@ -42,6 +42,8 @@ type share struct {
 	mu    sync.Mutex
 	bytes int64 // the free ones included
 	ended bool
+
+	peak int // of bytes; only the caller of grow may read it
 }
 
 // grow adds n bytes and reports whether they fit.
@@ -60,6 +62,7 @@ func (s *share) grow(n int) bool {
 		return false
 	}
 	s.bytes += int64(n)
+	s.peak = max(s.peak, int(s.bytes))
 	return true
 }
 

@@ -57,6 +57,7 @@ func (t *tlsConn) Write(p []byte) (int, error) {
 type boundedConn struct {
 	net.Conn
 	read         int // bytes since the last plain text
+	bufferBytes  int // the most free space that the buffer of crypto/tls has had; the buffer never shrinks
 	writeTimeout time.Duration
 	timed        atomic.Int32 // calls of tlsConn.Write in progress
 	offersHTTP1  bool         // in the client's hello
@@ -66,6 +67,7 @@ func (b *boundedConn) Read(p []byte) (int, error) {
 	if b.read == maxHandshakeBytes {
 		return 0, errLongHandshake
 	}
+	b.bufferBytes = max(b.bufferBytes, len(p))
 	n, err := b.Conn.Read(p[:min(len(p), maxHandshakeBytes-b.read)])
 	b.read += n
 	return n, err

@@ -19,6 +19,9 @@ const Forever = time.Duration(math.MaxInt64)
 // outagePause is the time between two attempts while there is no leader.
 const outagePause = 100 * time.Millisecond
 
+// blockerBytes is the memory of a claim that a waiter watches, without its key.
+const blockerBytes = 80
+
 // Request asks for a lock, or campaigns in an election.
 type Request struct {
 	Name  string
@@ -162,7 +165,7 @@ func (w *waiter) wait(ctx context.Context) error {
 	if w.Wait == 0 {
 		return cmp.Or(err, w.errHeld())
 	}
-	life, err := w.s.Linger(w.claim.Key)
+	life, err := w.s.Linger(w.claim.Key, 2, w.Limit*(blockerBytes+len(w.claim.Key)))
 	if err != nil {
 		return err
 	}

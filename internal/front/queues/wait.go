@@ -58,7 +58,7 @@ func (w *Waiters) leave(queue string) {
 
 // wait blocks until t has a claim. empty is the error of its first attempt, and the result when its time is over.
 func (w *Waiters) wait(ctx context.Context, t *taker, empty error) error {
-	life, err := t.s.Linger(t.Queue)
+	life, err := t.s.Linger(t.Queue, 1, len(t.Worker))
 	if err != nil {
 		return err
 	}

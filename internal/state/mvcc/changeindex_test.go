@@ -82,11 +82,12 @@ func TestIndexOfChangesAgreesWithTheDisk(t *testing.T) {
 			im := *images[max(0, len(images)-1-rng.IntN(3))]
 			im.Rev -= kv.Revision(rng.IntN(min(12, int(im.Rev-im.State.Base)) + 1))
 			r := []kv.Range{{}, kv.PrefixRange(name()), kv.PrefixRange(name()[:2]), {Start: name()}}[rng.IntN(4)]
+			halves := []kv.Range{{Start: r.Start, End: r.Start + "5"}, {Start: r.Start + "5", End: r.End}}
 			var got []mvcc.KeyChange
 			reached := im.Rev
 			for part, err := range im.Changes(im.Rev + 1) {
 				check.Must(t, err)
-				for c := range part.In(r) {
+				for c := range part.In(halves...) {
 					got = append(got, *c)
 				}
 				reached = part.Last

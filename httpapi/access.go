@@ -37,8 +37,7 @@ func (s *Server) getPolicy(ctx context.Context, x *exchange) error {
 	name := x.pathID(policyPrefix)
 	policies, _, err := x.session.Access(ctx)
 	if i := slices.IndexFunc(policies, func(p kv.Policy) bool { return p.Name == name }); i >= 0 {
-		x.setTag(expect.PolicyTag(&policies[i]))
-		return x.writeJSON(http.StatusOK, wire.NewPolicy(policies[i]))
+		return x.writeTagged(expect.PolicyTag(&policies[i]), wire.NewPolicy(policies[i]))
 	}
 	return cmp.Or(err, error(kv.Errorf(kv.CodeNotFound, "there is no policy %s", quote(name))))
 }

@@ -13,24 +13,21 @@ import (
 
 func etag(r kv.Revision) string { return `"` + strconv.FormatUint(uint64(r), 10) + `"` }
 
-// rejectUnusedConditions rejects the conditions that the request's handler does not evaluate, so that no route ignores
-// one. A read may have If-None-Match, because the full response is correct too.
+// rejectUnusedConditions rejects the conditions that the handler of a write does not evaluate, so that no write ignores
+// one. A read of a resource without an ETag may ignore them: it changes nothing, and its full response is correct.
 func (x *exchange) rejectUnusedConditions() error {
-	route, write := x.call.Route, x.call.Write
-	if write { // Sett stores no modification times, and replaces whole values
-		if err := x.rejectHeaders("If-Unmodified-Since", "Content-Range"); err != nil {
-			return err
-		}
-	}
-	ofKey := route == routeKey || route == routeKeyQuery && x.params.has("key")
-	if ofKey || write && (route == "policy" || route == "quotas") || !strings.HasPrefix(x.call.Path, "/v1/") {
+	if !x.call.Write {
 		return nil
 	}
-	err := x.rejectHeaders("If-Match")
-	if err == nil && write {
-		err = x.rejectHeaders("If-None-Match")
+	// Sett stores no modification times, and replaces whole values.
+	if err := x.rejectHeaders("If-Unmodified-Since", "Content-Range"); err != nil {
+		return err
 	}
-	if err != nil {
+	route := x.call.Route
+	if route == routeKey || route == routeKeyQuery && x.params.has("key") || route == "policy" || route == "quotas" {
+		return nil
+	}
+	if err := x.rejectHeaders("If-Match", "If-None-Match"); err != nil {
 		return kv.Errorf(kv.CodeInvalidArgument, "%s; only a single key and a change of a policy or a quota take it, "+
 			`and a transaction has its conditions in "if"`, kv.AsError(err).Msg)
 	}
@@ -89,10 +86,10 @@ func singleHeader(h http.Header, name string) (string, bool, error) {
 // listedTag matches the first tag of a list, and the separator after it.
 var listedTag = regexp.MustCompile(`^(W/)?"[^"]*"[ \t]*(,[, \t]*|$)`)
 
-// noneMatch evaluates the If-None-Match header of a read: a list of tags, compared weakly, or *. It reports whether the
-// response is 304. A tag that is not a revision matches nothing.
-func noneMatch(h http.Header, r kv.Revision) (notModified bool, err error) {
-	for _, line := range h.Values("If-None-Match") {
+// listsTag reports whether the header name of a read is *, or a list with the tag of r. Tags are compared weakly. A tag
+// that is not a number matches nothing.
+func listsTag(h http.Header, name string, r kv.Revision) (listed bool, err error) {
+	for _, line := range h.Values(name) {
 		rest := strings.Trim(line, " \t")
 		if rest == "*" {
 			return true, nil
@@ -100,16 +97,23 @@ func noneMatch(h http.Header, r kv.Revision) (notModified bool, err error) {
 		for rest != "" {
 			tag := listedTag.FindString(rest)
 			if tag == "" {
-				return false, kv.Errorf(kv.CodeInvalidArgument, `If-None-Match takes * or a list of tags in quotes, `+
-					`as ETag shows them, for example If-None-Match: "42"`)
+				return false, kv.Errorf(kv.CodeInvalidArgument, `%s takes * or a list of tags in quotes, `+
+					`as ETag shows them, for example %[1]s: "42"`, name)
 			}
 			if rev, ok := wire.ParseETag(strings.TrimRight(tag, ", \t")); ok && rev == r {
-				notModified = true
+				listed = true
 			}
 			rest = rest[len(tag):]
 		}
 	}
-	return notModified, nil
+	return listed, nil
+}
+
+// failsIfMatch reports whether a read has an If-Match header that does not list the tag r. 0 means that there is no
+// tag, which even * does not match.
+func failsIfMatch(h http.Header, r kv.Revision) bool {
+	listed, _ := listsTag(h, "If-Match", r) // a malformed list matches nothing
+	return len(h.Values("If-Match")) > 0 && (!listed || r == 0)
 }
 
 // byteRange is the part of a value that a Range header asks for.

@@ -36,3 +36,39 @@ func TestTagsOfCompressingProxiesNameTheRevision(t *testing.T) {
 		})
 	}
 }
+
+func TestConditionalReads(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	read := func(path string, status int, headers ...string) {
+		t.Helper()
+		for _, method := range []string{http.MethodGet, http.MethodHead} {
+			w := f.do(t, method, path, "", headers...)
+			if w.Code != status || status == 304 && (w.Body.Len() > 0 || w.Header().Get("ETag") == "") {
+				t.Errorf("%s %s with %q: %d %v %s, want %d", method, path, headers, w.Code, w.Header(), w.Body, status)
+			}
+		}
+	}
+	for path, form := range map[string]string{
+		"/v1/kv/k": "v", "/v1/auth/policies/p": "{}", "/v1/quotas?prefix=a/": `{"prefix":"a/","keys":1}`,
+	} {
+		tag := f.do(t, http.MethodPut, strings.TrimSuffix(path, "?prefix=a/"), form).Header().Get("ETag")
+		for _, same := range []string{"*", tag, "W/" + tag, `"other", ` + tag} {
+			read(path, 200, "If-Match: "+same)
+			read(path, 304, "If-None-Match: "+same)
+			read(path, 304, "If-Match: "+same, "If-None-Match: "+same)
+		}
+		for _, other := range []string{`"0"`, `"other", "99"`} {
+			read(path, 412, "If-Match: "+other, "If-None-Match: *")
+			read(path, 200, "If-None-Match: "+other)
+		}
+	}
+	read("/v1/auth/policies/p", 200, "If-None-Match: unquoted")
+	read("/v1/auth/policies/none", 404, "If-Match: *")
+	read("/v1/quotas?prefix=none/", 412, "If-Match: *")
+	read("/v1/quotas?prefix=none/", 200, "If-None-Match: *")
+	for path := range strings.FieldsSeq("status cluster leases pins quotas usage history?key=k auth/policies") {
+		read("/v1/"+path, 200, "If-Match: *")
+		read("/v1/"+path, 200, `If-Match: "7"`)
+	}
+}

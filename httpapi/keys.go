@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -33,20 +32,19 @@ func (x *exchange) key() (string, error) {
 func (s *Server) getKey(ctx context.Context, x *exchange) error {
 	key, badKey := x.key()
 	opts, badOptions := x.readOptions(ctx)
-	ifMatch, badMatch := parseIfMatch(x.r.Header, key)
-	_, err := noneMatch(x.r.Header, 0)
+	_, badMatch := listsTag(x.r.Header, "If-Match", 0)
+	_, err := listsTag(x.r.Header, "If-None-Match", 0)
 	if err := cmp.Or(badKey, badOptions, badMatch, err); err != nil {
 		return err
 	}
 	item, err := x.session.Get(ctx, key, opts)
-	if errors.Is(err, kv.ErrNotFound) && len(ifMatch) > 0 {
+	if errors.Is(err, kv.ErrNotFound) && failsIfMatch(x.r.Header, 0) {
 		return &kv.Error{Code: kv.CodePreconditionFailed, Msg: "there is no such key"}
 	}
 	if err != nil {
 		return err
 	}
-	differs := func(c kv.Cond) bool { return c.Target == kv.CondModRevision && c.Number != uint64(item.ModRevision) }
-	if slices.ContainsFunc(ifMatch, differs) {
+	if failsIfMatch(x.r.Header, item.ModRevision) {
 		return &kv.Error{Code: kv.CodePreconditionFailed, Msg: "the key is at another revision", CurrentRevision: item.ModRevision}
 	}
 	// Both forms have the revision as their ETag, which programs parse. So the response must stay no-store: a browser would
@@ -61,7 +59,7 @@ func (s *Server) getKey(ctx context.Context, x *exchange) error {
 	if item.Lease != 0 {
 		x.setHeader(headerLease, item.Lease.String())
 	}
-	if notModified, _ := noneMatch(x.r.Header, item.ModRevision); notModified { // the header was checked above
+	if same, _ := listsTag(x.r.Header, "If-None-Match", item.ModRevision); same { // the header was checked above
 		x.WriteHeader(http.StatusNotModified)
 		return nil
 	}

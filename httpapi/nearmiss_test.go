@@ -112,8 +112,8 @@ func TestAdviceNeverWidensADelete(t *testing.T) {
 	}
 }
 
-// Every route either evaluates a condition or rejects it. The tests of the first kind are with their routes.
-func TestNoRouteIgnoresACondition(t *testing.T) {
+// Every write either evaluates a condition or rejects it. The tests of the first kind are with their routes.
+func TestNoWriteIgnoresACondition(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	evaluate := []string{"PUT /v1/quotas", "PUT /v1/auth/policies/{name}", "DELETE /v1/auth/policies/{name}"}
@@ -123,11 +123,10 @@ func TestNoRouteIgnoresACondition(t *testing.T) {
 		if !strings.HasPrefix(path, "/v1/") || path == "/v1/kv/{key}" || slices.Contains(evaluate, request) {
 			continue
 		}
-		headers := []string{"If-Match"}
-		if method != http.MethodGet {
-			headers = append(headers, "If-None-Match", "If-Unmodified-Since", "Content-Range")
+		if method == http.MethodGet {
+			continue
 		}
-		for _, name := range headers {
+		for _, name := range []string{"If-Match", "If-None-Match", "If-Unmodified-Since", "Content-Range"} {
 			t.Run(request+" "+name, func(t *testing.T) {
 				w := f.do(t, method, variable.ReplaceAllString(path, "1"), "", name+": *")
 				if p := wantProblem(t, w, 400, kv.CodeInvalidArgument); !strings.Contains(p.Detail, name) {

@@ -16,6 +16,21 @@ func (x *exchange) setTag(t expect.Tag) {
 	}
 }
 
+// writeTagged responds to a read of a policy or a quota with the tag t. It evaluates the conditions in the order of
+// RFC 9110, section 13.2.2.
+func (x *exchange) writeTagged(t expect.Tag, form any) error {
+	if failsIfMatch(x.r.Header, kv.Revision(t)) {
+		return kv.Errorf(kv.CodePreconditionFailed, "If-Match does not name the current ETag; read without it")
+	}
+	x.setTag(t)
+	same, _ := listsTag(x.r.Header, "If-None-Match", kv.Revision(t)) // a malformed list matches nothing
+	if same && t != 0 {
+		x.WriteHeader(http.StatusNotModified)
+		return nil
+	}
+	return x.writeJSON(http.StatusOK, form)
+}
+
 // tagCondition returns the precondition of a change of a policy or a quota, or nil. It takes the forms that a write of
 // a key takes.
 func (x *exchange) tagCondition() (*expect.Condition, error) {

@@ -46,9 +46,11 @@ func (s *Server) getQuotas(ctx context.Context, x *exchange) error {
 	quotas, err := x.session.Quotas(ctx)
 	if one && err == nil {
 		quotas = slices.DeleteFunc(slices.Clone(quotas), func(q kv.DirectoryQuota) bool { return q.Directory != directory })
+		var tag expect.Tag
 		if len(quotas) > 0 {
-			x.setTag(expect.QuotaTag(quotas[0]))
+			tag = expect.QuotaTag(quotas[0])
 		}
+		return x.writeTagged(tag, wire.NewQuotas(quotas))
 	}
 	return x.writeResult(wire.NewQuotas(quotas), err)
 }

@@ -16,7 +16,9 @@ var (
 	compactText = regexp.MustCompile(`^(?:SETT-\S+-)?(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d(?:\.\d+)?)` +
 		`(?:(Z)(?:_[A-Z]+\d+S)?(?:\S*\.BACKUP(?:\.AGE)?)?|([-+]\d{4}))?$`)
 	// hourText is the name of a directory of journals.
-	hourText   = regexp.MustCompile(`^(\d{4})(\d\d)(\d\d)T(\d\d)$`)
+	hourText = regexp.MustCompile(`^(\d{4})(\d\d)(\d\d)T(\d\d)$`)
+	// joinedText is a date and a time with nothing between them, as date +%F%T prints them.
+	joinedText = regexp.MustCompile(`^(\d{4}-\d\d-\d\d)(\d\d?:)`)
 	isoDate    = regexp.MustCompile(`\b(\d{4})[-/](\d\d?)[-/](\d\d?)(?: ?T|_|\b)`)
 	dottedDate = regexp.MustCompile(`^(\d\d?)\.(\d\d?)\.(\d{4})\b`)
 	// An offset may begin with a blank, because that is what an unescaped + becomes in a URL.
@@ -28,6 +30,8 @@ var (
 	dayText    = regexp.MustCompile(`^(\d\d?)(?:ST|ND|RD|TH|\.)?$`)
 	yearText   = regexp.MustCompile(`^\d{4}$`)
 	zoneText   = regexp.MustCompile(`^(Z|[A-Z]{3,5})$`)
+	// westernStamp is a date and a time with the offset of a real zone, as programs print them: 2030-03-01 03:00-05:00.
+	westernStamp = regexp.MustCompile(`^\d{4}-\d\d-\d\d.*-((0\d|1[0-2]):00|0[2349]:30)$`)
 
 	namedHours = strings.NewReplacer("NOON", "12:00", "MIDNIGHT", "0:00")
 )
@@ -51,12 +55,14 @@ const wholeDay = 24 * time.Hour
 
 // calendarPeriod parses a date, a time of day, or both. s is in upper case.
 func calendarPeriod(s string, now time.Time) (Period, error) {
-	if m := rangeText.FindStringSubmatch(s); m != nil && digits(m[1]+m[2]) < digits(m[3]+m[4]) {
+	m := rangeText.FindStringSubmatch(s)
+	if m != nil && digits(m[1]+m[2]) < digits(m[3]+m[4]) && !westernStamp.MatchString(s) {
 		return Period{}, errors.New("want one time, not a range; write the offset of a zone as in 03:00-0500")
 	}
 	s, _, _ = strings.Cut(s, " M=") // Go prints the monotonic clock too
 	s = compactText.ReplaceAllString(s, "$1-$2-$3 $4:$5:$6$7$8")
 	s = hourText.ReplaceAllString(s, "$1-$2-$3 $4:00Z")
+	s = joinedText.ReplaceAllString(s, "$1 $2")
 	c := calendar{rest: namedHours.Replace(s), length: wholeDay}
 	c.cutDate()
 	if err := cmp.Or(c.cutClock(), c.cutOffset(), c.readWords()); err != nil {

@@ -38,7 +38,7 @@ keys, values, expiry and user metadata. Warnings name what Badger can't hold.
 --format etcd writes the file of etcdctl snapshot save, with all keys, leases, users and
 roles. etcdutl snapshot restore makes a cluster of etcd from it. Warnings name what etcd
 can't hold.`,
-		Args: fileArgument(cobra.MaximumNArgs(1)),
+		Args: a.fileArgument(cobra.MaximumNArgs(1)),
 	}
 	var reading kv.ReadOptions
 	a.readFlags(cmd, &reading)
@@ -89,9 +89,10 @@ can't hold.`,
 		if err != nil {
 			return usagef("bad value %q for FILE: %w", args[0], err)
 		}
-		err = checkExportFile(path, format)
-		if err != nil && !*force {
-			return err
+		if !*force {
+			if err := a.checkExportFile(path, format); err != nil {
+				return err
+			}
 		}
 		if err := backups.WriteWhole(path, export); err != nil {
 			return err

@@ -7,6 +7,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -19,9 +20,9 @@ import (
 // commandWords are subcommands that people try, and that sett snapshot may lack.
 var commandWords = strings.Fields("help status show info check create now full delete rm prune")
 
-// fileArgument checks the arguments of a command that writes a FILE. It rejects a FILE that reads as a subcommand,
-// unless the file exists: a job may have written it. count checks the number of arguments.
-func fileArgument(count cobra.PositionalArgs) cobra.PositionalArgs {
+// fileArgument checks the arguments of a command that writes a FILE. If a new FILE reads as a subcommand, it asks on a
+// terminal. A script gets its file. count checks the number of arguments.
+func (a *app) fileArgument(count cobra.PositionalArgs) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 || len(args) == 1 && backups.Stat(args[0]) != nil {
 			return count(cmd, args)
@@ -29,20 +30,45 @@ func fileArgument(count cobra.PositionalArgs) cobra.PositionalArgs {
 		word := strings.ToLower(args[0])
 		advice := ""
 		meant, rest, err := cmd.Root().Find([]string{"snapshot", word})
-		if err == nil && len(rest) == 0 {
+		isCommand := err == nil && len(rest) == 0
+		if isCommand {
 			advice = "; there is " + meant.CommandPath()
 		} else if !slices.Contains(commandWords, word) {
 			return count(cmd, args)
 		} else if (word == "now" || word == "full") && cmd.Flags().Lookup("now") != nil {
 			advice = "; --now saves a full backup at the backup-target"
 		}
-		return usagef("%s writes a FILE, and has no command %s%s. For a file of that name, write ./%[2]s",
+		slip := usagef("%s writes a FILE, and has no command %s%s. For a file of that name, write ./%[2]s",
 			cmd.CommandPath(), args[0], advice)
+		if len(args) > 1 || a.declines(fmt.Sprintf("This writes a file with the name %s%s.", args[0], advice)) {
+			return slip
+		}
+		if isCommand && !a.canAsk() {
+			a.warnOf(slip.Error())
+		}
+		return nil
 	}
 }
 
+// declines shows the effect of a likely slip on a terminal, and reports whether the user rejects it.
+func (a *app) declines(effect string) bool {
+	if !a.canAsk() {
+		return false
+	}
+	fmt.Fprintln(a.err, effect)
+	return a.confirm() != nil
+}
+
+// editedExport stands for the format of an export that was filtered, sorted or indented. A file that a user has written
+// for sett import looks the same.
+const editedExport = "edited"
+
+// exportedObject matches the beginning of any line of an export, also with sorted fields or behind comments.
+var exportedObject = regexp.MustCompile(
+	`^\x{feff}?(\s*(#|//).*\n)*[\s\[]*\{\s*"(begin|end|key|key_base64|content_type|create_revision)"\s*:`)
+
 // checkExportFile returns an error if an export to path would destroy anything but an export of the same format.
-func checkExportFile(path, format string) error {
+func (a *app) checkExportFile(path, format string) error {
 	info := backups.Stat(path)
 	switch {
 	case info == nil:
@@ -57,6 +83,9 @@ func checkExportFile(path, format string) error {
 	if err != nil {
 		return fmt.Errorf("check that the existing file is an export: %w; --force replaces any file", err)
 	}
+	if found == editedExport && format == "sett" && !a.declines("This replaces the keys in "+backups.Printable(path)) {
+		return nil
+	}
 	if found != format {
 		return fmt.Errorf("%s exists, and is no earlier export of this format; choose another name, "+
 			"or replace it with --force. To select keys, use --prefix", backups.Printable(path))
@@ -64,14 +93,14 @@ func checkExportFile(path, format string) error {
 	return nil
 }
 
-// exportFormatOf returns the --format with which sett export has written a file, or "".
+// exportFormatOf returns the --format with which sett export has written a file, editedExport, or "".
 func exportFormatOf(path string) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return "", err
 	}
 	defer f.Close()
-	var head [72]byte
+	var head [1024]byte
 	_, err = f.ReadAt(head[:], 0)
 	// In a database of bbolt these follow the head of the first page. etcd's own files have had transactions.
 	magic, transaction := string(head[16:20]), [8]byte(head[64:])
@@ -84,6 +113,8 @@ func exportFormatOf(path string) (string, error) {
 		return "etcd", nil
 	case badgerfile.IsExport(f):
 		return "badger", nil
+	case exportedObject.Match(head[:]):
+		return editedExport, nil
 	}
 	return "", nil
 }

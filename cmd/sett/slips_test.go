@@ -30,7 +30,7 @@ func TestCommandsReplaceOnlyTheirOwnOutput(t *testing.T) {
 	t.Parallel()
 	o := newOperator(t, t.TempDir())
 	writeBackupFile(t, o.dir, "json", nil)
-	writeBackupFile(t, o.dir, "notes", []byte(`{"key":"a","value":"b"}`))
+	writeBackupFile(t, o.dir, "notes", []byte(`{"notes":{"key":"a"}}`))
 	o.do("put a 1", "backup DIR/all")
 	for range 2 {
 		o.do("export DIR/json", "export --format etcd DIR/db", "snapshot rolling DIR")
@@ -56,17 +56,28 @@ func TestCommandsReplaceOnlyTheirOwnOutput(t *testing.T) {
 	}
 }
 
-func TestSubcommandIsNotTakenForAFile(t *testing.T) {
-	o := operator{t: t, env: []string{"SETT_ENDPOINTS=" + newBackupNode(t).URL, "SETT_TIMEOUT=1m"}}
+func TestScriptGetsAFileWithTheNameOfACommand(t *testing.T) {
+	o := newOperator(t, "")
 	t.Chdir(t.TempDir())
-	for line, want := range map[string]string{
-		"backup ls": "snapshot list", "backup verify": "snapshot verify", "backup restore x": "snapshot restore",
-		"backup Inspect": "snapshot inspect", "backup help": "backup --help", "export help": "export --help",
-		"backup now": "^[^-]*--now saves", "backup full": "--now saves",
+	o.do("put a 1", "backup full", "snapshot save now", "export status")
+	o.run("backup verify", exitDone, "warning: .*snapshot verify")
+	o.do("snapshot verify full", "snapshot verify now", "snapshot verify verify", "import status")
+	o.run("backup restore x", exitUsage, "snapshot restore")
+}
+
+func TestScriptReplacesAnEditedExport(t *testing.T) {
+	t.Parallel()
+	o := newOperator(t, t.TempDir())
+	for _, edited := range []string{
+		`{"key":"a","value":"b"}`, "{\n  \"begin\": true", `[{"create_revision":2,`, "\ufeff# mine\n{\"begin\":true,",
 	} {
-		o.run(line, exitUsage, want)
+		writeBackupFile(t, o.dir, "keys", []byte(edited))
+		o.spares("keys", "export --format badger DIR/keys", exitOther, "no earlier export")
+		o.do("export DIR/keys")
+		if !bytes.HasPrefix(o.file("keys"), []byte(`{"begin":true,`)) {
+			t.Errorf("%q was not replaced", edited)
+		}
 	}
-	o.do("backup ./verify", "backup --force verify")
 }
 
 func TestCertReplacesOnlyItsOwnCertificates(t *testing.T) {

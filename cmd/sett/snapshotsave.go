@@ -37,7 +37,7 @@ FILE appears once it is complete, checked and on disk. It may be an address
 s3://BUCKET/KEY, or - for standard output. With --pass-file or --key-file it is encrypted.
 If a node fails meanwhile, the backup starts again at the next endpoint, unless it goes to
 standard output or a pipe.`,
-		Args: fileArgument(cobra.ExactArgs(1)),
+		Args: a.fileArgument(cobra.ExactArgs(1)),
 	}
 	conn := a.connectionFlags(cmd)
 	cmd.Flags().Var((*nonEmpty)(&since), "since", "only changes after this revision, or after the backup in this file")

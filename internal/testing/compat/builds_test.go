@@ -25,11 +25,13 @@ type release struct {
 }
 
 // thisLevel is the highest feature level of this version.
-const thisLevel = 4
+const thisLevel = 5
 
 var (
-	release010 = release{fromHistory("bd98a935"), 3}
-	releases   = []release{{fromHistory("de6367c"), 1}, {fromHistory("f5198f8"), 2}, release010}
+	release010  = release{fromHistory("bd98a935"), 3}
+	release020  = release{fromHistory("728cba29"), 4}
+	releases    = []release{{fromHistory("de6367c"), 1}, {fromHistory("f5198f8"), 2}, release010, release020}
+	lastRelease = releases[len(releases)-1]
 )
 
 // forEachRelease runs test for each release, in parallel subtests with the names of their commits.
@@ -90,9 +92,12 @@ type version struct {
 	source, binary func() (string, error)
 }
 
+// thisName is the version that this source's binary reports.
+const thisName = "this-build"
+
 var (
 	format1Version = fromHistory(format1)
-	thisVersion    = newVersion("this", func() (string, error) { return root, nil })
+	thisVersion    = newVersion(thisName, func() (string, error) { return root, nil })
 )
 
 func fromHistory(commit string) version {
@@ -109,7 +114,7 @@ func fromHistory(commit string) version {
 func newVersion(name string, source func() (string, error)) version {
 	source = sync.OnceValues(source)
 	return version{name: name, source: source, binary: sync.OnceValues(func() (string, error) {
-		if bin := os.Getenv("SETT_COMPAT_BINARY"); bin != "" && name == "this" {
+		if bin := os.Getenv("SETT_COMPAT_BINARY"); bin != "" && name == thisName {
 			return bin, nil
 		}
 		dir, err := source()

@@ -34,6 +34,7 @@ func (c *cluster) useIntegers(m *member) {
 		}
 	}
 	key := "stock-" + m.ID
+	defer c.sett("del", key)
 	for _, q := range []struct{ path, body, want string }{
 		{"/v1/kv/" + key + "?op=incr&by=9&ttl=1h&", "", "9"},
 		{"/v1/kv/" + key + "?op=incr&max=9&", "", "more than the max"},

@@ -139,6 +139,10 @@ func compareServers(t *testing.T, r release) {
 		if r.level >= 3 {
 			c.useLevel3(m)
 		}
+		if r.level >= 4 {
+			c.useIntegers(m)
+			c.useQueue(m, m)
+		}
 		return c
 	}
 	old, this := start(r.version), start(thisVersion)

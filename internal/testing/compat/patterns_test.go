@@ -2,15 +2,17 @@ package compat
 
 import "net/http"
 
-// deletesByPattern checks that an old node rejects a delete with a pattern, and that it applies that of an upgraded
-// node to the matching key only.
-func (c *cluster) deletesByPattern(upgraded, old *member) {
+// deletesByPattern checks that an old node applies the delete of an upgraded node to the matching key only. A release
+// without patterns must reject the request itself.
+func (c *cluster) deletesByPattern(upgraded, old *member, from release) {
 	c.t.Helper()
 	const query = "/v1/kv?timeout=60s&prefix=pattern/"
 	c.sett("put", "pattern/kept", "v")
 	c.sett("put", "pattern/gone", "v")
-	if r := c.request(http.MethodDelete, old.URL+query+"&match=*gone", ""); r.Status != http.StatusBadRequest {
-		c.t.Errorf("a delete with a pattern at the old node %s: %+v", old.ID, r)
+	if from.level < 4 {
+		if r := c.request(http.MethodDelete, old.URL+query+"&match=*gone", ""); r.Status != http.StatusBadRequest {
+			c.t.Errorf("a delete with a pattern at the old node %s: %+v", old.ID, r)
+		}
 	}
 	if r := c.request(http.MethodDelete, upgraded.URL+query+"&match=*gone", ""); !r.OK() {
 		c.t.Errorf("a delete with a pattern at %s: %+v", upgraded.ID, r)

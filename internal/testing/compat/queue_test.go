@@ -14,11 +14,11 @@ func (c *cluster) refusesQueues(m, old *member, from release) {
 	}
 }
 
-// useQueue adds a job through the node m, and takes it.
-func (c *cluster) useQueue(m *member) {
+// useQueue adds a job through one node, and takes it through another.
+func (c *cluster) useQueue(producer, worker *member) {
 	c.t.Helper()
-	c.mustPost(m, "/v1/queues/q/add", m.ID)
-	c.takes(m, "q", m.ID)
+	c.mustPost(producer, "/v1/queues/q/add", producer.ID)
+	c.takes(worker, "q", producer.ID)
 }
 
 // takes takes a job for decades, and checks its value.

@@ -170,10 +170,17 @@ func upgradeFrom(t *testing.T, from release) {
 			c.refusesUsersAndMembers(upgraded, n3, from)
 		} else {
 			c.useLevel3(upgraded)
+			c.awaitSaved(leader, target...)
+		}
+		if from.level == 3 {
 			c.refusesIntegers(upgraded, n3, from)
 			c.refusesQueues(upgraded, n3, from)
 			c.refusesStandby(upgraded, n3, from)
-			c.awaitSaved(leader, target...)
+		} else if from.level > 3 {
+			c.useIntegers(upgraded)
+			c.useIntegers(n3)
+			c.useQueue(upgraded, n3)
+			c.useQueue(n3, upgraded)
 		}
 		if from.level < 2 {
 			c.refusesLevel2(upgraded, n3, from)
@@ -181,7 +188,7 @@ func upgradeFrom(t *testing.T, from release) {
 		}
 		c.sharesLeases(upgraded, n3)
 		c.sharesLeases(n3, upgraded)
-		c.deletesByPattern(upgraded, n3)
+		c.deletesByPattern(upgraded, n3, from)
 		must(t, blackbox.AwaitAcked(c.ctx, ledger, ledger.Counts().Acked+20))
 	}
 	c.sett("put", "brief", "v", "--ttl", "5s")
@@ -213,7 +220,7 @@ func upgradeFrom(t *testing.T, from release) {
 		c.useLevel2(m)
 		c.useLevel3(m)
 		c.useIntegers(m)
-		c.useQueue(m)
+		c.useQueue(m, m)
 	}
 	hasUsersAndMembers := c.useUsersAndMembers(n1)
 	for _, list := range []string{"policy list", "token list"} {
@@ -255,7 +262,11 @@ func upgradeFrom(t *testing.T, from release) {
 		t.Errorf("the key of the increment has the value %q", got)
 	}
 	if from.level >= 3 {
-		c.switchAwayAndBack(this)
+		standby := this
+		if from.level >= 4 { // a site that is not upgraded yet follows this version, and the other way round
+			standby = old
+		}
+		c.switchAwayAndBack(standby)
 		c.wasStandby(c.Nodes[0])
 	}
 }

@@ -19,17 +19,24 @@ func (c *cluster) refusesStandby(m, old *member, from release) {
 	})
 }
 
+// startStandby starts a cluster of one node that follows this one at the URL source.
+func (c *cluster) startStandby(bin, source string) (*cluster, *member) {
+	c.t.Helper()
+	other, m := startSingle(c.t, bin)
+	other.token = c.token
+	follow := other.command("standby", "follow", "--from", source)
+	follow.Env = append(follow.Environ(), "SETT_FROM_TOKEN="+c.token)
+	_, err := output(follow)
+	must(c.t, err)
+	return other, m
+}
+
 // switchAwayAndBack switches to a new standby and back. So the cluster applies the commands of both roles, and gets
 // the key away with the lease 99 by a replay.
 func (c *cluster) switchAwayAndBack(bin string) {
 	c.t.Helper()
-	other, m := startSingle(c.t, bin)
+	other, m := c.startStandby(bin, c.Nodes[0].URL)
 	defer other.stop(m)
-	other.token = c.token
-	follow := other.command("standby", "follow", "--from", c.Nodes[0].URL)
-	follow.Env = append(follow.Environ(), "SETT_FROM_TOKEN="+c.token)
-	_, err := output(follow)
-	must(c.t, err)
 	other.sett("standby", "switch", "--yes")
 	other.mustPost(m, "/v1/leases", `{"id":"98","ttl":"800000h"}`)
 	other.mustPost(m, "/v1/leases", `{"id":"99","ttl":"800000h"}`)

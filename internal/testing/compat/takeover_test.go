@@ -34,7 +34,16 @@ func (c *cluster) startStandIns(bins ...string) {
 func TestUpgradeAfterATakeoverByTwoVersions(t *testing.T) {
 	needCompat(t)
 	t.Parallel()
-	old, this := pathOf(t, release010.binary), pathOf(t, thisVersion.binary)
+	for _, r := range []release{release010, lastRelease} {
+		t.Run(r.name, func(t *testing.T) {
+			t.Parallel()
+			takeOverBeside(t, r)
+		})
+	}
+}
+
+func takeOverBeside(t *testing.T, from release) {
+	old, this := pathOf(t, from.binary), pathOf(t, thisVersion.binary)
 	c := newCluster(t, this, 2)
 	c.startStandIns(this, this)
 	c.sett("put", "k", "from etcd")
@@ -61,7 +70,7 @@ func TestUpgradeAfterATakeoverByTwoVersions(t *testing.T) {
 			m.Dir = t.TempDir()
 			must(t, os.CopyFS(filepath.Join(m.Dir, "member"), os.DirFS(ofEtcd[i])))
 		}
-		serves(release010.level, bins...)
+		serves(from.level, bins...)
 	}
 	serves(thisLevel, this, this)
 }

@@ -21,11 +21,14 @@ import (
 const (
 	release010Golden = "testdata/0.1.0.zip" // written by that release
 	level4Golden     = "testdata/level4.zip"
+	release020Golden = "testdata/0.2.0.zip" // written by that release
+	level5Golden     = "testdata/level5.zip"
 )
 
 var (
 	create010    = flag.Bool("create-0.1.0", false, "write "+release010Golden+" if it is missing")
-	createLevel4 = flag.Bool("create-level4", false, "write "+level4Golden+" if it is missing")
+	create020    = flag.Bool("create-0.2.0", false, "write "+release020Golden+" if it is missing")
+	createLevel5 = flag.Bool("create-level5", false, "write "+level5Golden+" if it is missing")
 )
 
 // goldenContent describes the cluster of an archive.
@@ -34,6 +37,7 @@ type goldenContent struct {
 	PastTime              string // the moment of Past, in the middle of the target's changes
 	Settings              string
 	AdminToken, ShopToken string
+	Unfinished            *unfinished // nil before version 0.2.0
 }
 
 func targetFlags(dir string) []string {
@@ -94,6 +98,7 @@ func writeClusterGolden(t *testing.T, path, bin string, level int) {
 	c.sett("restore", file)
 	if level >= 4 {
 		c.sett("undo", fmt.Sprint(c.status(m).Revision), "--yes")
+		want.Unfinished = &unfinished{Restore: c.replaceData()}
 		c.sett("backup", "--now")
 		c.switchAwayAndBack(bin)
 		c.mustPost(m, "/v1/queues/golden/add", "taken")
@@ -105,8 +110,13 @@ func writeClusterGolden(t *testing.T, path, bin string, level int) {
 	c.sett("undo", fmt.Sprint(c.status(m).Revision), "--yes")
 	c.sett("del", "data/again")
 	c.awaitSaved(m, target)
-	want.Items, want.Settings = c.export(m), c.settings(m)
-	c.stop(m)
+	want.Settings = c.settings(m)
+	if level >= 4 {
+		c.killAtWork(dir, &want)
+	} else {
+		want.Items = c.export(m)
+		c.stop(m)
+	}
 	text, err := json.Marshal(want)
 	must(t, errors.Join(err, os.WriteFile(filepath.Join(dir, "content.json"), text, 0o600)))
 	must(t, os.Rename(m.Dir, filepath.Join(dir, "data")))
@@ -158,6 +168,9 @@ func openClusterGolden(t *testing.T, path string) {
 		c.start(this, c.Nodes, withEtcd(m, nil)...)
 		c.sameContent("the target", c.export(m), want.Items)
 		c.hasSetup(m, want)
+		if want.Unfinished != nil {
+			c.hasJobs(m, `"waiting":2,"taken":0,"dead":1`) // a restore ends the claims
+		}
 	})
 	t.Run("directory", func(t *testing.T) {
 		c, m := stopped(t)
@@ -166,9 +179,12 @@ func openClusterGolden(t *testing.T, path string) {
 		c.awaitLevel(m, thisLevel)
 		c.sameItems("the directory", c.export(m), want.Items)
 		c.hasSetup(m, want)
-		if path == level4Golden {
+		if path != release010Golden {
 			c.wasStandby(m)
 			c.takes(m, "golden", "free")
+		}
+		if want.Unfinished != nil {
+			c.continueWork(dir, want)
 		}
 		c.sett("put", "data/upgraded", "v")
 		c.awaitSaved(m, target)
@@ -188,8 +204,23 @@ func TestDataOfRelease010Opens(t *testing.T) {
 func TestDataOfLevel4Opens(t *testing.T) {
 	needCompat(t)
 	t.Parallel()
-	if *createLevel4 {
-		writeClusterGolden(t, level4Golden, pathOf(t, thisVersion.binary), 4)
-	}
 	openClusterGolden(t, level4Golden)
+}
+
+func TestDataOfRelease020Opens(t *testing.T) {
+	needCompat(t)
+	t.Parallel()
+	if *create020 {
+		writeClusterGolden(t, release020Golden, pathOf(t, release020.binary), release020.level)
+	}
+	openClusterGolden(t, release020Golden)
+}
+
+func TestDataOfLevel5Opens(t *testing.T) {
+	needCompat(t)
+	t.Parallel()
+	if *createLevel5 {
+		writeClusterGolden(t, level5Golden, pathOf(t, thisVersion.binary), 5)
+	}
+	openClusterGolden(t, level5Golden)
 }

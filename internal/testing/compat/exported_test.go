@@ -1,0 +1,164 @@
+package compat
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"io/fs"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+	"testing/fstest"
+)
+
+// newNames has the reason for each name that a package of the server has exported since the last release. A key has the
+// form fsm.Open or fsm.Config.Logger. A release freezes these names, and empties the list.
+var newNames = map[string]string{}
+
+// userPackages may grow, because programs are meant to use them. That does not include the packages below them.
+var userPackages = []string{"client", "kv", "wire", "backup", "config", "node"}
+
+func TestNewExportedNamesHaveReasons(t *testing.T) {
+	needCompat(t)
+	t.Parallel()
+	old, this := exportedNames(t, os.DirFS(pathOf(t, lastRelease.source))), exportedNames(t, os.DirFS(root))
+	if !this["fsm.Open"] {
+		t.Fatalf("fsm.Open is not among the %d names", len(this))
+	}
+	for _, name := range this.lackedBy(old) {
+		if newNames[name] == "" {
+			t.Errorf("%s is new: unexport it, move it below internal/, or give its reason in newNames", name)
+		}
+	}
+	for name := range newNames {
+		if old[name] || !this[name] {
+			t.Errorf("%s is no new name: remove it from newNames", name)
+		}
+	}
+}
+
+func TestExportedNamesOfAllKindsAreFound(t *testing.T) {
+	other := &fstest.MapFile{Data: []byte("package p; func F()")}
+	got := exportedNames(t, fstest.MapFS{
+		"p/p_windows.go": {Data: []byte(`package p
+			const C, c = 1, 2
+			var V int
+			func G(Param int) { var Local int }
+			type S[T any] struct { A, b int; inner; *x.Embedded; N struct{ Deep int } }
+			func (*S[T]) M()
+			type I interface { M(Param int) }
+			type inner struct{ Promoted int }
+			func (inner) Too()
+			type hidden struct{ A int }
+			func (hidden) Error() string`)},
+		"p/p_test.go": other, "internal/p/p.go": other, "backup/p.go": other, "backup/sub/p.go": other,
+	}).lackedBy(nil)
+	want := strings.Fields(`backup/sub.F p.C p.G p.I p.I.M
+		p.S p.S.A p.S.Embedded p.S.M p.S.N p.S.N.Deep p.S.Promoted p.S.Too p.V`)
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// exportedNames returns the names that the server's packages in source declare for other modules, on any platform.
+// apidiff would name only a new type, and not its fields and methods.
+func exportedNames(t *testing.T, source fs.FS) names {
+	t.Helper()
+	packages := map[string]declarations{".": {}}
+	must(t, fs.WalkDir(source, ".", func(name string, d fs.DirEntry, err error) error {
+		dir := path.Dir(name)
+		switch {
+		case err != nil || name == ".":
+			return err
+		case d.IsDir():
+			_, noModule := fs.Stat(source, name+"/go.mod")
+			if noModule == nil || d.Name() == "internal" || d.Name() == "testdata" || d.Name()[0] == '.' {
+				return fs.SkipDir
+			}
+			packages[name] = declarations{}
+		case path.Ext(name) == ".go" && !strings.HasSuffix(name, "_test.go") && !slices.Contains(userPackages, dir):
+			text, err := fs.ReadFile(source, name)
+			must(t, err)
+			file, err := parser.ParseFile(token.NewFileSet(), name, text, parser.SkipObjectResolution)
+			must(t, err)
+			if file.Name.Name != "main" {
+				packages[dir].addFile(file)
+			}
+		}
+		return nil
+	}))
+	n := names{}
+	for dir, d := range packages {
+		d.export(n, dir, "")
+	}
+	return n
+}
+
+// declarations has the members of each type of a package. The package's own names are the members of "".
+type declarations map[string][]declared
+
+type declared struct {
+	name     string
+	embedded bool
+}
+
+func (d declarations) addFile(file *ast.File) {
+	ast.Inspect(file, func(node ast.Node) bool {
+		switch node := node.(type) {
+		case *ast.FuncDecl:
+			owner := ""
+			if node.Recv != nil {
+				owner = typeName(node.Recv.List[0].Type)
+			}
+			d.add(owner, nil, node.Name)
+		case *ast.ValueSpec:
+			d.add("", node.Type, node.Names...)
+		case *ast.TypeSpec:
+			d.add("", node.Type, node.Name)
+		default:
+			return true
+		}
+		return false
+	})
+}
+
+// add adds members to owner, with the fields or methods that their type spells out.
+func (d declarations) add(owner string, typ ast.Expr, members ...*ast.Ident) {
+	if len(members) == 0 {
+		d[owner] = append(d[owner], declared{typeName(typ), true})
+	}
+	var fields []*ast.Field
+	switch typ := typ.(type) {
+	case *ast.StructType:
+		fields = typ.Fields.List
+	case *ast.InterfaceType:
+		fields = typ.Methods.List
+	}
+	for _, m := range members {
+		d[owner] = append(d[owner], declared{name: m.Name})
+		for _, f := range fields {
+			d.add(path.Join(owner, m.Name), f.Type, f.Names...)
+		}
+	}
+}
+
+// export adds the exported members of owner to n, each behind prefix.
+func (d declarations) export(n names, prefix, owner string) {
+	for _, m := range d[owner] {
+		if token.IsExported(m.name) {
+			n[prefix+"."+m.name] = true
+			d.export(n, prefix+"."+m.name, path.Join(owner, m.name))
+		} else if m.embedded {
+			d.export(n, prefix, m.name)
+		}
+	}
+}
+
+// typeName returns T for a type such as *p.T[int].
+func typeName(typ ast.Expr) string {
+	name, _, _ := strings.Cut(types.ExprString(typ), "[")
+	return name[strings.LastIndexAny(name, "*.")+1:]
+}

@@ -16,7 +16,10 @@ import (
 
 // newNames has the reason for each name that a package of the server has exported since the last release. A key has the
 // form fsm.Open or fsm.Config.Logger. A release freezes these names, and empties the list.
-var newNames = map[string]string{}
+var newNames = map[string]string{
+	"cluster.Cluster.ReportsWithLinks": "replica needs the links for the margin, and the signature of Reports is frozen",
+	"consensus.Consensus.Resign":       "replica detects a leader that can't commit, and only consensus reaches raft",
+}
 
 // userPackages may grow, because programs are meant to use them. That does not include the packages below them.
 var userPackages = []string{"client", "kv", "wire", "backup", "config", "node"}

@@ -21,7 +21,7 @@ var (
 	timed = []string{"ttl", "timeout", "max_staleness"}
 )
 
-// variants returns a request, and then that request with each odd header, and with odd values of its route's parameters.
+// variants returns a request, and that request with each odd header and with odd values of its parameters.
 func (p *player) variants(line string) []string {
 	m := requestLine.FindStringSubmatch(line)
 	method, rest := m[1], m[3]

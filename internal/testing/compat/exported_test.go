@@ -19,6 +19,10 @@ import (
 var newNames = map[string]string{
 	"cluster.Cluster.ReportsWithLinks": "replica needs the links for the margin, and the signature of Reports is frozen",
 	"consensus.Consensus.Resign":       "replica detects a leader that can't commit, and only consensus reaches raft",
+
+	"fsm.FSM.ReplacedBeyond":                  "maintenance holds the replaced data sets to the budget of history",
+	"snapshot.Store.InstallFailure":           "a node that is not ready names the cause of its failed install",
+	"snapshot.StoreConfig.IgnoreCorruptLabel": "node recovers intact data beside a corrupt label",
 }
 
 // userPackages may grow, because programs are meant to use them. That does not include the packages below them.

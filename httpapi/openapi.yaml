@@ -1415,6 +1415,8 @@ paths:
           in: query
           description: lists only the quota of this directory, and sends its ETag if it has one
           schema: {type: string}
+        - {$ref: "#/components/parameters/if-listed"}
+        - {$ref: "#/components/parameters/if-none-match"}
       responses:
         "200":
           description: The quotas, by directory
@@ -1422,9 +1424,11 @@ paths:
           content:
             application/json:
               schema: {type: object, required: [quotas], additionalProperties: false, properties: {quotas: {type: array, items: {$ref: "#/components/schemas/DirectoryQuota"}}}}
+        "304": {description: The ETag matches If-None-Match, headers: {ETag: {$ref: "#/components/headers/Tag"}}}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
+        "412": {$ref: "#/components/responses/PreconditionFailed"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "500": {$ref: "#/components/responses/Internal"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -1487,15 +1491,20 @@ paths:
       tags: [access]
       operationId: getPolicy
       summary: One policy
+      parameters:
+        - {$ref: "#/components/parameters/if-listed"}
+        - {$ref: "#/components/parameters/if-none-match"}
       responses:
         "200":
           description: The policy
           headers: {ETag: {$ref: "#/components/headers/Tag"}}
           content: {application/json: {schema: {$ref: "#/components/schemas/Policy"}}}
+        "304": {description: The ETag matches If-None-Match, headers: {ETag: {$ref: "#/components/headers/Tag"}}}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/NotFound"}
+        "412": {$ref: "#/components/responses/PreconditionFailed"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "500": {$ref: "#/components/responses/Internal"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -2374,7 +2383,8 @@ components:
     raw: {name: raw, in: query, description: "the stored bytes of one key, whatever Accept says", schema: {$ref: "#/components/schemas/Switch"}}
     request-id: {name: Sett-Request-Id, in: header, description: is echoed in the response and in the node's log, schema: {type: string, maxLength: 128}}
     if-match: {name: If-Match, in: header, description: "a revision in quotes, also as a weak tag or with a proxy's suffix such as -gzip, or *", schema: {type: string}, example: '"42"'}
-    if-none-match: {name: If-None-Match, in: header, description: "revisions in quotes, or *", schema: {type: string}}
+    if-none-match: {name: If-None-Match, in: header, description: "ETags in quotes, or *", schema: {type: string}}
+    if-listed: {name: If-Match, in: header, description: "ETags in quotes, or *", schema: {type: string}}
     if-tag:
       name: If-Match
       in: header

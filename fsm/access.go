@@ -97,7 +97,7 @@ func (b *batch) storeAccess(d draft) {
 	}
 	b.set(metaAccess, codec.EncodeJSON(d.accessJSON))
 	for name, v := range d.writes {
-		b.setInPieces(name, v, b.f.metadata.access.storedBytes(name))
+		b.set(name, v)
 	}
 	b.f.metadata.access = d.access
 }

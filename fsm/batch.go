@@ -314,10 +314,8 @@ func (b *batch) collect() error {
 	}
 	f.results.Write(w)
 	for name, v := range b.metadata {
-		if v == nil {
-			w.Delete(mvcc.MetadataKey(name))
-		} else {
-			w.Set(mvcc.MetadataKey(name), v)
+		if err := writeMetadata(w, b.view.image.Reader, name, v); err != nil {
+			return err
 		}
 	}
 	b.blocks.End(w, f.state.Set, false)

@@ -3,19 +3,22 @@ package fsm
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/internal/base/feature"
+	"github.com/settkv/sett/internal/state/accessedit"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
 
-// The JSON of a policy or a token can exceed one value of the data store. It is then stored in pieces of
+// The JSON of a policy or of other metadata can exceed one value of the data store. It is then stored in pieces of
 // command.MaxMetadataBytes: a policy of 600 KiB takes "policy/a", "more/1/policy/a" and "more/2/policy/a".
-const metaMore = "more/" // needs feature.BigPolicies
+//
+// Versions without feature.BigMetadata stop at such a value, so requests for one are rejected below that level. If one
+// arises all the same, this version stores it, because it could never get past that entry otherwise.
+const metaMore = "more/"
 
 func pieceName(name string, n int) string {
 	if n == 0 {
@@ -27,30 +30,51 @@ func pieceName(name string, n int) string {
 // checkSizes rejects a draft that the feature level can't store.
 func (b *batch) checkSizes(d draft) *kv.Error {
 	for _, v := range d.writes {
-		if len(v) > command.MaxMetadataBytes && b.f.state.Level < feature.BigPolicies {
+		if len(v) > command.MaxMetadataBytes && b.f.state.Level < feature.BigMetadata {
 			return kv.NotApplied(kv.CodeTooLarge, "a policy or token of more than %d bytes in JSON needs feature level %d; "+
-				"make it smaller, or upgrade all nodes", command.MaxMetadataBytes, feature.BigPolicies)
+				"make it smaller, or upgrade all nodes", command.MaxMetadataBytes, feature.BigMetadata)
 		}
 	}
 	return nil
 }
 
-// setInPieces is set for a value of any size. It replaces one of oldBytes.
-func (b *batch) setInPieces(name string, v []byte, oldBytes int) {
-	for n := 0; n == 0 || n*command.MaxMetadataBytes < oldBytes; n++ {
-		b.set(pieceName(name, n), nil)
+// LevelNeeded is CommandLevel for this node's state: a small edit can make a role or a user too big for older versions.
+func (f *FSM) LevelNeeded(cmd []byte) uint64 {
+	level, p := command.Level(cmd), f.pub.Load()
+	c, err := command.Parse(cmd)
+	if err != nil || c.Kind != command.KindAccess || p.Level >= feature.BigMetadata {
+		return level
 	}
-	for n, piece := range slices.Collect(slices.Chunk(v, command.MaxMetadataBytes)) {
-		b.set(pieceName(name, n), piece)
+	edit := codec.FromJSON[kv.AccessChange](&codec.Decoder{Buf: c.Body}).Edit
+	if edit == nil {
+		return level
 	}
+	s := accessedit.State{Enabled: p.access.Enabled, Policies: p.access.policies, Tokens: p.access.tokens}
+	changes, _ := s.Plan(edit) // Apply reports the error
+	for _, change := range changes {
+		level = max(level, command.Level(EncodeAccess(change)))
+	}
+	return level
 }
 
-// storedBytes returns the size of the policy or token with a name of the metadata. It is small for a missing one.
-func (a *access) storedBytes(name string) int {
-	if policy, ok := strings.CutPrefix(name, metaPolicies); ok {
-		return len(codec.EncodeJSON(new(a.policies[policy])))
+// writeMetadata replaces the metadata that old has under a name. A nil value deletes it.
+func writeMetadata(w *engine.Writer, old *engine.Reader, name string, v []byte) error {
+	key := func(n int) []byte { return mvcc.MetadataKey(pieceName(name, n)) }
+	if v == nil {
+		w.Delete(key(0))
+	} else {
+		w.Set(key(0), v[:min(len(v), command.MaxMetadataBytes)])
 	}
-	return len(codec.EncodeJSON(a.tokens[strings.TrimPrefix(name, metaTokens)]))
+	for n := 1; ; n++ {
+		if from := n * command.MaxMetadataBytes; from < len(v) {
+			w.Set(key(n), v[from:min(len(v), from+command.MaxMetadataBytes)])
+			continue
+		}
+		if _, found, err := old.Get(key(n)); err != nil || !found {
+			return err
+		}
+		w.Delete(key(n))
+	}
 }
 
 // joinPieces returns the whole value of the metadata whose first piece is v.

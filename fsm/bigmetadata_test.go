@@ -5,7 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/settkv/sett/internal/base/author"
 	"github.com/settkv/sett/internal/base/feature"
+	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/kv"
 )
@@ -28,7 +30,7 @@ func TestBiggestPolicyIsStoredInPieces(t *testing.T) {
 	m, big := newMachine(t), biggestPolicy()
 	check.Must(t, big.Check())
 	set := EncodeAccess(kv.AccessChange{SetPolicy: big})
-	if level := CommandLevel(set); level != feature.BigPolicies {
+	if level := CommandLevel(set); level != feature.BigMetadata {
 		t.Errorf("the command has level %d", level)
 	}
 	if r := m.apply(EncodeLevel(feature.Level4), set)[1]; r.Err == nil || r.Err.Code != kv.CodeTooLarge {
@@ -46,6 +48,40 @@ func TestBiggestPolicyIsStoredInPieces(t *testing.T) {
 		m.apply(EncodeAccess(next))
 		if left := strings.Contains(m.dump(), metaMore); !stored || left {
 			t.Errorf("pieces were stored: %t; some are left: %t", stored, left)
+		}
+	}
+}
+
+func TestAnyMetadataMayExceedOneValue(t *testing.T) {
+	t.Parallel()
+	m, keys := newMachine(t), strings.Repeat("key\n", command.MaxMetadataBytes/2)
+	m.apply(EncodeLevel(Level), EncodeBackupRecord(BackupRecord{Keys: keys}))
+	by := author.Author{Name: strings.Repeat("<", 512)} // JSON has six bytes for each
+	for id := range uint64(maxReplaced) {
+		m.mustTxn(put("k", "v"))
+		m.mustApply(EncodeRestoreBegin(id+1, 0))
+		m.mustApply(append(command.AppendAuthor(nil, by), EncodeRestoreSwitch(id+1, 0, 0, [32]byte{byte(id)})...))
+	}
+	m.restart()
+	if r, _ := m.BackupRecord(); r.Keys != keys || !strings.Contains(m.dump(), pieceName(metaReplaced, 1)) {
+		t.Errorf("%d bytes of keys are stored, or the replaced data sets fit one value", len(r.Keys))
+	}
+	_, err := m.Trim(t.Context()) // it reads the list from the disk
+	check.Must(t, err)
+}
+
+func TestEditThatMakesARoleBigNeedsItsLevel(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	m.apply(EncodeLevel(feature.Level4), EncodeAccess(kv.AccessChange{SetPolicy: &kv.Policy{Name: "big"}}))
+	for i, rejected := 0, false; !rejected; i++ {
+		keys := kv.Range{Start: sizedKey(i, 4000) + "a", End: sizedKey(i, 4000) + "z"}
+		rule := kv.RangeRule{Range: keys, Rights: []kv.Permission{kv.PermissionRead}}
+		cmd := EncodeAccess(kv.AccessChange{Edit: &kv.AccessEdit{Kind: kv.EditGrantRange, Policy: "big", Rule: rule}})
+		level, err := m.LevelNeeded(cmd), m.apply(cmd)[0].Err
+		rejected = err != nil
+		if rejected != (level == feature.BigMetadata) {
+			t.Fatalf("grant %d needs level %d, and level 4 says: %v", i, level, err)
 		}
 	}
 }

@@ -125,6 +125,9 @@ func (f *FSM) ReplacedBeyond(maxBytes uint64) kv.Revision {
 // replacedIn returns the replaced data sets of im's commit, the oldest first.
 func replacedIn(im *mvcc.Image) (list []replaced, err error) {
 	v, found, err := im.Reader.Get(mvcc.MetadataKey(metaReplaced))
+	if err == nil {
+		v, err = joinPieces(im.Reader, metaReplaced, v)
+	}
 	if err != nil || !found {
 		return nil, err
 	}

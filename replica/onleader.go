@@ -165,7 +165,7 @@ func (r *Replica) checkLevel(c command) error {
 	if r.fsm.Info().Level >= fsm.Level && hasOps(c.txn) { // outside an upgrade, CommandLevel need not decode every transaction
 		return nil
 	}
-	return r.requireLevel(fsm.CommandLevel(c.body))
+	return r.requireLevel(r.fsm.LevelNeeded(c.body))
 }
 
 // requireLevel returns an error that names the older members if the cluster's feature level is below need.

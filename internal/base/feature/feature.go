@@ -59,5 +59,5 @@ const (
 	OneLog            = Level4 // the data store has no write-ahead log of its own (ADR 0066)
 	LoneMarks         = Level4 // cluster.json marks a restored or recovered node
 
-	BigPolicies = Level5 // policies and tokens that exceed one value of the data store
+	BigMetadata = Level5 // policies, tokens and other records that exceed one value of the data store
 )

@@ -135,6 +135,7 @@ var kinds = [...]kindInfo{
 	KindErase: {Name: "erase", level: feature.Erase, check: checking(NoBody), describe: (*codec.Decoder).Rest},
 	KindBackups: {
 		Name: "backups", level: feature.BackupRecord, check: checking(codec.FromJSON[Backups]), describe: codec.DescribeJSON,
+		contentLevel: backupsLevel,
 	},
 
 	KindPolicyIf: conditionalKind("policy if", checkAccess, describeAccess),

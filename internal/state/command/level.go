@@ -79,15 +79,22 @@ func txnLevel(body []byte) uint64 {
 	return uint64(level)
 }
 
-// MaxMetadataBytes is the size of the biggest policy or token that takes only one value of the data store.
+// MaxMetadataBytes is the size of the biggest record that takes only one value of the data store.
 const MaxMetadataBytes = 256 << 10
+
+func backupsLevel(body []byte) uint64 {
+	if len(body) > MaxMetadataBytes {
+		return feature.BigMetadata
+	}
+	return feature.BackupRecord
+}
 
 func accessLevel(body []byte) uint64 {
 	c := codec.FromJSON[kv.AccessChange](&codec.Decoder{Buf: body})
 	p, t := c.SetPolicy, c.SetToken
 	switch {
 	case max(len(codec.EncodeJSON(p)), len(codec.EncodeJSON(t))) > MaxMetadataBytes:
-		return feature.BigPolicies
+		return feature.BigMetadata
 	case c.Edit != nil || c.KeepSecret,
 		p != nil && (len(p.Ranges) > 0 || !kv.ValidName(p.Name) || slices.Contains(p.Cluster, kv.PermissionAudit)),
 		t != nil && (t.User || t.MorePolicies != "" || t.Since != 0 || !kv.ValidName(t.Name) || !kv.ValidName(t.Policy)):

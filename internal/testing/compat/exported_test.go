@@ -20,6 +20,7 @@ var newNames = map[string]string{
 	"cluster.Cluster.ReportsWithLinks": "replica needs the links for the margin, and the signature of Reports is frozen",
 	"consensus.Consensus.Resign":       "replica detects a leader that can't commit, and only consensus reaches raft",
 
+	"fsm.FSM.LevelNeeded":                     "the level of an edit depends on the stored roles",
 	"fsm.FSM.ReplacedBeyond":                  "maintenance holds the replaced data sets to the budget of history",
 	"snapshot.Store.InstallFailure":           "a node that is not ready names the cause of its failed install",
 	"snapshot.StoreConfig.IgnoreCorruptLabel": "node recovers intact data beside a corrupt label",

@@ -223,6 +223,7 @@ func upgradeFrom(t *testing.T, from release) {
 		c.useQueue(m, m)
 	}
 	hasUsersAndMembers := c.useUsersAndMembers(n1)
+	c.makeRole(n1, bigGrants)
 	for _, list := range []string{"policy list", "token list"} {
 		s.lists[list] = c.sett(strings.Fields(list)...)
 	}
@@ -233,6 +234,7 @@ func upgradeFrom(t *testing.T, from release) {
 	c.start(this, []*member{n3}, withEtcd(n3, args)...)
 	for _, m := range c.Nodes {
 		hasUsersAndMembers(m)
+		c.hasBigRole(m)
 	}
 	stopLoad()
 	stopCounter()

@@ -38,6 +38,7 @@ type goldenContent struct {
 	Settings              string
 	AdminToken, ShopToken string
 	Unfinished            *unfinished // nil before version 0.2.0
+	BigRole               bool
 }
 
 func targetFlags(dir string) []string {
@@ -75,7 +76,9 @@ func writeClusterGolden(t *testing.T, path, bin string, level int) {
 	dir := t.TempDir()
 	target, file := filepath.Join(dir, "target"), filepath.Join(dir, "past.backup")
 	must(t, os.Mkdir(target, 0o700))
-	c, m := startSingle(t, bin, targetFlags(target)...)
+	c := newCluster(t, bin, 1)
+	m := c.Nodes[0]
+	c.start(bin, c.Nodes, withEtcd(m, append(targetFlags(target), "--bootstrap-expect", "1"))...)
 	c.awaitLevel(m, level)
 	c.awaitSaved(m, target)
 	c.token = c.sett("auth", "enable")
@@ -84,6 +87,10 @@ func writeClusterGolden(t *testing.T, path, bin string, level int) {
 	want := goldenContent{AdminToken: c.token, ShopToken: c.sett("token", "create", "shop", "--policy", "shop")}
 	c.putAccess(m, "policies/range", rangePolicy, "60s")
 	c.putAccess(m, "tokens/ann", level3User, "60s")
+	if level >= 5 {
+		c.makeRole(m, bigGrants)
+		want.BigRole = true
+	}
 	c.sett("put", "full/1", "v")
 	c.sett("quota", "set", "full/", "--keys", "1")
 	c.putKeys()
@@ -141,6 +148,9 @@ func (c *cluster) hasSetup(m *member, want goldenContent) {
 		if got.Status != r.status {
 			c.t.Errorf("PUT %s: %+v, want %d", r.key, got, r.status)
 		}
+	}
+	if want.BigRole {
+		c.hasBigRole(m)
 	}
 	if r := c.callEtcd(m, "auth/authenticate", `{"name":"ann","password":"secret"}`, "60S"); !r.OK() {
 		c.t.Errorf("log in: %+v", r)

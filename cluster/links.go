@@ -40,12 +40,8 @@ func (c *Cluster) withLinks(
 	for _, s := range voters {
 		ids = append(ids, s.ID)
 	}
-	unreached := forEach(ctx, voters, func(ctx context.Context, s kv.Server) (found []string) {
-		if s.ID == c.cfg.ServerID {
-			return c.unreached(ctx, ids)
-		}
-		// An older version has no such call. If the voter does not respond, its report says so.
-		_ = c.call(ctx, c.Target(s.ID), post(pathLinks, ids), &found)
+	unreached := forEach(ctx, voters, func(ctx context.Context, s kv.Server) []string {
+		found, _ := c.unreachedBy(ctx, s.ID, ids...) // if the voter does not respond, its report says so
 		return found
 	})
 	wg.Wait()
@@ -57,23 +53,57 @@ func (c *Cluster) withLinks(
 	return reports
 }
 
+// checkLinks returns an error unless the server id reaches all but spare of the others. It tries twice, because a busy
+// node may respond late.
+func (c *Cluster) checkLinks(ctx context.Context, id string, spare int, others ...string) error {
+	var cut kv.Cut
+	for range 2 {
+		missed, err := c.unreachedBy(ctx, id, others...)
+		switch {
+		case err != nil:
+			cut = kv.Cut{From: c.cfg.Name, To: c.nameOf(id)}
+		case len(missed) > spare:
+			cut = kv.Cut{From: c.nameOf(id), To: c.nameOf(missed[0])}
+		default:
+			return nil
+		}
+	}
+	return kv.NotApplied(kv.CodeConflict, "%s: %s", cut, checkNetwork)
+}
+
+const checkNetwork = "check the firewall and the MTU of the network between their Raft addresses"
+
+// unreachedBy is unreached on the server from. It finds nothing if that server has an older version.
+func (c *Cluster) unreachedBy(ctx context.Context, from string, ids ...string) (found []string, err error) {
+	if from == c.cfg.ServerID {
+		return c.unreached(ctx, ids), nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, ReportTimeout)
+	defer cancel()
+	err = c.call(ctx, c.Target(from), post(pathLinks, ids), &found)
+	if errors.Is(err, kv.ErrNotFound) {
+		return nil, nil
+	}
+	return found, err
+}
+
 func (c *Cluster) onLinks(ctx context.Context, ids []string) ([]string, error) {
 	return c.unreached(ctx, ids), nil
 }
 
-// unreached calls the voters with the given server ids, and returns the ids of those that don't respond.
+// unreached calls the servers with the given server ids, and returns the ids of those that don't respond.
 func (c *Cluster) unreached(ctx context.Context, ids []string) (found []string) {
 	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
 	defer cancel()
-	voters, request := c.voters(), post(pathPing, ping{strings.Repeat("-", pingBytes)})
-	for i, err := range forEach(ctx, voters, func(ctx context.Context, s kv.Server) error {
+	servers, request := c.cfg.Consensus.Configuration(), post(pathPing, ping{strings.Repeat("-", pingBytes)})
+	for i, err := range forEach(ctx, servers, func(ctx context.Context, s kv.Server) error {
 		if s.ID == c.cfg.ServerID || !slices.Contains(ids, s.ID) {
 			return nil
 		}
 		return c.call(ctx, c.Target(s.ID), request, &empty{})
 	}) {
 		if err != nil && !errors.Is(err, kv.ErrNotFound) { // that is the response of an older version
-			found = append(found, voters[i].ID)
+			found = append(found, servers[i].ID)
 		}
 	}
 	return found

@@ -258,6 +258,14 @@ func (c *Cluster) makeVoter(ctx context.Context, s kv.Server, why string, with .
 			}
 		}
 	}
+	for _, must := range append(with, s) { // in a quiet cluster, the log shows no broken link
+		if err := c.checkLinks(ctx, c.cfg.ServerID, 0, must.ID); err != nil {
+			return err
+		}
+		if err := c.checkLinks(ctx, must.ID, 0, c.cfg.ServerID); err != nil {
+			return err
+		}
+	}
 	return c.logChange(memberPromoted, s, why, c.cfg.Consensus.AddVoter(ctx, s.ID, s.Addr))
 }
 

@@ -55,6 +55,7 @@ func (c *Cluster) Reports(ctx context.Context) []kv.NodeReport {
 
 func (c *Cluster) askReport(ctx context.Context, s kv.Server) kv.NodeReport {
 	n := kv.NodeReport{ID: c.nameOf(s.ID), ServerID: s.ID, Responded: true}
+	asked := time.Now()
 	var r Report
 	var err error
 	if s.ID == c.cfg.ServerID {
@@ -73,6 +74,10 @@ func (c *Cluster) askReport(ctx context.Context, s kv.Server) kv.NodeReport {
 		}
 	}
 	f := c.examine(ctx, s)
+	contact, _ := c.cfg.Consensus.LastContact(s.ID)
+	if ctx.Err() != nil && contact.After(asked) {
+		f.remedy = "it runs, because it responds to heartbeats; check its load, and " + checkNetwork
+	}
 	n.Responded, n.Problem, n.OtherCluster = false, f.cause+": "+f.remedy, f.cluster
 	return n
 }

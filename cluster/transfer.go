@@ -31,6 +31,9 @@ func (a Admin) Transfer(ctx context.Context, to string) (leader string, err erro
 		case !w.live(s.ID):
 			return "", kv.NotApplied(kv.CodeConflict, "%s does not respond, so it can't take over", to)
 		}
+		if err := c.checkSuccessor(ctx, w, s.ID); err != nil {
+			return "", err
+		}
 		serverID = s.ID
 	} else if _, live := w.voters(w.self); live == 0 {
 		return "", kv.NotApplied(kv.CodeConflict, "there is no live voter that could take over")
@@ -43,6 +46,19 @@ func (a Admin) Transfer(ctx context.Context, to string) (leader string, err erro
 		return "", leadershipMoved() // another server has won the election
 	}
 	return next.ID, err
+}
+
+// checkSuccessor returns an error unless the server id reaches a majority of the voters. It need not be ready, because
+// this leader may be the cause.
+func (c *Cluster) checkSuccessor(ctx context.Context, w *world, id string) error {
+	var live []string
+	for _, s := range w.servers {
+		if s.Voter && w.live(s.ID) {
+			live = append(live, s.ID)
+		}
+	}
+	total, _ := w.voters("")
+	return c.checkLinks(ctx, id, max(len(live)-quorum(total), 0), live...)
 }
 
 // leadershipMoved is the error of a request that this server's successor must execute. The caller retries it there.

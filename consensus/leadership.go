@@ -275,12 +275,13 @@ func (c *Consensus) Transfer(ctx context.Context, id string) error {
 	}
 }
 
-// awaitTarget returns the server that is to lead next, once it has almost the whole log.
+// awaitTarget returns the server that is to lead next, once it has all entries that the log had at the call, and
+// almost all later ones. A few missing entries may be ones that its link can't carry.
 //
 // During a transfer, raft rejects all writes until the next leader has the rest. If that takes longer than the
 // election timeout, the transfer fails, and a second one can block raft (hashicorp/raft #696).
 func (c *Consensus) awaitTarget(ctx context.Context, id string, term uint64) (raft.Server, error) {
-	began := time.Now()
+	began, last := time.Now(), c.raft.LastIndex()
 	for c.IsLeader() {
 		target, match, err := c.transferTarget(id, term)
 		switch {
@@ -288,7 +289,7 @@ func (c *Consensus) awaitTarget(ctx context.Context, id string, term uint64) (ra
 			return target, err
 		case target.ID == "" && time.Since(began) >= c.cfg.HeartbeatTimeout: // a new leader has not heard from all yet
 			return target, kv.NotApplied(kv.CodeConflict, "no voter that could take over the leadership responds")
-		case target.ID != "" && match+minTrailing >= c.raft.LastIndex():
+		case target.ID != "" && match >= last && match+minTrailing >= c.raft.LastIndex():
 			return target, nil
 		}
 		if !sleep.For(ctx, retryPause) {

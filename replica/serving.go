@@ -80,6 +80,7 @@ func (s trials) with(t trial) trials {
 		s.leader = leaderBusy
 	case !t.leads && t.indexed:
 		s.leader = t.heard
+	case s.leader == leaderStalled && !t.served && t.commit == s.last.commit: // an election alone ends no stall
 	default:
 		s.leader = leaderWorks
 	}
@@ -104,7 +105,7 @@ func (s trials) cause(leader string) string {
 		return "wait, or check that it reaches the leader"
 	case !t.indexed && !t.leads:
 		return "it hears the leader " + leader + ", but gets no response to its own requests; " +
-			"check that it can connect to the raft-addr of " + leader + ", and that " + leader + " is ready"
+			"check that " + leader + " is ready, and the firewall and the MTU on the way to the raft-addr of " + leader
 	case t.applied < t.commit:
 		return fmt.Sprintf("it has applied the log up to entry %d of %d; wait, or check its disk and its CPU",
 			t.applied, t.commit)

@@ -69,3 +69,11 @@ func TestReadinessFollowsTheAttemptsToRead(t *testing.T) {
 		}
 	}
 }
+
+func TestElectionAloneEndsNoStall(t *testing.T) {
+	now := time.Now()
+	s := trials{}.with(trial{at: now, indexed: true, served: true, heard: leaderStalled}).with(trial{at: now})
+	if s.serves(now, now) {
+		t.Error("the node is ready, although nothing was committed since the stall")
+	}
+}

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/kv"
@@ -74,8 +76,18 @@ func (c *Surveyor) summarize(s View) (*kv.ClusterHealth, string, error) {
 		}
 	}
 	h.Margin = s.Margin()
+	if s.Best.Cluster.FeatureLevel < feature.CommitCheck && mayBeStalled(h) {
+		return nil, "", errors.New("no majority of the voters serves: " + strings.Join(warnings, "; "))
+	}
 	_, unsaved := Backups(nil, h)
 	c.Warn(slices.Concat(warnings, Remedies(*h.Margin), unsaved))
 	return h, fmt.Sprintf("ready: the cluster has a quorum, and %d of %d members are ready; %s",
 		ready, len(h.Nodes), Tolerance(*h.Margin)), s.StandbyTrouble()
+}
+
+// mayBeStalled reports whether the quorum needs a node that does not serve. An older leader counts only its heartbeats.
+func mayBeStalled(h *kv.ClusterHealth) bool {
+	return h.Margin.Ready <= h.Margin.Voters/2 && slices.ContainsFunc(h.Nodes, func(n kv.NodeReport) bool {
+		return slices.ContainsFunc(n.Checks, func(c kv.Check) bool { return c.Name == "serving" && !c.OK })
+	})
 }

@@ -1,6 +1,7 @@
 package testcluster
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -41,7 +42,7 @@ func TestFollowerThatServesNoReadIsNotReady(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	for cause, spoil := range map[string]func(c *Cluster, leader, follower string){
-		"MTU":       func(c *Cluster, leader, follower string) { c.Net.DropBig(leader, follower, smallPacketBytes) },
+		"entries":   func(c *Cluster, leader, follower string) { c.Net.DropBig(leader, follower, smallPacketBytes) },
 		"raft-addr": func(c *Cluster, leader, follower string) { c.Net.RejectFrom(follower, leader) },
 	} {
 		t.Run(cause, func(t *testing.T) {
@@ -110,7 +111,7 @@ func TestLeaderMayNotFailWhileItsFollowersAreApart(t *testing.T) {
 	})
 }
 
-func TestNonvoterWithoutTheLogIsNotPromoted(t *testing.T) {
+func TestNonvoterBehindABrokenLinkIsNotPromoted(t *testing.T) {
 	t.Parallel()
 	c := startSteady(t, 3, seedOf(t))
 	leader := c.Leader()
@@ -118,8 +119,30 @@ func TestNonvoterWithoutTheLogIsNotPromoted(t *testing.T) {
 	member := "/v1/cluster/members/" + stuck.ID
 	c.must(leader, Request{Method: http.MethodPost, Path: member + "/demote?timeout=30s"})
 	c.Net.DropBig(leader.ID, stuck.ID, smallPacketBytes)
+	promotion := Request{Method: http.MethodPost, Path: member + "/promote?timeout=30s"}
+	c.must(leader, promotion, http.StatusConflict)
+	c.Net.Heal()
+	c.Net.RejectFrom(stuck.ID, leader.ID)
+	c.must(leader, promotion, http.StatusConflict)
+}
+
+func TestLeadershipStaysAwayFromABrokenVoter(t *testing.T) {
+	t.Parallel()
+	c := startSteady(t, 3, seedOf(t))
+	leader := c.Leader()
+	stuck := c.except(leader)[0]
+	transfer := Request{Method: http.MethodPost, Path: "/v1/cluster/transfer", Body: fmt.Sprintf(`{"to":%q}`, stuck.ID)}
+	for _, n := range c.except(stuck) {
+		c.Net.RejectFrom(stuck.ID, n.ID)
+	}
+	c.must(leader, transfer, http.StatusConflict)
+	c.Net.Heal()
+	c.Net.DropBig(leader.ID, stuck.ID, smallPacketBytes)
 	put(t, c, leader, "big", bigValue)
-	c.must(leader, Request{Method: http.MethodPost, Path: member + "/promote?timeout=30s"}, http.StatusConflict)
+	err := leader.Running().Consensus().Transfer(within(t, time.Second/2), c.status(stuck).ServerID)
+	if !errors.Is(err, kv.ErrConflict) {
+		t.Errorf("a transfer to a voter that lacks an entry: %v", err)
+	}
 }
 
 func TestLeaderWhoseEntriesReachNobodyResigns(t *testing.T) {

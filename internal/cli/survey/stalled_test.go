@@ -1,0 +1,22 @@
+package survey
+
+import (
+	"testing"
+
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/base/feature"
+	"github.com/settkv/sett/kv"
+)
+
+func TestQuorumOfAnOlderLeaderNeedsVotersThatServe(t *testing.T) {
+	stuck := kv.NodeReport{ID: "n2", Responded: true, Checks: []kv.Check{{Name: "serving"}}}
+	for ready, healthy := range map[int]bool{1: false, 2: true} {
+		best := &client.EndpointReport{
+			Cluster: &kv.ClusterInfo{FeatureLevel: feature.Level4}, Status: &kv.Status{},
+			Health: &kv.ClusterHealth{Quorum: true, Nodes: []kv.NodeReport{stuck}, Margin: &kv.Margin{Voters: 3, Ready: ready}},
+		}
+		if _, _, err := (&Surveyor{Warn: func([]string) {}}).summarize(View{Best: best}); (err == nil) != healthy {
+			t.Errorf("with %d ready voters: %v", ready, err)
+		}
+	}
+}

@@ -59,8 +59,8 @@ var (
 	revert       = kind{name: "revert", weight: 6, opens: true}
 	burst        = kind{name: "burst", weight: 5, spares: true, opens: true}
 	memberCalls  = kind{name: "member-calls", weight: 5, destructive: true, spares: true}
-	bigPackets   = kind{name: "big-packets", weight: 3, spares: true, opens: true}
-	oneWay       = kind{name: "one-way", weight: 2, spares: true, opens: true}
+	bigPackets   = kind{name: "big-packets", weight: 7, spares: true, opens: true}
+	oneWay       = kind{name: "one-way", weight: 4, spares: true, opens: true}
 
 	kinds = []kind{
 		kill, stop, pause, partition, powerCut, fullDisk, memory, bitFlip, ioError, membership, away, restore,

@@ -32,7 +32,7 @@ func newMetrics(s *Server) *metrics {
 		prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "sett_http_connections_refused_total", Help: "Connections rejected because too many were open."},
 			func() float64 { return float64(s.gate.Conns.Rejected()) }),
 		used("sett_http_inflight_bytes", "Bytes of bodies and proposals in flight, bounded by max-inflight-bytes.", b.Requests.Used),
-		used("sett_http_requests_serving", "Requests being served, without watches. Their number is bounded by max-inflight-bytes.", s.gate.Calls.Used),
+		used("sett_http_requests_serving", "Requests being served, without watches.", s.gate.Serving),
 		used("sett_http_watches", "Open watches.", s.gate.Watches.Used),
 		used("sett_waiting_bytes", "Bytes that connections, watches and waiting requests hold.", s.gate.Conns.Waits.Used),
 		used("sett_waiting_limit_bytes", "Value of sett_waiting_bytes from which further watches are rejected.",

@@ -3,6 +3,7 @@ package gate
 import (
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/settkv/sett/internal/base/budget"
@@ -35,6 +36,7 @@ const (
 // waits is the gate's side of listener.Waits. It knows what each token holds, so that one can't lock the others out.
 type waits struct {
 	account *listener.Waits
+	reads   atomic.Int64 // that wait for a revision
 
 	mu      sync.Mutex
 	byToken map[string]int64 // no entry is 0
@@ -144,7 +146,18 @@ func watchMemory(q *kv.Watch) int64 {
 }
 
 // ExpectRevision counts a read as waiting until it ends, because this node has not applied its minimum revision.
-func (s Session) ExpectRevision() error { return s.c.countAsWaiting(callBytes, listener.ForRead) }
+func (s Session) ExpectRevision() error {
+	if err := s.c.countAsWaiting(callBytes, listener.ForRead); err != nil {
+		return err
+	}
+	reads := &s.c.g.waits.reads
+	reads.Add(1)
+	s.c.cleanup = append(s.c.cleanup, func() { reads.Add(-1) })
+	return nil
+}
+
+// Serving returns the number of calls in flight, with the reads that wait for a revision.
+func (g *Gate) Serving() int64 { return g.Calls.Used() + g.waits.reads.Load() }
 
 // HoldWatchStream counts a stream that the caller's watches share, until release is called. It may outlast the call.
 func (c *Call) HoldWatchStream() (release func(), err error) {

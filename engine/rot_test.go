@@ -45,6 +45,7 @@ func rottable(t *testing.T, change func(*Config)) (*Engine, model) {
 			entries = append(entries, entry{key: fmt.Sprintf("k%03d", i), value: fmt.Sprint(step), del: step == 2})
 		}
 		e := open(t, dir, change, still)
+		e.tree.FlushesEarly = false // it would join the tables
 		commitAll(t, e, "", entries...)
 		want.apply(entries...)
 		must(t, e.Close())

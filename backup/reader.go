@@ -8,8 +8,8 @@ import (
 	"hash"
 	"io"
 
-	"github.com/settkv/sett/internal/storage/badgerfile"
 	"github.com/settkv/sett/internal/storage/framing"
+	"github.com/settkv/sett/internal/transfer/badger/badgerfile"
 	"github.com/settkv/sett/kv"
 )
 

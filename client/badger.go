@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/settkv/sett/internal/storage/badgerfile"
+	"github.com/settkv/sett/internal/transfer/badger/badgerfile"
 	"github.com/settkv/sett/kv"
 )
 

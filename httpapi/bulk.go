@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/front/dump"
 	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/internal/transfer/json/dump"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )

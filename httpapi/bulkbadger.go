@@ -6,7 +6,7 @@ import (
 	"errors"
 	"io"
 
-	"github.com/settkv/sett/internal/storage/badgerfile"
+	"github.com/settkv/sett/internal/transfer/badger/badgerfile"
 )
 
 // badgerRejecter fails if the first bytes that arrive begin a backup of Badger, which would pass for invalid UTF-32.

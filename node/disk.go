@@ -7,7 +7,7 @@ import (
 	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/base/files"
-	"github.com/settkv/sett/internal/front/etcdfile"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdfile"
 	"github.com/settkv/sett/kv"
 )
 

@@ -16,10 +16,10 @@ import (
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/storage/archive"
 	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/internal/testing/testnode"
+	"github.com/settkv/sett/internal/transfer/sett/archive"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
 )

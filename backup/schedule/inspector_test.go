@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/storage/archive"
 	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/transfer/sett/archive"
 )
 
 // isSound checks that the node calls the newest revision restorable, and that it is.

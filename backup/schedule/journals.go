@@ -6,8 +6,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/settkv/sett/internal/storage/archive"
 	"github.com/settkv/sett/internal/storage/manifest"
+	"github.com/settkv/sett/internal/transfer/sett/archive"
 	"github.com/settkv/sett/kv"
 )
 

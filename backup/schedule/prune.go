@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/settkv/sett/internal/storage/archive"
+	"github.com/settkv/sett/internal/transfer/sett/archive"
 )
 
 // pruneMargin is how much older than the oldest full backup a journal must be to be deleted. A revision has its time before it is

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/settkv/sett/internal/storage/archive"
+	"github.com/settkv/sett/internal/transfer/sett/archive"
 	"github.com/settkv/sett/kv"
 )
 

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/backup/target"
-	"github.com/settkv/sett/internal/storage/archive"
+	"github.com/settkv/sett/internal/transfer/sett/archive"
 	"github.com/settkv/sett/kv"
 )
 

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/settkv/sett/internal/storage/archive"
+	"github.com/settkv/sett/internal/transfer/sett/archive"
 	"github.com/settkv/sett/kv"
 )
 

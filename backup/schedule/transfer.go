@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/settkv/sett/backup"
-	"github.com/settkv/sett/internal/storage/archive"
 	"github.com/settkv/sett/internal/storage/manifest"
+	"github.com/settkv/sett/internal/transfer/sett/archive"
 	"github.com/settkv/sett/kv"
 )
 

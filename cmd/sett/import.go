@@ -13,8 +13,8 @@ import (
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/backups"
-	"github.com/settkv/sett/internal/cli/badgerimport"
-	"github.com/settkv/sett/internal/front/dump"
+	badgerimport "github.com/settkv/sett/internal/transfer/badger"
+	"github.com/settkv/sett/internal/transfer/json/dump"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )

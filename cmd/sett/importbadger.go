@@ -13,10 +13,10 @@ import (
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/backups"
-	"github.com/settkv/sett/internal/cli/badgerimport"
 	"github.com/settkv/sett/internal/cli/daemon"
-	"github.com/settkv/sett/internal/front/dump"
-	"github.com/settkv/sett/internal/storage/badgerdir"
+	badgerimport "github.com/settkv/sett/internal/transfer/badger"
+	"github.com/settkv/sett/internal/transfer/badger/badgerdir"
+	"github.com/settkv/sett/internal/transfer/json/dump"
 )
 
 const badgerImportHelp = `From Badger, the newest version of each key is put, with its expiry. User metadata N

@@ -14,7 +14,7 @@ import (
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/contexts"
-	"github.com/settkv/sett/internal/front/etcdimport"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdimport"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )

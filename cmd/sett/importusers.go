@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/front/etcdauth"
 	"github.com/settkv/sett/internal/state/setup"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdauth"
 	"github.com/settkv/sett/kv"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/internal/cli/backups"
-	"github.com/settkv/sett/internal/cli/badgerimport"
+	badgerimport "github.com/settkv/sett/internal/transfer/badger"
 	"github.com/settkv/sett/kv"
 )
 

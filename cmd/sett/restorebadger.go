@@ -3,7 +3,7 @@ package main
 import (
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/cli/backups"
-	"github.com/settkv/sett/internal/cli/badgerimport"
+	badgerimport "github.com/settkv/sett/internal/transfer/badger"
 	"github.com/settkv/sett/kv"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/internal/cli/backups"
-	"github.com/settkv/sett/internal/storage/badgerfile"
+	"github.com/settkv/sett/internal/transfer/badger/badgerfile"
 )
 
 // commandWords are subcommands that people try, and that sett snapshot may lack.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/backups"
-	"github.com/settkv/sett/internal/storage/archive"
+	"github.com/settkv/sett/internal/transfer/sett/archive"
 )
 
 func (a *app) snapshotListCommand() *cobra.Command {

@@ -11,7 +11,7 @@ import (
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/internal/cli/survey"
-	"github.com/settkv/sett/internal/storage/archive"
+	"github.com/settkv/sett/internal/transfer/sett/archive"
 	"github.com/settkv/sett/kv"
 )
 

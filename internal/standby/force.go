@@ -9,7 +9,7 @@ import (
 
 	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/standby/sourcetls"
+	"github.com/settkv/sett/internal/base/sourcetls"
 	"github.com/settkv/sett/kv"
 )
 

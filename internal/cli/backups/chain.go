@@ -17,8 +17,8 @@ import (
 	"github.com/settkv/sett/backup/target"
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/advice"
-	"github.com/settkv/sett/internal/storage/archive"
 	"github.com/settkv/sett/internal/storage/manifest"
+	"github.com/settkv/sett/internal/transfer/sett/archive"
 	"github.com/settkv/sett/kv"
 )
 

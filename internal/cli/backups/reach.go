@@ -13,7 +13,7 @@ import (
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/backup/target"
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/storage/archive"
+	"github.com/settkv/sett/internal/transfer/sett/archive"
 	"github.com/settkv/sett/kv"
 )
 

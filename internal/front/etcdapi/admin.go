@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/settkv/sett/internal/front/etcdfile"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdfile"
 	"github.com/settkv/sett/kv"
 )
 

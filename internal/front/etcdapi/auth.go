@@ -10,8 +10,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"github.com/settkv/sett/internal/front/etcdauth"
 	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdauth"
 	"github.com/settkv/sett/kv"
 )
 

@@ -16,8 +16,8 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/front/etcdauth"
 	"github.com/settkv/sett/internal/testing/testnode"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdauth"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/base/login"
-	"github.com/settkv/sett/internal/front/etcdauth"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdauth"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
 )

@@ -21,9 +21,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/front/etcdauth"
-	"github.com/settkv/sett/internal/front/etcdimport"
 	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdauth"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdimport"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
 )

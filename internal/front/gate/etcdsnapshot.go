@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/settkv/sett/internal/front/etcdauth"
-	"github.com/settkv/sett/internal/front/etcdfile"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdauth"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdfile"
 	"github.com/settkv/sett/kv"
 )
 

@@ -11,9 +11,9 @@ import (
 	"github.com/settkv/sett/internal/base/backend"
 	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/internal/base/seldom"
-	"github.com/settkv/sett/internal/front/etcdfile"
 	"github.com/settkv/sett/internal/front/listener"
 	"github.com/settkv/sett/internal/front/top"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdfile"
 	"github.com/settkv/sett/kv"
 )
 

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/front/etcdimport"
-	"github.com/settkv/sett/internal/standby/sourcetls"
+	"github.com/settkv/sett/internal/base/sourcetls"
 	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdimport"
 )
 
 func TestExpiredCertificateIsNamedBesideAStoppedMember(t *testing.T) {

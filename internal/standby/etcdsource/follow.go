@@ -17,7 +17,7 @@ import (
 
 	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/front/etcdimport"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdimport"
 	"github.com/settkv/sett/kv"
 )
 

@@ -22,9 +22,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/settkv/sett/internal/base/pair"
-	"github.com/settkv/sett/internal/front/etcdfile"
-	"github.com/settkv/sett/internal/front/etcdimport"
-	"github.com/settkv/sett/internal/standby/sourcetls"
+	"github.com/settkv/sett/internal/base/sourcetls"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdfile"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdimport"
 	"github.com/settkv/sett/kv"
 )
 

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/settkv/sett/internal/base/pair"
-	"github.com/settkv/sett/internal/front/etcdauth"
-	"github.com/settkv/sett/internal/front/etcdimport"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdauth"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdimport"
 	"github.com/settkv/sett/kv"
 )
 

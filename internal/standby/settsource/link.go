@@ -15,7 +15,7 @@ import (
 
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/base/pair"
-	"github.com/settkv/sett/internal/standby/sourcetls"
+	"github.com/settkv/sett/internal/base/sourcetls"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )

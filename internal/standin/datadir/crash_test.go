@@ -20,10 +20,10 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/base/files"
-	"github.com/settkv/sett/internal/front/etcdfile"
 	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/internal/testing/faultdisk"
 	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdfile"
 )
 
 // roleVariable makes this program a disk's server, or the test of power cuts within its own mount namespace.

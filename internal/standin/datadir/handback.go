@@ -5,7 +5,7 @@ import (
 	"io"
 	"path/filepath"
 
-	"github.com/settkv/sett/internal/front/etcdfile"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdfile"
 )
 
 const handedNotice = "sett handback has given this data directory to etcd. Sett's data in it may be old.\n"

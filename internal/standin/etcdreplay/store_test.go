@@ -11,8 +11,8 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/encoding/prototext"
 
-	"github.com/settkv/sett/internal/front/etcdimport"
 	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdimport"
 	"github.com/settkv/sett/kv"
 )
 

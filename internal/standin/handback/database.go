@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/settkv/sett/fsm"
-	"github.com/settkv/sett/internal/front/etcdauth"
-	"github.com/settkv/sett/internal/front/etcdfile"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdauth"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdfile"
 	"github.com/settkv/sett/kv"
 )
 

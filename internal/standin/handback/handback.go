@@ -10,8 +10,8 @@ import (
 	"syscall"
 
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/front/etcdfile"
 	"github.com/settkv/sett/internal/standin/datadir"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdfile"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
 )

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/settkv/sett/internal/front/etcdfile"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdfile"
 	"github.com/settkv/sett/kv"
 )
 

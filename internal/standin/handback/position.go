@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/settkv/sett/fsm"
-	"github.com/settkv/sett/internal/front/etcdfile"
 	"github.com/settkv/sett/internal/standin/datadir"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdfile"
 	"github.com/settkv/sett/node"
 )
 

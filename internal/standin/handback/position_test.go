@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/settkv/sett/internal/front/etcdfile"
 	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdfile"
 )
 
 // The logs are in Raft's order, and each has other data. They must keep that order, and share no entry.

@@ -13,9 +13,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/settkv/sett/fsm"
-	"github.com/settkv/sett/internal/front/etcdauth"
-	"github.com/settkv/sett/internal/front/etcdimport"
 	"github.com/settkv/sett/internal/state/setup"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdauth"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdimport"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
 	"github.com/settkv/sett/replica"

@@ -14,10 +14,10 @@ import (
 
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/front/etcdimport"
 	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/internal/testing/testnode"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdimport"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
 )

@@ -7,8 +7,8 @@ import (
 	"os"
 
 	"github.com/settkv/sett/cluster"
-	"github.com/settkv/sett/internal/front/etcdimport"
 	"github.com/settkv/sett/internal/standin/datadir"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdimport"
 	"github.com/settkv/sett/node"
 )
 

@@ -18,9 +18,9 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/settkv/sett/internal/front/etcdfile"
-	"github.com/settkv/sett/internal/front/etcdimport"
 	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdfile"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdimport"
 )
 
 // This file writes data directories as etcd does. The conformance tests use those of etcd itself.

@@ -16,13 +16,13 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/settkv/sett/cluster"
-	"github.com/settkv/sett/internal/front/etcdfile"
-	"github.com/settkv/sett/internal/front/etcdimport"
 	"github.com/settkv/sett/internal/standin/datadir"
 	"github.com/settkv/sett/internal/standin/handback"
 	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/internal/testing/procs"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdfile"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdimport"
 )
 
 // fenceOf returns the names of the fence's files in dir.

@@ -8,11 +8,11 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/settkv/sett/internal/front/etcdimport"
 	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/internal/testing/procs"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdimport"
 )
 
 func TestWithLoginsOnlyAnAddedNodeJoins(t *testing.T) {

@@ -22,13 +22,13 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/front/etcdimport"
 	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/internal/testing/faultdisk"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/internal/testing/nocloud"
 	"github.com/settkv/sett/internal/testing/procs"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdimport"
 )
 
 // roleVariable makes this program a disk's server, or the test of power cuts within its own mount namespace.

@@ -9,9 +9,9 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/settkv/sett/cluster"
-	"github.com/settkv/sett/internal/front/etcdimport"
 	"github.com/settkv/sett/internal/standin/datadir"
 	"github.com/settkv/sett/internal/standin/etcdreplay"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdimport"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
 )

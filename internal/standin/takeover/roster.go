@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/settkv/sett/internal/front/etcdimport"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdimport"
 )
 
 // The types of a change of members in etcd's log.

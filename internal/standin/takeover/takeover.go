@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 
 	"github.com/settkv/sett/cluster"
-	"github.com/settkv/sett/internal/front/etcdimport"
 	"github.com/settkv/sett/internal/standin/datadir"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdimport"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
 )

@@ -24,19 +24,19 @@ var ours = map[string][]string{
 	// The command line. It needs kv for the codes that determine exit codes.
 	"cmd/sett": {
 		"backup", "backup/diff", "backup/target", "client", "config", "internal/base/files",
-		"internal/base/sleep", "internal/cli/advice", "internal/cli/backups", "internal/cli/badgerimport",
+		"internal/base/sleep", "internal/cli/advice", "internal/cli/backups", "internal/transfer/badger",
 		"internal/cli/bench", "internal/cli/certs", "internal/cli/cmdline", "internal/cli/contexts",
-		"internal/cli/daemon", "internal/cli/devcluster", "internal/front/etcdimport", "internal/cli/kubebench",
+		"internal/cli/daemon", "internal/cli/devcluster", "internal/transfer/etcd/etcdimport", "internal/cli/kubebench",
 		"internal/cli/manpage", "internal/cli/rolling", "internal/cli/supervise", "internal/cli/survey",
-		"internal/front/dump", "internal/front/etcdauth", "internal/standin", "internal/standin/etcdflags",
-		"internal/state/accessedit", "internal/state/setup", "internal/storage/archive",
-		"internal/storage/badgerdir", "internal/storage/badgerfile", "internal/storage/manifest", "kv", "node",
+		"internal/transfer/json/dump", "internal/transfer/etcd/etcdauth", "internal/standin", "internal/standin/etcdflags",
+		"internal/state/accessedit", "internal/state/setup", "internal/transfer/sett/archive",
+		"internal/transfer/badger/badgerdir", "internal/transfer/badger/badgerfile", "internal/storage/manifest", "kv", "node",
 		"wire", "internal/standin/handback", "internal/standin/takeover", "internal/cli/switchover",
 	},
 	// Lists, verifies and restores chains of backup files.
 	"internal/cli/backups": {
 		"backup", "backup/diff", "backup/target", "client", "internal/base/files", "internal/cli/advice",
-		"internal/cli/survey", "internal/storage/archive", "internal/storage/manifest", "kv",
+		"internal/cli/survey", "internal/transfer/sett/archive", "internal/storage/manifest", "kv",
 	},
 	// Keeps the named contexts, and chooses that of a command.
 	"internal/cli/contexts": {"client", "kv", "internal/base/files", "internal/cli/advice"},
@@ -71,18 +71,18 @@ var ours = map[string][]string{
 	},
 	// Continues a cluster of etcd from its data directories.
 	"internal/standin/takeover": {
-		"cluster", "fsm", "internal/base/sleep", "internal/front/etcdimport",
-		"internal/front/etcdauth", "internal/standin/datadir", "internal/state/setup", "kv", "node", "replica",
+		"cluster", "fsm", "internal/base/sleep", "internal/transfer/etcd/etcdimport",
+		"internal/transfer/etcd/etcdauth", "internal/standin/datadir", "internal/state/setup", "kv", "node", "replica",
 		"internal/standin/etcdreplay", "internal/state/command", "internal/state/mvcc",
 	},
 	// Passes a data directory between etcd and Sett.
-	"internal/standin/datadir": {"cluster", "internal/base/files", "internal/front/etcdfile", "kv"},
+	"internal/standin/datadir": {"cluster", "internal/base/files", "internal/transfer/etcd/etcdfile", "kv"},
 	// Writes etcd's files from the data of a stopped member.
 	"internal/standin/handback": {
-		"config", "fsm", "internal/front/etcdauth", "internal/front/etcdfile", "internal/standin/datadir", "kv", "node",
+		"config", "fsm", "internal/transfer/etcd/etcdauth", "internal/transfer/etcd/etcdfile", "internal/standin/datadir", "kv", "node",
 	},
 	// Applies the end of etcd's log in memory.
-	"internal/standin/etcdreplay": {"internal/base/login", "internal/front/etcdimport", "kv"},
+	"internal/standin/etcdreplay": {"internal/base/login", "internal/transfer/etcd/etcdimport", "kv"},
 	// Explains mistyped commands and flags.
 	"internal/cli/cmdline": {"config", "internal/cli/advice"},
 	// Writes the pages of sett man.
@@ -92,12 +92,12 @@ var ours = map[string][]string{
 	// Sorts keys in a temporary database.
 	"internal/storage/tempindex": {"engine"},
 	// Keeps a standby equal to its source, and switches their roles.
-	"internal/standby": {"kv", "internal/base/seldom", "internal/base/sleep", "internal/standby/sourcetls"},
+	"internal/standby": {"kv", "internal/base/seldom", "internal/base/sleep", "internal/base/sourcetls"},
 	// Assembles a node from all other packages.
 	"node": {
 		"backup", "backup/schedule", "backup/target", "cluster", "config", "consensus", "engine", "fsm",
 		"httpapi", "internal/base/budget", "internal/base/files", "internal/base/login", "internal/base/seldom",
-		"internal/base/sleep", "internal/base/backend", "internal/front/etcdapi", "internal/front/etcdfile",
+		"internal/base/sleep", "internal/base/backend", "internal/front/etcdapi", "internal/transfer/etcd/etcdfile",
 		"internal/front/gate", "internal/front/listener", "internal/front/tracing", "internal/state/setup",
 		"internal/front/httprules", "internal/standby", "internal/standby/etcdsource", "internal/standby/settsource",
 		"internal/storage/format1", "internal/storage/manifest", "kv", "peer", "raftstore", "replica", "snapshot",
@@ -117,20 +117,20 @@ var ours = map[string][]string{
 
 	// Reads another cluster of Sett for a standby.
 	"internal/standby/settsource": {
-		"backup", "internal/standby/sourcetls", "internal/state/setup", "internal/storage/manifest", "kv", "wire",
+		"backup", "internal/base/sourcetls", "internal/state/setup", "internal/storage/manifest", "kv", "wire",
 	},
-	"internal/standby/sourcetls": {"kv"},
+	"internal/base/sourcetls": {"kv"},
 
 	// The API, its client and the configuration. None of them imports another.
 	"httpapi": {
 		"internal/base/expect",
 		"backup", "internal/base/undo", "internal/base/budget", "internal/base/deadline",
-		"internal/base/backend", "internal/front/console", "internal/front/dump", "internal/front/gate",
+		"internal/base/backend", "internal/front/console", "internal/transfer/json/dump", "internal/front/gate",
 		"internal/front/httprules", "internal/front/listener", "internal/front/locks", "internal/front/queues",
-		"internal/storage/badgerfile", "kv", "wire",
+		"internal/transfer/badger/badgerfile", "kv", "wire",
 	},
 	"client": {
-		"internal/base/deadline", "internal/base/numbered", "internal/base/sleep", "internal/storage/badgerfile",
+		"internal/base/deadline", "internal/base/numbered", "internal/base/sleep", "internal/transfer/badger/badgerfile",
 		"kv", "wire",
 	},
 	"config": {"kv", "internal/base/files", "internal/base/yamlfile"},
@@ -142,8 +142,8 @@ var ours = map[string][]string{
 	"internal/front/gate": {
 		"internal/base/expect",
 		"backup", "internal/base/budget", "internal/base/seldom", "internal/base/sleep",
-		"internal/base/backend", "internal/base/undo", "internal/front/etcdauth", "internal/front/etcdfile",
-		"internal/front/listener", "internal/front/top", "internal/storage/badgerfile", "kv",
+		"internal/base/backend", "internal/base/undo", "internal/transfer/etcd/etcdauth", "internal/transfer/etcd/etcdfile",
+		"internal/front/listener", "internal/front/top", "internal/transfer/badger/badgerfile", "kv",
 	},
 	// Counts the busiest prefixes, keys and clients.
 	"internal/front/top": {"kv", "internal/base/sleep"},
@@ -153,30 +153,30 @@ var ours = map[string][]string{
 	"internal/front/tracing": {"kv", "wire", "internal/front/gate", "internal/base/seldom"},
 	// The front end for etcd's clients.
 	"internal/front/etcdapi": {
-		"internal/base/budget", "internal/base/sleep", "internal/front/etcdauth", "internal/front/etcdfile",
+		"internal/base/budget", "internal/base/sleep", "internal/transfer/etcd/etcdauth", "internal/transfer/etcd/etcdfile",
 		"internal/front/gate", "internal/front/httprules", "internal/front/listener", "internal/front/locks",
 		"internal/base/backend", "kv",
 	},
 	// Converts between etcd's users and roles, and tokens and policies.
-	"internal/front/etcdauth": {"kv"},
+	"internal/transfer/etcd/etcdauth": {"kv"},
 	// Reads the data of etcd as a backup.
-	"internal/front/etcdimport": {
-		"engine", "internal/storage/tempindex", "internal/front/etcdauth",
-		"internal/front/etcdfile", "internal/standby/sourcetls", "kv",
+	"internal/transfer/etcd/etcdimport": {
+		"engine", "internal/storage/tempindex", "internal/transfer/etcd/etcdauth",
+		"internal/transfer/etcd/etcdfile", "internal/base/sourcetls", "kv",
 	},
 	// A running etcd as the source of a standby.
 	"internal/standby/etcdsource": {
-		"internal/base/sleep", "internal/front/etcdauth", "internal/front/etcdfile", "internal/front/etcdimport", "kv",
-		"internal/standby/sourcetls",
+		"internal/base/sleep", "internal/transfer/etcd/etcdauth", "internal/transfer/etcd/etcdfile", "internal/transfer/etcd/etcdimport", "kv",
+		"internal/base/sourcetls",
 	},
 	// Reads the backups and the databases of programs that embed Badger.
-	"internal/cli/badgerimport": {
-		"backup", "client", "internal/base/files", "internal/storage/badgerdir", "internal/storage/badgerfile",
+	"internal/transfer/badger": {
+		"backup", "client", "internal/base/files", "internal/transfer/badger/badgerdir", "internal/transfer/badger/badgerfile",
 		"kv", "wire",
 	},
-	"internal/storage/badgerdir": {"internal/base/files", "internal/storage/dbdir", "internal/storage/table"},
+	"internal/transfer/badger/badgerdir": {"internal/base/files", "internal/storage/dbdir", "internal/storage/table"},
 	// Writes snapshots in the format of etcd.
-	"internal/front/etcdfile": {"kv", "internal/base/files", "internal/front/etcdauth"},
+	"internal/transfer/etcd/etcdfile": {"kv", "internal/base/files", "internal/transfer/etcd/etcdauth"},
 	// Locks and elections, for all front ends.
 	"internal/front/locks": {"kv", "internal/front/gate", "internal/base/sleep"},
 	// Work queues.
@@ -184,7 +184,7 @@ var ours = map[string][]string{
 	// The types that httpapi and client exchange.
 	"wire": {"kv"},
 	// Converts the files of sett import to the lines of a bulk load.
-	"internal/front/dump": {"kv", "wire"},
+	"internal/transfer/json/dump": {"kv", "wire"},
 
 	// Connections between nodes, and the packages that use them.
 	"peer": {"kv", "internal/base/seldom"},
@@ -238,7 +238,7 @@ var ours = map[string][]string{
 	},
 
 	// The format of Badger's own backups.
-	"internal/storage/badgerfile": {"kv"},
+	"internal/transfer/badger/badgerfile": {"kv"},
 
 	// The set hash of the digest.
 	"internal/storage/lthash": {},
@@ -251,16 +251,16 @@ var ours = map[string][]string{
 
 	// The format of backup files, the places where they are kept, and scheduled backups.
 	"backup": {
-		"internal/storage/badgerfile", "internal/storage/framing", "internal/storage/manifest", "kv",
+		"internal/transfer/badger/badgerfile", "internal/storage/framing", "internal/storage/manifest", "kv",
 	},
 	"internal/storage/manifest": {"kv", "internal/storage/framing"},
-	"internal/storage/archive": {
+	"internal/transfer/sett/archive": {
 		"backup", "backup/target", "internal/storage/framing", "internal/storage/manifest", "kv",
 	},
 	"backup/diff":   {"kv", "engine", "internal/storage/tempindex"},
 	"backup/target": {"internal/base/files"},
 	"backup/schedule": {
-		"backup", "backup/target", "internal/base/sleep", "internal/storage/archive", "internal/storage/manifest",
+		"backup", "backup/target", "internal/base/sleep", "internal/transfer/sett/archive", "internal/storage/manifest",
 		"kv",
 	},
 	"internal/storage/framing": {"kv"},
@@ -343,7 +343,7 @@ var ours = map[string][]string{
 	},
 	"internal/testing/faultdisk": {"internal/base/sleep"},
 	"internal/testing/soak": {
-		"backup", "client", "internal/base/sleep", "internal/cli/backups", "internal/front/etcdimport",
+		"backup", "client", "internal/base/sleep", "internal/cli/backups", "internal/transfer/etcd/etcdimport",
 		"internal/testing/blackbox", "internal/testing/faultdisk", "internal/testing/histories",
 		"internal/base/pair", "internal/testing/procs", "kv", "wire",
 	},
@@ -381,15 +381,15 @@ var oursInTests = map[string][]string{
 		"node", "replica",
 	},
 	"internal/front/etcdapi": {
-		"client", "config", "internal/front/etcdimport", "internal/testing/blackbox", "internal/testing/testnode",
+		"client", "config", "internal/transfer/etcd/etcdimport", "internal/testing/blackbox", "internal/testing/testnode",
 		"node", "internal/base/login",
 	},
 	"replica": {
-		"backup/target", "config", "internal/storage/archive", "internal/testing/testnode", "node",
+		"backup/target", "config", "internal/transfer/sett/archive", "internal/testing/testnode", "node",
 	},
 	"peer": {"internal/testing/faultnet"},
 	"internal/standin/takeover": {
-		"internal/front/etcdfile", "internal/testing/blackbox", "internal/testing/faultdisk",
+		"internal/transfer/etcd/etcdfile", "internal/testing/blackbox", "internal/testing/faultdisk",
 		"config", "internal/testing/testnode",
 		"internal/standin/handback",
 	},
@@ -456,7 +456,7 @@ var doors = map[string]map[string]reach{
 		"engine":                   anywhere, "raftstore": anywhere, "internal/storage/format1": anywhere, "backup": inTests, "internal/storage/framing": inTests,
 		"internal/storage/badgerhook": anywhere, "internal/storage/dbdir": anywhere, "internal/storage/table": anywhere,
 		"internal/storage/tree": anywhere, "internal/storage/recovery": anywhere, "internal/storage/supervisor": anywhere, "internal/testing/badgertest": anywhere,
-		"internal/storage/badgerdir": anywhere, "cmd/sett": inTests, "internal/storage/badgerfile": inTests, "snapshot": inTests,
+		"internal/transfer/badger/badgerdir": anywhere, "cmd/sett": inTests, "internal/transfer/badger/badgerfile": inTests, "snapshot": inTests,
 	},
 	"github.com/distribution/reference":  {"scripts/image": anywhere},
 	"github.com/golang/snappy":           {"internal/storage/table": anywhere, "replica": oneFile},
@@ -465,7 +465,7 @@ var doors = map[string]map[string]reach{
 	"github.com/hashicorp/memberlist":    {"cluster": anywhere},
 	"github.com/gorilla/mux":             {"httpapi": anywhere},
 	"golang.org/x/net/http2/hpack":       {"internal/front/listener": oneFile, "httpapi": inTests},
-	"github.com/go-json-experiment/json": {"wire": anywhere, "internal/front/dump": anywhere},
+	"github.com/go-json-experiment/json": {"wire": anywhere, "internal/transfer/json/dump": anywhere},
 	"go.yaml.in/yaml": {
 		"config": anywhere, "internal/base/yamlfile": oneFile, "internal/standin/etcdflags": oneFile,
 		"internal/testing/compat": inTests, "scripts/kube-test": inTests,
@@ -487,7 +487,7 @@ var doors = map[string]map[string]reach{
 	"github.com/google/uuid":        {"cluster": anywhere, "node": anywhere},
 	"github.com/gofrs/flock": {
 		"internal/cli/contexts": oneFile, "internal/cli/devcluster": oneFile, "internal/cli/rolling": oneFile,
-		"internal/storage/badgerdir": oneFile, "node": anywhere,
+		"internal/transfer/badger/badgerdir": oneFile, "node": anywhere,
 	},
 	"github.com/hashicorp/go-msgpack/codec":     {"internal/storage/raftlog": oneFile},
 	"github.com/hashicorp/go-msgpack/v2":        {"consensus": oneFile, "internal/storage/raftlog": oneFile},
@@ -495,9 +495,9 @@ var doors = map[string]map[string]reach{
 	"github.com/coder/websocket":                {"internal/front/etcdapi": oneFile},
 	"github.com/google/btree":                   {"engine": anywhere, "fsm": anywhere},
 	"golang.org/x/sync/errgroup": {
-		"internal/front/etcdimport": oneFile,
-		"internal/standby":          anywhere,
-		"internal/cli/backups":      oneFile, "internal/cli/bench": anywhere, "internal/testing/blackbox": oneFile,
+		"internal/transfer/etcd/etcdimport": oneFile,
+		"internal/standby":                  anywhere,
+		"internal/cli/backups":              oneFile, "internal/cli/bench": anywhere, "internal/testing/blackbox": oneFile,
 		"internal/testing/testcluster": inTests, "replica": oneFile, "scripts/bench": anywhere,
 		"internal/standin/takeover": oneFile, "internal/testing/jobload": oneFile, "internal/testing/soak": oneFile,
 	},
@@ -511,7 +511,7 @@ var doors = map[string]map[string]reach{
 		"internal/testing/soak": anywhere, "peer": oneFile,
 	},
 	"github.com/klauspost/compress": {
-		"backup": anywhere, "internal/cli/badgerimport": oneFile, "internal/storage/table": oneFile,
+		"backup": anywhere, "internal/transfer/badger": oneFile, "internal/storage/table": oneFile,
 	},
 	"filippo.io/age": {
 		"backup": oneFile, "cmd/sett": inTests, "internal/testing/compat": inTests,
@@ -535,25 +535,25 @@ var doors = map[string]map[string]reach{
 
 	// etcd's protocol and files. No package imports etcd's server.
 	"go.etcd.io/etcd/api/v3": {
-		"cmd/sett": inTests, "internal/front/etcdimport": anywhere, "internal/cli/kubebench": anywhere,
-		"internal/front/etcdapi": anywhere, "internal/front/etcdauth": anywhere,
-		"internal/front/etcdfile": anywhere, "internal/front/tracing": inTests,
+		"cmd/sett": inTests, "internal/transfer/etcd/etcdimport": anywhere, "internal/cli/kubebench": anywhere,
+		"internal/front/etcdapi": anywhere, "internal/transfer/etcd/etcdauth": anywhere,
+		"internal/transfer/etcd/etcdfile": anywhere, "internal/front/tracing": inTests,
 		"internal/standin/takeover": anywhere, "internal/testing/soak": anywhere,
 		"internal/standin/etcdreplay": anywhere, "internal/standby/etcdsource": anywhere,
 	},
 	"google.golang.org/grpc": {
-		"internal/standby/etcdsource": anywhere,
-		"internal/front/etcdimport":   anywhere, "internal/cli/kubebench": inTests,
+		"internal/standby/etcdsource":       anywhere,
+		"internal/transfer/etcd/etcdimport": anywhere, "internal/cli/kubebench": inTests,
 		"internal/front/etcdapi": anywhere, "internal/front/tracing": inTests, "internal/testing/soak": anywhere,
 	},
 	"google.golang.org/protobuf": {
-		"cmd/sett": inTests, "internal/front/etcdimport": anywhere, "internal/front/etcdapi": anywhere,
-		"internal/front/etcdfile": anywhere, "internal/front/tracing": inTests,
-		"internal/standin/takeover": anywhere, "internal/storage/badgerfile": oneFile,
+		"cmd/sett": inTests, "internal/transfer/etcd/etcdimport": anywhere, "internal/front/etcdapi": anywhere,
+		"internal/transfer/etcd/etcdfile": anywhere, "internal/front/tracing": inTests,
+		"internal/standin/takeover": anywhere, "internal/transfer/badger/badgerfile": oneFile,
 		"internal/standin/etcdreplay": inTests,
 	},
 	"go.etcd.io/bbolt": {
-		"cmd/sett": inTests, "internal/front/etcdimport": oneFile, "internal/front/etcdfile": inTests,
+		"cmd/sett": inTests, "internal/transfer/etcd/etcdimport": oneFile, "internal/transfer/etcd/etcdfile": inTests,
 		"internal/standin/takeover": inTests,
 	},
 	"go.etcd.io/etcd/client/v3": {

@@ -1,4 +1,4 @@
-package badgerimport
+package badger
 
 import (
 	"bufio"
@@ -9,7 +9,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/settkv/sett/internal/storage/badgerfile"
+	"github.com/settkv/sett/internal/transfer/badger/badgerfile"
 )
 
 const (

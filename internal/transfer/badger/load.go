@@ -1,4 +1,4 @@
-package badgerimport
+package badger
 
 import (
 	"context"
@@ -7,7 +7,7 @@ import (
 	"iter"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/storage/badgerfile"
+	"github.com/settkv/sett/internal/transfer/badger/badgerfile"
 	"github.com/settkv/sett/kv"
 )
 

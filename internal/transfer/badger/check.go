@@ -1,4 +1,4 @@
-package badgerimport
+package badger
 
 import (
 	"bytes"
@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/storage/badgerfile"
+	"github.com/settkv/sett/internal/transfer/badger/badgerfile"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )

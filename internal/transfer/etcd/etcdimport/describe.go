@@ -7,7 +7,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/settkv/sett/internal/front/etcdfile"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdfile"
 )
 
 // ErrInUse is the error for the database of a running etcd.

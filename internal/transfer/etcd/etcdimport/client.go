@@ -12,8 +12,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 
-	"github.com/settkv/sett/internal/front/etcdfile"
-	"github.com/settkv/sett/internal/standby/sourcetls"
+	"github.com/settkv/sett/internal/base/sourcetls"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdfile"
 	"github.com/settkv/sett/kv"
 )
 

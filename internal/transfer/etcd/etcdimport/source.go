@@ -13,7 +13,7 @@ import (
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
-	"github.com/settkv/sett/internal/front/etcdauth"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdauth"
 	"github.com/settkv/sett/kv"
 )
 

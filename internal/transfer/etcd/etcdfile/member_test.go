@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/front/etcdauth"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdauth"
 	"github.com/settkv/sett/kv"
 )
 

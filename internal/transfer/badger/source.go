@@ -1,4 +1,4 @@
-package badgerimport
+package badger
 
 import (
 	"context"
@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/storage/badgerdir"
-	"github.com/settkv/sett/internal/storage/badgerfile"
+	"github.com/settkv/sett/internal/transfer/badger/badgerdir"
+	"github.com/settkv/sett/internal/transfer/badger/badgerfile"
 	"github.com/settkv/sett/kv"
 )
 

@@ -18,7 +18,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/settkv/sett/internal/front/etcdfile"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdfile"
 )
 
 const fakeRevision = 500

@@ -12,7 +12,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/settkv/sett/internal/front/etcdauth"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdauth"
 )
 
 // Snapshot is a snapshot that is ready to be written.

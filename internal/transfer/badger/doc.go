@@ -1,4 +1,4 @@
-// Package badgerimport turns backups and directories of Badger into the changes of sett import, or into a backup for
+// Package badger turns backups and directories of Badger into the changes of sett import, or into a backup for
 // sett restore.
 //
 // Invariants:
@@ -8,4 +8,4 @@
 //   - Only the newest version of a key reaches the cluster.
 //   - A key that the cluster can't hold is reported, and ends the import unless the caller has asked to skip it.
 //   - Memory grows with the largest value that is kept, but not with frames or with the number of keys.
-package badgerimport
+package badger

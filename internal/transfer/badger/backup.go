@@ -1,4 +1,4 @@
-package badgerimport
+package badger
 
 import (
 	"context"

@@ -6,7 +6,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
-	"github.com/settkv/sett/internal/front/etcdauth"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdauth"
 	"github.com/settkv/sett/kv"
 )
 

@@ -13,8 +13,8 @@ import (
 
 	"github.com/dgraph-io/badger/v2"
 
-	"github.com/settkv/sett/internal/storage/badgerfile"
 	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/transfer/badger/badgerfile"
 	"github.com/settkv/sett/kv"
 )
 

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"io"
 
-	"github.com/settkv/sett/internal/front/etcdfile"
+	"github.com/settkv/sett/internal/transfer/etcd/etcdfile"
 )
 
 const (

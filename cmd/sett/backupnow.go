@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/cli/backups"
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/kv"
 )
 
@@ -50,6 +50,6 @@ func (c *connection) backupNow(ctx context.Context, cl *client.Client) error {
 	if err != nil {
 		return err
 	}
-	text := fmt.Sprintf("saved revision %d at the backup target: %s", saved.Revision, backups.Printable(saved.File))
+	text := fmt.Sprintf("saved revision %d at the backup target: %s", saved.Revision, input.Printable(saved.File))
 	return c.printResult(saved, saved.Revision, text)
 }

@@ -12,7 +12,6 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/cli/backups"
 	badgerimport "github.com/settkv/sett/internal/transfer/badger"
 	"github.com/settkv/sett/internal/transfer/json/dump"
 	"github.com/settkv/sett/kv"
@@ -73,7 +72,7 @@ from then on. If the import fails, no key changes.`,
 			return err
 		}
 		name := cmp.Or(cmp.Or(args...), input.Stdin)
-		info := backups.Stat(name)
+		info := input.Stat(name)
 		isDir := name != input.Stdin && info != nil && info.IsDir()
 		if !isDir && badger.keyFile+badger.valueDir != "" {
 			return usagef("--badger-key-file and --badger-value-dir need the directory of a database, "+

@@ -12,7 +12,6 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/cli/backups"
 	"github.com/settkv/sett/internal/cli/daemon"
 	badgerimport "github.com/settkv/sett/internal/transfer/badger"
 	"github.com/settkv/sett/internal/transfer/badger/badgerdir"
@@ -132,7 +131,7 @@ func (b *badgerImport) runFiles(names []string, format dump.Format) error {
 	return b.run(func(src *badgerimport.Source) error {
 		for i, in := range inputs {
 			if err := src.Add(in); err != nil {
-				return fmt.Errorf("%s: %w", backups.Printable(names[i]), err)
+				return fmt.Errorf("%s: %w", input.Printable(names[i]), err)
 			}
 		}
 		return nil
@@ -145,7 +144,7 @@ func (b *badgerImport) runDirectory(name string) error {
 	if err != nil {
 		return asUsage(err)
 	}
-	name = backups.Printable(name)
+	name = input.Printable(name)
 	switch err := db.CheckKind(); {
 	case errors.Is(err, badgerdir.ErrNoDatabase):
 		return usagef("%s is a directory; name the file in it, or the directory with Badger's MANIFEST", name)

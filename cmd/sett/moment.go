@@ -72,14 +72,14 @@ func (s *sourceFlags) chain(args []string) (c *backups.Chain, err error) {
 		return nil, err
 	case c == nil && s.at+s.revision+s.cluster != "":
 		return nil, usagef("--at, --revision and --from-cluster need one TARGET, "+
-			"but %s is no directory or bucket with scheduled backups", backups.Printable(args[0]))
+			"but %s is no directory or bucket with scheduled backups", input.Printable(args[0]))
 	case c == nil:
 		s.app.warnOf(backups.ChangesBeside(s.cmd.Context(), args[len(args)-1], secret))
 		return s.files(args, secret)
 	}
 	p := c.Plan
 	fmt.Fprintf(s.app.err, "sett: %s is revision %d: %s and %d files of changes\n",
-		shownMoment(p.ShownEnd()), p.End.Revision, backups.Printable(p.Full.Name()), p.Journals())
+		shownMoment(p.ShownEnd()), p.End.Revision, input.Printable(p.Full.Name()), p.Journals())
 	if p.End.Time.Before(p.At) {
 		fmt.Fprintln(s.app.err, "sett: the target has no later change up to the time of --at")
 	}
@@ -103,7 +103,7 @@ func shownMoment(p archive.Point) string { return p.Time.Local().Format(archive.
 func (a *app) printSpans(spans []archive.Span) {
 	for i, s := range spans {
 		if i == 0 || spans[i-1].Cluster != s.Cluster {
-			fmt.Fprintf(a.err, "sett: the cluster %s can be restored to any moment\n", backups.Printable(s.Cluster))
+			fmt.Fprintf(a.err, "sett: the cluster %s can be restored to any moment\n", input.Printable(s.Cluster))
 		} else {
 			fmt.Fprintln(a.err, "  and after a gap")
 		}

@@ -47,7 +47,7 @@ func (c *connection) confirmRestore(chain *backups.Chain, part partialRestore) e
 		if err != nil { // the restore itself may need neither TMPDIR nor the permission to read
 			changes = "Any key may be changed or deleted. The comparison failed: " + advice.Line(err)
 		}
-		fmt.Fprintf(c.app.err, "The running cluster is %s (%s) at %s.\n%s\n%s\n", backups.Printable(info.ID),
+		fmt.Fprintf(c.app.err, "The running cluster is %s (%s) at %s.\n%s\n%s\n", input.Printable(info.ID),
 			shownName(info.Name), strings.Join(cl.Endpoints(), ","), describeOrigin(chain, info.ID), changes)
 		return nil
 	})
@@ -68,7 +68,7 @@ func describeOrigin(chain *backups.Chain, running string) string {
 	}
 	origin := "this cluster"
 	if h.ClusterID != running {
-		origin = "another cluster, " + backups.Printable(h.ClusterID)
+		origin = "another cluster, " + input.Printable(h.ClusterID)
 	}
 	at := input.FormatTime(h.CreatedAt.Local())
 	return fmt.Sprintf("The backup is from %s: revision %d of %s.", origin, h.Revision, at)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/settkv/sett/backup/diff"
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/backups"
 	"github.com/settkv/sett/internal/state/setup"
 	"github.com/settkv/sett/internal/storage/manifest"
@@ -45,7 +46,7 @@ func (r *setupRestore) decide(ctx context.Context, cl *client.Client) error {
 	case r.rescuesNothing():
 		return errors.New("nothing was restored: the backup is of a cluster without keys and tokens; check the " +
 			"target's address, and that it is mounted. To restore it anyway, give --from-cluster " +
-			backups.Printable(origin))
+			input.Printable(origin))
 	case origin == r.cluster.ID:
 		return r.keepOwn("it has made this backup", kv.AccessState{})
 	case len(has.Tokens) > 0 && !has.NeverRevoked, hasOtherSetup(has, origin):
@@ -53,7 +54,7 @@ func (r *setupRestore) decide(ctx context.Context, cl *client.Client) error {
 	case r.with && r.chain.Successor == r.cluster.ID && !r.changesNoKey(ctx, cl):
 		return errors.New("nothing was restored: this cluster was restored already, and its keys differ from those " +
 			"of the cluster that it has replaced; --keys-only restores its own backups. To go back to the replaced " +
-			"cluster's keys, add --from-cluster " + backups.Printable(origin))
+			"cluster's keys, add --from-cluster " + input.Printable(origin))
 	case r.with:
 	case r.used && !closes: // no undo takes back the setup of a wrong backup
 		return r.keepOwn("it has data; --with-setup adds those of the backup", has)

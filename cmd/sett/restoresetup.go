@@ -11,9 +11,11 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/feature"
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/backups"
 	"github.com/settkv/sett/internal/state/setup"
 	"github.com/settkv/sett/internal/storage/manifest"
+	"github.com/settkv/sett/internal/transfer"
 	"github.com/settkv/sett/kv"
 )
 
@@ -112,7 +114,7 @@ func (r *setupRestore) announce() {
 		a.warnAbout("these tokens of the cluster stay, and also hold for the restored keys", r.plan.Others)
 	}
 	if next := r.chain.Successor; next != "" && next != r.cluster.ID {
-		a.warnOf("the later cluster " + backups.Printable(next) + " may have revoked tokens of this backup; " +
+		a.warnOf("the later cluster " + input.Printable(next) + " may have revoked tokens of this backup; " +
 			"for its setup, restore it first, and then this backup with --keys-only")
 	}
 	if r.used {
@@ -120,7 +122,7 @@ func (r *setupRestore) announce() {
 			fmt.Fprintln(a.err, "sett: the cluster has data, so undo-window and history-retention are not shortened")
 		}
 		a.warnAbout("these limits and quotas of the backup can hinder sett undo; raise them before an undo",
-			setup.Obstacles(s, r.cluster.Settings))
+			setup.Obstacles(s.Settings, transfer.SetupOfBackup(s).Quotas, r.cluster.Settings))
 	}
 	a.warnOfLostTokens(s)
 	if slices.ContainsFunc(s.Tokens, func(t kv.Token) bool { return t.User }) {
@@ -132,7 +134,9 @@ func (r *setupRestore) announce() {
 func (r *setupRestore) limits() *manifest.Setup {
 	_, s := r.chain.Origin()
 	if r.used {
-		return setup.KeepHistory(*s, r.cluster.Settings)
+		kept := *s
+		kept.Settings = setup.KeepHistory(s.Settings, r.cluster.Settings)
+		return &kept
 	}
 	return s
 }
@@ -221,7 +225,7 @@ func (r *setupRestore) warnIfOpen(ctx context.Context, cl *client.Client, verb s
 	if s != nil {
 		flags := "--with-setup"
 		if r.chain.Plan != nil {
-			flags += " --from-cluster " + backups.Printable(origin)
+			flags += " --from-cluster " + input.Printable(origin)
 		}
 		r.conn.app.warnOf("the backup's cluster required tokens and this one does not, so its closed data " + verb +
 			" open to everybody; restore all keys with " + flags + ", or run sett auth enable")

@@ -56,7 +56,7 @@ func namesRevisions(arg string) bool {
 }
 
 func namesTarget(arg string) bool {
-	return !namesRevisions(arg) && (target.Remote(arg) || backups.Stat(arg) != nil)
+	return !namesRevisions(arg) && (target.Remote(arg) || input.Stat(arg) != nil)
 }
 
 // parseSelection sets q. A duration counts back from this machine's clock, because the cluster may be lost.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/settkv/sett/internal/cli/backups"
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/transfer/badger/badgerfile"
 )
 
@@ -24,7 +24,7 @@ var commandWords = strings.Fields("help status show info check create now full d
 // terminal. A script gets its file. count checks the number of arguments.
 func (a *app) fileArgument(count cobra.PositionalArgs) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
-		if len(args) == 0 || len(args) == 1 && backups.Stat(args[0]) != nil {
+		if len(args) == 0 || len(args) == 1 && input.Stat(args[0]) != nil {
 			return count(cmd, args)
 		}
 		word := strings.ToLower(args[0])
@@ -69,12 +69,12 @@ var exportedObject = regexp.MustCompile(
 
 // checkExportFile returns an error if an export to path would destroy anything but an export of the same format.
 func (a *app) checkExportFile(path, format string) error {
-	info := backups.Stat(path)
+	info := input.Stat(path)
 	switch {
 	case info == nil:
 		return nil
 	case info.IsDir():
-		return fmt.Errorf("%s is a directory; name a file in it, or select keys with --prefix", backups.Printable(path))
+		return fmt.Errorf("%s is a directory; name a file in it, or select keys with --prefix", input.Printable(path))
 	case info.Mode().Type() == fs.ModeDevice: // a disk has content to lose
 	case !info.Mode().IsRegular() || info.Size() == 0:
 		return nil
@@ -83,12 +83,12 @@ func (a *app) checkExportFile(path, format string) error {
 	if err != nil {
 		return fmt.Errorf("check that the existing file is an export: %w; --force replaces any file", err)
 	}
-	if found == editedExport && format == "sett" && !a.declines("This replaces the keys in "+backups.Printable(path)) {
+	if found == editedExport && format == "sett" && !a.declines("This replaces the keys in "+input.Printable(path)) {
 		return nil
 	}
 	if found != format {
 		return fmt.Errorf("%s exists, and is no earlier export of this format; choose another name, "+
-			"or replace it with --force. To select keys, use --prefix", backups.Printable(path))
+			"or replace it with --force. To select keys, use --prefix", input.Printable(path))
 	}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/settkv/sett/backup"
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/backups"
 	"github.com/settkv/sett/kv"
 )
@@ -143,7 +144,7 @@ func TestSaveSinceFile(t *testing.T) {
 		"yesterday": "want a revision, or the file",
 		next:        "would replace",
 	} {
-		if r := sett(t, "", env, "backup", "--since", since, next); r.code == exitDone || !strings.Contains(r.stderr, want) || backups.Stat(next) != nil {
+		if r := sett(t, "", env, "backup", "--since", since, next); r.code == exitDone || !strings.Contains(r.stderr, want) || input.Stat(next) != nil {
 			t.Errorf("--since %s: %+v; want %q and no file", since, r, want)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/backups"
 	"github.com/settkv/sett/kv"
 )
@@ -60,8 +61,8 @@ func (c *printer) printInspection(r backups.Report, leased uint64, sizes map[str
 		return c.app.printf("%s\n", r.SHA256)
 	}
 	rows := [][]string{
-		{"format", fmt.Sprint(r.FormatVersion)}, {"cluster", backups.Printable(r.ClusterID)},
-		{"node", backups.Printable(r.Node)}, {"created", r.CreatedAt.Format(time.RFC3339)},
+		{"format", fmt.Sprint(r.FormatVersion)}, {"cluster", input.Printable(r.ClusterID)},
+		{"node", input.Printable(r.Node)}, {"created", r.CreatedAt.Format(time.RFC3339)},
 		{"revisions", fmt.Sprintf("%d to %d", r.BaseRevision+1, r.Revision)}, {"entries", fmt.Sprint(r.Keys)}, {"bytes", fmt.Sprint(r.Bytes)},
 		{"sha256", r.SHA256}, {"complete", fmt.Sprint(r.Complete)},
 	}

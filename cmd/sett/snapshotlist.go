@@ -34,8 +34,8 @@ backup-target it also says which moments can be restored.`,
 		if err != nil {
 			return err
 		}
-		if info := backups.Stat(address); address == input.Stdin && info == nil || info != nil && !info.IsDir() {
-			return usagef("%s is not a directory; sett snapshot inspect describes one backup", backups.Printable(address))
+		if info := input.Stat(address); address == input.Stdin && info == nil || info != nil && !info.IsDir() {
+			return usagef("%s is not a directory; sett snapshot inspect describes one backup", input.Printable(address))
 		}
 		secret, err := secrets.secret()
 		if err != nil {
@@ -61,16 +61,16 @@ func (c *printer) printBackups(list []*backups.Listed, spans []archive.Span) err
 		if b.Revision != 0 {
 			created, revision = b.CreatedAt.Format(time.RFC3339), fmt.Sprint(b.Revision)
 		}
-		continues := backups.Printable(b.Continues)
+		continues := input.Printable(b.Continues)
 		switch {
 		case b.Kind == backups.KindEncrypted:
 			continues = "(needs its --pass-file or --key-file)"
 		case b.Kind == backups.KindUnreadable:
-			continues = "(" + backups.Printable(b.Error) + ")"
+			continues = "(" + input.Printable(b.Error) + ")"
 		case !b.Restorable:
 			continues = fmt.Sprintf("(missing: a chain up to revision %d)", b.BaseRevision)
 		}
-		table = append(table, []string{backups.Printable(b.Name), b.Kind, created, revision, fmt.Sprint(b.FileBytes), backups.Printable(b.ClusterID), continues})
+		table = append(table, []string{input.Printable(b.Name), b.Kind, created, revision, fmt.Sprint(b.FileBytes), input.Printable(b.ClusterID), continues})
 	}
 	if c.output != outputJSON {
 		defer c.app.printSpans(spans)

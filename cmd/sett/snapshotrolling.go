@@ -104,7 +104,7 @@ func notRolling(cmd *cobra.Command, word string) *cobra.Command {
 	count := cmd.Args
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		guessed := len(args) > 0 && args[0] == word && !slices.Equal(args, []string{"restore"})
-		if guessed && backups.Stat(word) == nil {
+		if guessed && input.Stat(word) == nil {
 			return usagef("a rolling restore is sett snapshot rolling-restore; for a path, write ./%s", word)
 		}
 		return count(cmd, args)

@@ -12,7 +12,6 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/cli/backups"
 	"github.com/settkv/sett/internal/cli/contexts"
 	"github.com/settkv/sett/internal/cli/rolling"
 )
@@ -66,7 +65,7 @@ func (r *rollingRestore) run(cmd *cobra.Command, args []string) error {
 			return err
 		}
 		if file != args[0] {
-			fmt.Fprintln(config.Log, "sett: the newest backup is "+backups.Printable(file))
+			fmt.Fprintln(config.Log, "sett: the newest backup is "+input.Printable(file))
 		}
 		args = []string{file}
 	}
@@ -90,7 +89,7 @@ func (r *rollingRestore) run(cmd *cobra.Command, args []string) error {
 }
 
 func (r *rollingRestore) execute(run *rolling.Restore, args []string) error {
-	cmd, log, order := r.conn.cmd, r.conn.app.err, backups.Printable(strings.Join(run.Left(), ", "))
+	cmd, log, order := r.conn.cmd, r.conn.app.err, input.Printable(strings.Join(run.Left(), ", "))
 	if dry, _ := cmd.Flags().GetBool("dry-run"); dry {
 		fmt.Fprintln(log, "sett: these nodes would get an empty disk in turn: "+order)
 		if run.Restored() {

@@ -57,9 +57,9 @@ standard output or a pipe.`,
 		if isOutput(args[0]) && isTerminal(a.out) {
 			return usagef("standard output is a terminal, which would corrupt the backup; name a file or redirect the output, and run docker, kubectl or ssh without a terminal (no -t; docker compose exec -T)")
 		}
-		if os.SameFile(backups.Stat(args[0]), backups.Stat(cmp.Or(secrets.keyFile, secrets.passFile))) {
+		if os.SameFile(input.Stat(args[0]), input.Stat(cmp.Or(secrets.keyFile, secrets.passFile))) {
 			return usagef("the backup would replace %s, which has its key; save it under another name",
-				backups.Printable(args[0]))
+				input.Printable(args[0]))
 		}
 		base, secret, err := findBase(since, args[0], secrets)
 		if err != nil {
@@ -115,11 +115,11 @@ func findBase(since, destination string, secrets *secretFlags) (backups.Report, 
 		secret, err := secrets.secret()
 		return backups.Report{Revision: kv.Revision(rev)}, secret, err
 	}
-	sameFile := since == destination || os.SameFile(backups.Stat(since), backups.Stat(destination))
+	sameFile := since == destination || os.SameFile(input.Stat(since), input.Stat(destination))
 	if since != input.Stdin && sameFile {
-		return backups.Report{}, nil, usagef("the increment would replace %s, which it continues; save it under another name", backups.Printable(since))
+		return backups.Report{}, nil, usagef("the increment would replace %s, which it continues; save it under another name", input.Printable(since))
 	}
-	if since != input.Stdin && !target.Remote(since) && backups.Stat(since) == nil {
+	if since != input.Stdin && !target.Remote(since) && input.Stat(since) == nil {
 		return backups.Report{}, nil, usagef("bad value %q for --since: want a revision, or the file of the previous backup; no readable file has that name", since)
 	}
 	chain, err := secrets.chain([]string{since})

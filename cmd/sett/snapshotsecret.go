@@ -53,7 +53,7 @@ func (s *secretFlags) secret() (*backup.Secret, error) {
 	}
 	secret, err := parse(file)
 	if err != nil {
-		return nil, fmt.Errorf("%s %s: %w", flag, backups.Printable(path), err)
+		return nil, fmt.Errorf("%s %s: %w", flag, input.Printable(path), err)
 	}
 	return secret, nil
 }

@@ -3,6 +3,7 @@ package input
 import (
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"os/user"
 	"path/filepath"
@@ -99,4 +100,20 @@ func Path(s string) (string, error) {
 		return s, nil
 	}
 	return "", fmt.Errorf("want ~/ for your home directory, or ./~ for a name that begins with ~: there is no user %q", name)
+}
+
+// Stat returns the file at a path that a user has typed, or nil.
+func Stat(address string) fs.FileInfo {
+	path, err := Path(address)
+	if err != nil {
+		return nil
+	}
+	info, _ := os.Stat(path) // the use of the file reports the error
+	return info
+}
+
+// IsDevice reports whether name is a pipe or a device, whose reader cannot discard the start of a failed backup.
+func IsDevice(name string) bool {
+	info := Stat(name)
+	return info != nil && info.Mode()&(fs.ModeNamedPipe|fs.ModeDevice) != 0
 }

@@ -9,9 +9,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
-	"unicode"
 
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/backup/target"
@@ -79,7 +77,7 @@ func (c *Chain) Secret() *backup.Secret { return c.secret }
 
 // findBackup returns the file at address. Files under one prefix share an entry of buckets, and so fetch credentials once.
 func findBackup(ctx context.Context, address string, buckets map[string]target.Target) (backupFile, error) {
-	f := backupFile{name: Printable(address)}
+	f := backupFile{name: input.Printable(address)}
 	if strings.Contains(address, "://") && !target.Remote(address) {
 		if _, err := os.Lstat(address); err != nil {
 			_, err := target.Open(address, os.Getenv) // it names the addresses that work
@@ -270,12 +268,4 @@ func badBackup(err error) error {
 		return errors.New(advice.Line(err))
 	}
 	return err
-}
-
-// Printable quotes a text of a file if a terminal could take parts of it for commands.
-func Printable(s string) string {
-	if strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) }) {
-		return strconv.Quote(s)
-	}
-	return s
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/settkv/sett/backup"
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/transfer/sett/archive"
 	"github.com/settkv/sett/kv"
 )
@@ -21,7 +22,7 @@ func OpenHistory(ctx context.Context, address, cluster string, secret *backup.Se
 		fulls, err = s.Fulls(ctx)
 	}
 	if len(fulls) == 0 {
-		return h, cmp.Or(err, fmt.Errorf("%s is no directory or bucket with scheduled backups", Printable(address)))
+		return h, cmp.Or(err, fmt.Errorf("%s is no directory or bucket with scheduled backups", input.Printable(address)))
 	}
 	c := chooser{Moment: Moment{Cluster: cluster}, target: s.Target, secret: secret, listing: true}
 	h.Archive, _, err = c.choose(ctx, clustersOf(fulls))

@@ -185,7 +185,7 @@ func (c chooser) describe(ctx context.Context, all []candidate) string {
 		if o.Cluster == c.into.id {
 			text = "the running cluster, " + text
 		}
-		items = append(items, fmt.Sprintf(" %s (%s)", Printable(o.Cluster), text))
+		items = append(items, fmt.Sprintf(" %s (%s)", input.Printable(o.Cluster), text))
 	}
 	return strings.Join(items, ";")
 }

@@ -46,15 +46,15 @@ func saveFile(ctx context.Context, address string, force bool, write func(io.Wri
 		if err != nil {
 			return err
 		}
-		switch info := Stat(address); {
+		switch info := input.Stat(address); {
 		case strings.Contains(address, "://") && !exists(filepath.Dir(path)):
 			_, err := target.Open(address, os.Getenv) // it names the addresses that work
 			return err
 		case !exists(filepath.Dir(path)):
-			return fmt.Errorf("the directory %s does not exist; create or mount it", Printable(filepath.Dir(path)))
+			return fmt.Errorf("the directory %s does not exist; create or mount it", input.Printable(filepath.Dir(path)))
 		case info != nil && info.IsDir():
 			return fmt.Errorf("%s is a directory; name a file in it", address)
-		case !force && exists(path) && (info == nil || !isDevice(path) || info.Mode().Type() == fs.ModeDevice): // a disk has content to lose
+		case !force && exists(path) && (info == nil || !input.IsDevice(path) || info.Mode().Type() == fs.ModeDevice): // a disk has content to lose
 			return taken
 		}
 		return WriteWhole(path, write)
@@ -75,23 +75,7 @@ func saveFile(ctx context.Context, address string, force bool, write func(io.Wri
 	return t.Put(ctx, name, write)
 }
 
-// Stat returns the file at a path that a user has typed, or nil.
-func Stat(address string) fs.FileInfo {
-	path, err := input.Path(address)
-	if err != nil {
-		return nil
-	}
-	info, _ := os.Stat(path) // the use of the file reports the error
-	return info
-}
-
 func exists(name string) bool {
 	_, err := os.Lstat(name)
 	return err == nil
-}
-
-// isDevice reports whether name is a pipe or a device, whose reader cannot discard the start of a failed backup.
-func isDevice(name string) bool {
-	info := Stat(name)
-	return info != nil && info.Mode()&(fs.ModeNamedPipe|fs.ModeDevice) != 0
 }

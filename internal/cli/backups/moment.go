@@ -68,9 +68,9 @@ func FindMoment(ctx context.Context, address string, m Moment, secret *backup.Se
 		return nil, err
 	}
 	full := c.Plan.Full.Name()
-	c.files = []backupFile{{name: Printable(full), open: c.Plan.OpenFull}}
+	c.files = []backupFile{{name: input.Printable(full), open: c.Plan.OpenFull}}
 	if c.Plan.Journals() > 0 {
-		c.files = append(c.files, backupFile{name: Printable(address), open: func(ctx context.Context) (io.ReadCloser, error) {
+		c.files = append(c.files, backupFile{name: input.Printable(address), open: func(ctx context.Context) (io.ReadCloser, error) {
 			return changesOf(ctx, c.Plan), nil
 		}})
 	}
@@ -105,7 +105,7 @@ func (c *Chain) findSetup(ctx context.Context) (err error) {
 // inArchive converts an error in a file of a target to a *fileError.
 func inArchive(err error) error {
 	if e, ok := errors.AsType[*archive.FileError](err); ok {
-		bad := unreadable(Printable(e.Name), e.Err)
+		bad := unreadable(input.Printable(e.Name), e.Err)
 		if !errors.Is(err, backup.ErrEncrypted) && !errors.Is(err, kv.ErrUnknownVersion) {
 			bad.cause += "; if it stays unreadable, move it away to restore from the other files"
 		}
@@ -122,7 +122,7 @@ func openTarget(ctx context.Context, address string) target.Target {
 				return nil
 			}
 		}
-	} else if info := Stat(address); address == input.Stdin || info == nil || !info.IsDir() {
+	} else if info := input.Stat(address); address == input.Stdin || info == nil || !info.IsDir() {
 		return nil
 	} else {
 		address, _ = input.Path(address) // Stat has checked it

@@ -13,6 +13,7 @@ import (
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/backup/target"
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/transfer/sett/archive"
 	"github.com/settkv/sett/kv"
 )
@@ -119,7 +120,7 @@ func ChangesBeside(ctx context.Context, address string, secret *backup.Secret) s
 	}
 	fulls, _ := archive.Series{Target: t}.Fulls(ctx)
 	i := slices.IndexFunc(fulls, func(f archive.File) bool { return f.Name() == name })
-	if i < 0 || isDevice(address) {
+	if i < 0 || input.IsDevice(address) {
 		return ""
 	}
 	last, _ := archive.Series{Target: t, Cluster: fulls[i].Cluster}.Last(ctx)

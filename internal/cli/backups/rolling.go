@@ -17,6 +17,7 @@ import (
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/backup/target"
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/survey"
 	"github.com/settkv/sett/kv"
 )
@@ -121,7 +122,7 @@ func (r *Rolling) save(ctx context.Context, n survey.Node, rev kv.Revision) (one
 		one.cluster = report.ClusterID
 		if err == nil && exists(one.File) && !r.owns(ctx, one.File, one.cluster, rev) {
 			return fmt.Errorf("%s exists, and is no backup of this cluster; move it away, or use another directory",
-				Printable(one.File))
+				input.Printable(one.File))
 		}
 		return err
 	})
@@ -140,7 +141,7 @@ func hashEntry(h hash.Hash, e *kv.BackupEntry) {
 // its own files, so it owns every encrypted one.
 func (r *Rolling) owns(ctx context.Context, path, cluster string, rev kv.Revision) bool {
 	dir, name, err := target.Locate(path, os.Getenv)
-	if err != nil || isDevice(path) {
+	if err != nil || input.IsDevice(path) {
 		return false
 	}
 	h, err := readHeader(ctx, dir, name, r.Secret)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/kv"
 )
 
@@ -40,7 +41,7 @@ func (s *Save) ToFile(ctx context.Context, address string, force bool) (r Report
 	}
 	for range s.Client.Endpoints() { // the client tries the endpoint that failed last
 		err = saveFile(ctx, address, force, write)
-		if err == nil || !s.broken || ctx.Err() != nil || isDevice(address) {
+		if err == nil || !s.broken || ctx.Err() != nil || input.IsDevice(address) {
 			break
 		}
 	}
@@ -56,7 +57,7 @@ func (s *Save) To(ctx context.Context, w io.Writer) (r Report, err error) {
 		return r, fmt.Errorf("%w; save a full backup, without --since", err)
 	case s.BaseCluster != "" && errors.Is(err, kv.ErrInvalidArgument):
 		return r, fmt.Errorf("%w; %s is a backup of cluster %q: check --endpoints, or save a full backup",
-			err, Printable(s.BaseFile), s.BaseCluster)
+			err, input.Printable(s.BaseFile), s.BaseCluster)
 	case err != nil:
 		return r, err
 	}
@@ -72,7 +73,7 @@ func (s *Save) To(ctx context.Context, w io.Writer) (r Report, err error) {
 	s.broken = in.broken.Load()
 	if err == nil && s.BaseCluster != "" && s.BaseCluster != r.ClusterID {
 		return r, fmt.Errorf("%s is a backup of cluster %q, but this is cluster %q; "+
-			"save a full backup, or check --endpoints", Printable(s.BaseFile), s.BaseCluster, r.ClusterID)
+			"save a full backup, or check --endpoints", input.Printable(s.BaseFile), s.BaseCluster, r.ClusterID)
 	}
 	return r, err
 }

@@ -17,7 +17,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/settkv/sett/internal/cli/backups"
+	"github.com/settkv/sett/internal/base/input"
 )
 
 const (
@@ -84,7 +84,7 @@ func (c container) files() string {
 		if !filepath.IsAbs(name) {
 			names[i] = filepath.Join(c.label("project.working_dir"), name)
 		}
-		if name == "" || backups.Stat(names[i]) == nil {
+		if name == "" || input.Stat(names[i]) == nil {
 			return ""
 		}
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/cli/advice"
-	"github.com/settkv/sett/internal/cli/backups"
 	"github.com/settkv/sett/internal/cli/survey"
 	"github.com/settkv/sett/kv"
 )
@@ -103,7 +102,7 @@ func (r *Restore) takeLock(ctx context.Context) error {
 		r.lock, err = tryLock(r.path() + ".lock")
 		switch {
 		case err != nil:
-		case r.lock != nil && waited && backups.Stat(r.path()) == nil:
+		case r.lock != nil && waited && input.Stat(r.path()) == nil:
 			return errors.Join(errors.New("another rolling restore of this cluster has just ended"), r.Close())
 		case r.lock != nil:
 			return nil
@@ -163,7 +162,7 @@ func (r *Restore) resume(ctx context.Context) error {
 		return err
 	})
 	earlier := fmt.Sprintf("the rolling restore of %s from %s",
-		backups.Printable(j.Source.Name), input.FormatTime(j.Began.Local()))
+		input.Printable(j.Source.Name), input.FormatTime(j.Began.Local()))
 	choices := "finish it with --continue and no backup, or give it up by deleting " + r.path()
 	switch {
 	case err != nil:

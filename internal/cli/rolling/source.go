@@ -25,7 +25,7 @@ type Source struct {
 func NewSource(addresses, flags []string) (s Source) {
 	var names []string
 	for _, address := range addresses {
-		info := backups.Stat(address)
+		info := input.Stat(address)
 		switch {
 		case address == input.Stdin || info != nil && !info.IsDir() && !info.Mode().IsRegular():
 			s.Stamp += rand.Text()
@@ -51,7 +51,7 @@ func Newest(ctx context.Context, address string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if info := backups.Stat(dir); info == nil || !info.IsDir() {
+	if info := input.Stat(dir); info == nil || !info.IsDir() {
 		return address, nil
 	}
 	entries, err := os.ReadDir(dir)
@@ -71,7 +71,7 @@ func Newest(ctx context.Context, address string) (string, error) {
 	for _, b := range list {
 		if b.ClusterID != newest.ClusterID || b.Revision == 0 && named(b) != named(newest) {
 			return "", fmt.Errorf("%s has backups of several clusters, or encrypted or corrupt ones; "+
-				"name one of the files that sett snapshot list %[1]s shows", backups.Printable(address))
+				"name one of the files that sett snapshot list %[1]s shows", input.Printable(address))
 		}
 	}
 	return filepath.Join(dir, newest.Name), nil

@@ -1,0 +1,31 @@
+package transfer
+
+import "github.com/settkv/sett/kv"
+
+// Action is what a transfer does to one key.
+type Action string
+
+// The actions.
+const (
+	Add    Action = "add"
+	Change Action = "change"
+	Delete Action = "delete"
+	// Conflict leaves a key as it is, because both sides have changed it.
+	Conflict Action = "conflict"
+)
+
+// Found is called once for each key that differs. Outside a dry run, the action is the one that was taken.
+type Found func(key string, a Action)
+
+// Changes counts the keys of a transfer that changes single keys.
+type Changes struct {
+	Added, Changed, Deleted, Conflicts uint64
+	// Compared is the number of keys that were looked at, on either side.
+	Compared uint64
+	// Loaded replaces Added and Changed for a bulk load, which compares nothing.
+	Loaded uint64
+	// Skipped is the number of the source's keys that were left out with a warning.
+	Skipped uint64
+	// Revision is one at which all changes are applied.
+	Revision kv.Revision
+}

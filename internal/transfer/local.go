@@ -1,0 +1,106 @@
+package transfer
+
+import (
+	"context"
+	"crypto/sha256"
+	"time"
+
+	"github.com/settkv/sett/internal/state/setup"
+	"github.com/settkv/sett/kv"
+)
+
+// Session is a node's access to its cluster.
+type Session interface {
+	setup.Session
+	Restore(context.Context, kv.BackupFiles, *kv.Trace) (kv.Restored, error)
+	RestoreExactly(context.Context, kv.BackupFiles, *kv.Trace) (kv.Restored, error)
+	Grant(context.Context, kv.LeaseID, time.Duration, kv.Idempotency, *kv.Trace) (kv.Lease, kv.Revision, bool, error)
+}
+
+// Local is the cluster of a node in this process. It takes users only while it is offline: its caller then makes the
+// switch, by letting clients in.
+type Local struct {
+	Session Session
+	State   State
+}
+
+// Describe implements Destination.
+func (l Local) Describe(context.Context, Options) (State, error) { return l.State, nil }
+
+// SetSettings implements Destination.
+func (l Local) SetSettings(ctx context.Context, s kv.ClusterSettings) error {
+	return setup.Local{Session: l.Session}.SetSettings(ctx, s)
+}
+
+// SetQuota implements Destination.
+func (l Local) SetQuota(ctx context.Context, q kv.DirectoryQuota) error {
+	return l.Session.SetQuota(ctx, q, &kv.Trace{})
+}
+
+// Replace implements Destination.
+func (l Local) Replace(ctx context.Context, r Replacement) (kv.Restored, error) {
+	if r.Plan.Setup != KeysOnly && !r.Plan.Offline {
+		return kv.Restored{}, Usage("a node's own session takes users only while no client can reach it")
+	}
+	res, err := l.loadKeys(ctx, r.Source, r.Plan)
+	if err != nil {
+		return res, err
+	}
+	users, err := r.Users(ctx)
+	if err != nil || users == nil {
+		return res, err
+	}
+	return res, users.Apply(ctx, setup.Local{Session: l.Session})
+}
+
+func (l Local) loadKeys(ctx context.Context, from Source, p *Plan) (res kv.Restored, err error) {
+	if p.NoKeys && p.To.used() {
+		return res, nil
+	}
+	restore := l.Session.Restore
+	if p.KeepRevisions {
+		restore = l.Session.RestoreExactly
+	}
+	err = from.Read(ctx, func(b kv.Backup) (err error) {
+		if p.NoKeys {
+			return l.grantLeases(ctx, b)
+		}
+		files, ok := b.(kv.BackupFiles)
+		if !ok || p.Prefix != "" {
+			files = selection{b, p.Keys()}
+		}
+		res, err = restore(ctx, files, &kv.Trace{})
+		return err
+	})
+	return res, err
+}
+
+// grantLeases copies the leases of a source without keys.
+func (l Local) grantLeases(ctx context.Context, b kv.Backup) error {
+	for b.Next() {
+		e := b.Entry()
+		_, _, _, err := l.Session.Grant(ctx, e.Item.Lease, e.LeaseTTL, kv.Idempotency{}, &kv.Trace{})
+		if err != nil && kv.AsError(err).Reason != kv.ReasonLeaseExists {
+			return err
+		}
+	}
+	return b.Err()
+}
+
+// selection has those entries of a source that lie in a range.
+type selection struct {
+	kv.Backup
+	keys kv.Range
+}
+
+func (s selection) Next() bool {
+	for s.Backup.Next() {
+		if s.keys.Contains(s.Entry().Item.Key) {
+			return true
+		}
+	}
+	return false
+}
+
+// SHA256 is the same for all members of an etcd, so that a second takeover of one revision counts as a retry.
+func (s selection) SHA256() [sha256.Size]byte { return sha256.Sum256([]byte(s.Header().ClusterID)) }

@@ -1,0 +1,184 @@
+package transfer
+
+import (
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/state/setup"
+	"github.com/settkv/sett/internal/transfer/format"
+	"github.com/settkv/sett/kv"
+)
+
+// decideSetup sets Limits and Users, unless the destination keeps its own.
+func (p *Plan) decideSetup() error {
+	s := p.From.Setup
+	switch {
+	case p.Setup == KeysOnly:
+		return nil
+	case p.From.SetupErr != nil:
+		return fmt.Errorf("nothing was changed: %w", p.From.SetupErr)
+	case s == nil && p.Setup == WithSetup:
+		return errors.New("--with-setup needs a TARGET or a scheduled backup; this backup has only keys")
+	case s == nil, s.Settings == nil && len(s.Access) == 0:
+		return nil
+	case p.To.AccessErr != nil && p.Setup == SetupIfSafe:
+		return p.keepOwnSetup("your token lacks the permission auth", nil)
+	case p.To.AccessErr != nil && p.Setup == MoveSetup:
+		return fmt.Errorf("import etcd's users and roles (--without-users leaves them out): %w", p.To.AccessErr)
+	case p.To.AccessErr != nil:
+		return fmt.Errorf("the setup can't be restored (--keys-only leaves it out): %w", p.To.AccessErr)
+	case p.Offline:
+		p.takeSetup(p.planUsers())
+		return nil
+	case p.Setup == MoveSetup:
+		return p.decideMove(p.planUsers())
+	}
+	return p.decideRescue(p.planUsers())
+}
+
+// planUsers rehearses the source's tokens and policies. A cluster that requires tokens keeps its own in a restore.
+func (p *Plan) planUsers() *Users {
+	to := setup.Destination{Access: p.To.Access, Level: p.To.Cluster.FeatureLevel}
+	to.Keep = p.To.RequiresTokens && p.Setup != MoveSetup
+	source := slices.DeleteFunc(slices.Clone(p.From.Setup.Access), func(c kv.AccessChange) bool {
+		return to.Keep && c.SetToken != nil && p.isCaller(*c.SetToken)
+	})
+	return &Users{Plan: setup.NewPlan(to, source)}
+}
+
+// isCaller reports whether the cluster knows t already as the caller's token, perhaps under another name.
+func (p *Plan) isCaller(t kv.Token) bool { return p.To.RequiresTokens && t.Hash == p.To.Caller }
+
+func (p *Plan) takeSetup(u *Users) {
+	p.Users = u
+	s := p.From.Setup
+	if s.Settings == nil {
+		return
+	}
+	p.Limits = &Limits{Settings: *s.Settings, Quotas: s.Quotas}
+	if p.To.used() {
+		p.Limits.Settings = setup.KeepHistory(*s.Settings, p.To.Cluster.Settings)
+	}
+}
+
+// decideMove lets the source's users replace those of the same names, unless no administrator would be left.
+func (p *Plan) decideMove(u *Users) error {
+	weakRoot := func(policy kv.Policy) bool { return policy.Name == kv.Root && !policy.Has(kv.PermissionAuth) }
+	switch {
+	case slices.ContainsFunc(p.To.Access.Policies, weakRoot):
+		return errors.New("the cluster's policy root lacks the permission auth, which etcd's role root has; " +
+			"give its tokens another policy, and delete it; nothing was imported")
+	case len(u.Replaced) > 0 && p.OnlyIfEmpty:
+		return fmt.Errorf("the cluster has another token or policy %q, which etcd's user or role would replace; "+
+			"use a new cluster, or give --replace; nothing was imported", u.Replaced[0])
+	case u.LocksOut != "":
+		return fmt.Errorf("etcd's user or role %q would replace the cluster's last administrator; "+
+			"first create one with names that etcd lacks (sett policy put NAME --cluster auth, "+
+			"then sett token create NAME --policy NAME); nothing was imported", u.LocksOut)
+	}
+	if p.From.Setup.RequiresTokens || p.To.RequiresTokens { // the changes may lock the caller out
+		u.OwnToken, u.HandOver = "import", true
+	}
+	p.takeSetup(u)
+	return nil
+}
+
+// decideRescue decides whether a running cluster takes the setup of a lost one.
+func (p *Plan) decideRescue(u *Users) error {
+	origin, has := p.From.Header.ClusterID, p.To.Access
+	asked := p.Setup == WithSetup
+	closes := !p.To.RequiresTokens && p.From.Setup.RequiresTokens
+	switch {
+	case p.rescuesNothing():
+		return errors.New("nothing was restored: the backup is of a cluster without keys and tokens; check the " +
+			"target's address, and that it is mounted. To restore it anyway, give --from-cluster " +
+			input.Printable(origin))
+	case origin == p.To.Cluster.ID:
+		return p.keepOwnSetup("it has made this backup", nil)
+	case len(has.Tokens) > 0 && !has.NeverRevoked, hasOtherSetup(has, origin):
+		return p.keepRevocations()
+	case asked && p.From.Target != nil && p.From.Target.Successor == p.To.Cluster.ID && !p.To.SameKeys:
+		return refusal{"nothing was restored: this cluster was restored already, and its keys differ from those " +
+			"of the cluster that it has replaced; --keys-only restores its own backups. To go back to the replaced " +
+			"cluster's keys, add --from-cluster " + input.Printable(origin), ErrKeysDiffer}
+	case asked:
+	case p.To.used() && !closes: // no undo takes back the setup of a wrong backup
+		return p.keepOwnSetup("it has data; --with-setup adds those of the backup", has.Tokens)
+	case p.To.RequiresTokens && len(u.Others) > 1: // a deployment creates the first administrator
+		return p.keepOwnSetup("it has other tokens; --with-setup adds those of the backup", has.Tokens)
+	}
+	u.OwnToken = restoreTokenPrefix(origin)
+	// After a wrong backup, the person has no token for sett undo. etcd's users have no tokens at all.
+	u.HandOver = closes && (p.Attended && p.To.used() || p.From.Format == format.Etcd)
+	p.takeSetup(u)
+	return nil
+}
+
+// rescuesNothing reports whether a rescue has found only a cluster that was never used, as at an unmounted target.
+func (p *Plan) rescuesNothing() bool {
+	guessed := p.From.Target != nil && !p.From.Target.Named
+	unused := p.From.Header.Revision <= newRevision && len(p.From.Setup.tokens()) == 0
+	return guessed && unused && (p.Setup == WithSetup || !p.To.used())
+}
+
+// restoreTokenPrefix returns the beginning of the name of the token with which a cluster's setup is restored.
+func restoreTokenPrefix(origin string) string {
+	return fmt.Sprintf("restore-%08x", crc32.ChecksumIEEE([]byte(origin)))
+}
+
+var restoreTokenName = regexp.MustCompile(`^restore-[0-9a-f]{8}-\w{8}$`)
+
+// hasOtherSetup reports whether the restore of another cluster than origin has left its token.
+func hasOtherSetup(has kv.AccessState, origin string) bool {
+	return slices.ContainsFunc(has.Tokens, func(t kv.Token) bool {
+		return restoreTokenName.MatchString(t.Name) && !strings.HasPrefix(t.Name, restoreTokenPrefix(origin))
+	})
+}
+
+// keepRevocations decides for a cluster that may have revoked tokens of the source. WithSetup fails there, unless it
+// repeats a restore that has succeeded.
+func (p *Plan) keepRevocations() error {
+	const why = "it has taken a setup already, or may have revoked tokens of the backup"
+	const refused = "nothing was restored: the cluster can't take the backup's setup, because " + why +
+		". Unless it has the right data already, restore into new nodes with empty data directories, " +
+		"or give --keys-only to keep this cluster's tokens"
+	own := namesOf(p.To.Access.Tokens)
+	missing := slices.DeleteFunc(p.From.Setup.tokens(), func(t kv.Token) bool {
+		return slices.Contains(own, t.Name) || p.isCaller(t)
+	})
+	p.Before.warnAbout("these tokens of the backup don't come back", namesOf(missing))
+	switch {
+	case p.Setup == WithSetup && len(missing) > 0:
+		return errors.New(refused)
+	case p.Setup == WithSetup && !p.To.SameKeys:
+		return refusal{refused, ErrKeysDiffer}
+	}
+	return p.keepOwnSetup(why, p.To.Access.Tokens)
+}
+
+// keepOwnSetup says why the setup is not restored, and names the tokens. It fails if that would open protected data.
+func (p *Plan) keepOwnSetup(why string, tokens []kv.Token) error {
+	text := "the cluster keeps its tokens, policies, quotas and settings, because " + why
+	if !p.To.RequiresTokens && p.From.Setup.RequiresTokens {
+		return errors.New(text + ". It needs no token, so the backup's closed data would be open: " +
+			"run sett auth enable first, or give --keys-only")
+	}
+	p.Before.note(text)
+	if p.To.RequiresTokens {
+		p.Before.warnAbout("only the running cluster's own tokens will have access to the restored keys",
+			namesOf(tokens))
+	}
+	return nil
+}
+
+func namesOf(tokens []kv.Token) (names []string) {
+	for _, t := range tokens {
+		names = append(names, t.Name)
+	}
+	return names
+}

@@ -1,0 +1,97 @@
+package transfer
+
+import (
+	"context"
+	"io"
+
+	"github.com/settkv/sett/internal/transfer/format"
+	"github.com/settkv/sett/kv"
+)
+
+// Source is data that can be brought into a cluster. It must not be used concurrently.
+type Source interface {
+	// Describe returns what is known so far. A Read to the end may add to it.
+	Describe() Description
+	// Read calls use with the entries. The last entry of a key counts, and Item.ModRevision tells the entries of one
+	// key apart. If the source is unreadable, Read returns a *SourceError instead of use's error.
+	//
+	// Read may be repeated if Options.Rereads says so. A running etcd then gives its newer state.
+	Read(ctx context.Context, use func(kv.Backup) error) error
+	Close()
+}
+
+// Description has the facts about a source that a plan needs.
+type Description struct {
+	Format format.Kind
+	// Header is that of the newest part that was read. Only Sett and etcd have revisions.
+	Header kv.BackupHeader
+	// Unread is set while only a Read to the end can tell the other fields.
+	Unread bool
+	// Prefix is not empty if the source is known to have only the keys with that prefix.
+	Prefix string
+	// Leases is the number of etcd's leases.
+	Leases int
+
+	// Setup is nil if the source has only keys. SetupErr says why a setup can't be used.
+	Setup    *Setup
+	SetupErr error
+	// Target is nil unless the source is a moment at a backup target.
+	Target *Target
+}
+
+// Target describes the choice of a moment at a backup target.
+type Target struct {
+	Encrypted bool
+	// Named is set if the user has named the cluster. Otherwise Successor may be the id of a later, restored one.
+	Named     bool
+	Successor string
+}
+
+// SourceError says that a source is unreadable or corrupt. It wraps no cause, which could pass for a wrong argument.
+type SourceError struct{ Name, Cause string }
+
+func (e *SourceError) Error() string {
+	if e.Name == "" {
+		return e.Cause
+	}
+	return e.Name + ": " + e.Cause
+}
+
+// File is an input of a source: a path, an object in a bucket, or standard input.
+type File struct {
+	Name string // for messages
+	Path string // is empty unless the file is a regular one on this machine
+	Open func(context.Context) (io.ReadCloser, error)
+	Once bool // it is a pipe, which can't be opened again
+}
+
+// Stream is a Source whose reading has begun. It can be read once.
+type Stream struct {
+	Entries     kv.Backup
+	Description func() Description
+}
+
+// Describe implements Source.
+func (s Stream) Describe() Description { return s.Description() }
+
+// Read implements Source.
+func (s Stream) Read(_ context.Context, use func(kv.Backup) error) error { return use(s.Entries) }
+
+// Close does nothing. The caller closes the entries.
+func (Stream) Close() {}
+
+// ReadAll reads a source to its end, which verifies it. It returns the number of entries that put a key of r.
+func ReadAll(ctx context.Context, s Source, r kv.Range) (puts uint64, err error) {
+	err = s.Read(ctx, func(b kv.Backup) error {
+		for b.Next() {
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			if e := b.Entry(); !e.Deleted && e.Item.Key != "" && r.Contains(e.Item.Key) {
+				puts++
+			}
+		}
+		return b.Err()
+	})
+	return puts, err
+}

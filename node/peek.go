@@ -95,10 +95,10 @@ func (f *dataDir) lastEntry(keys [][]byte) (term, index uint64, err error) {
 	if _, err := os.ReadDir(f.path(raftName)); err != nil {
 		return 0, 0, err
 	}
-	tmp, err := files.MkdirTemp("sett-recover-")
+	tmp, err := files.OpenTempDir("", "sett-recover-")
 	if err == nil {
-		defer os.RemoveAll(tmp)
-		err = files.CopyTree(f.path(raftName), tmp)
+		defer tmp.Close()
+		err = files.CopyTree(f.path(raftName), tmp.Path)
 		if errors.Is(err, os.ErrPermission) || dbdir.Unreadable(err) { // of the original
 			return 0, 0, err
 		}
@@ -106,7 +106,9 @@ func (f *dataDir) lastEntry(keys [][]byte) (term, index uint64, err error) {
 	if err != nil {
 		return 0, 0, fmt.Errorf("copy the Raft log: %w; %w", err, dbdir.ErrScratch)
 	}
-	logs, err := raftstore.Open(raftstore.Config{Dir: tmp, EncryptionKeys: keys, MinFreeBytes: 1, OnFatal: func(error) {}})
+	logs, err := raftstore.Open(raftstore.Config{
+		Dir: tmp.Path, EncryptionKeys: keys, MinFreeBytes: 1, OnFatal: func(error) {},
+	})
 	if err != nil {
 		return 0, 0, err
 	}

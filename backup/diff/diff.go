@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/storage/tempindex"
+	"github.com/settkv/sett/internal/transfer/scratch/tempindex"
 	"github.com/settkv/sett/kv"
 )
 

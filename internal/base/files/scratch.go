@@ -9,21 +9,6 @@ import (
 	"path/filepath"
 )
 
-// sharedMemory is writable in containers whose root file system is read-only.
-const sharedMemory = "/dev/shm"
-
-// MkdirTemp creates a private temporary directory whose name begins with prefix. If TMPDIR is not set and the system's directory
-// is not writable, it uses shared memory. The caller must remove the directory.
-func MkdirTemp(prefix string) (string, error) {
-	dir, err := os.MkdirTemp("", prefix)
-	if err != nil && os.Getenv("TMPDIR") == "" {
-		if dir, err := os.MkdirTemp(sharedMemory, prefix); err == nil {
-			return dir, nil
-		}
-	}
-	return dir, err
-}
-
 // Span is a part of a file.
 type Span struct{ Offset, Bytes int64 }
 

@@ -39,3 +39,13 @@ func usedBytes(info fs.FileInfo) int64 {
 	}
 	return info.Size()
 }
+
+// tryLock locks f until it is closed. It fails if another open file has the lock.
+func tryLock(f *os.File) error { return syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) }
+
+// isOwn reports whether path exists and belongs to the user of this process. It follows no link.
+func isOwn(path string) bool {
+	var st syscall.Stat_t
+	err := syscall.Lstat(path, &st)
+	return err == nil && int(st.Uid) == os.Geteuid()
+}

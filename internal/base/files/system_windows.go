@@ -25,3 +25,7 @@ func SameVolume(_, _ fs.FileInfo) bool { return false }
 func OpenLimit() (uint64, error) { return 0, errors.ErrUnsupported }
 
 func usedBytes(info fs.FileInfo) int64 { return info.Size() }
+
+func tryLock(*os.File) error { return errors.ErrUnsupported }
+
+func isOwn(string) bool { return false }

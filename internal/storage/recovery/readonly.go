@@ -47,18 +47,18 @@ func OpenReadOnly(opt badger.Options, keys [][]byte, open func(badger.Options) e
 			return err
 		}
 	}
-	tmp, err := files.MkdirTemp("sett-inspect-")
+	tmp, err := files.OpenTempDir("", "sett-inspect-")
 	if err == nil {
-		defer os.RemoveAll(tmp)
-		err = recoverInto(tmp, opt, keys)
+		defer tmp.Close()
+		err = recoverInto(tmp.Path, opt, keys)
 	}
-	if errors.Is(err, errCopy) || tmp == "" {
+	if errors.Is(err, errCopy) || tmp == nil {
 		return fmt.Errorf("%s must be recovered in a temporary directory: %w; %w", opt.Dir, err, dbdir.ErrScratch)
 	}
 	if err != nil {
 		return err
 	}
-	opt.Dir, opt.ValueDir = tmp, tmp
+	opt.Dir, opt.ValueDir = tmp.Path, tmp.Path
 	return openClosed(opt, keys, open)
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/transfer/badger/badgerdir"
 	"github.com/settkv/sett/internal/transfer/badger/badgerfile"
+	"github.com/settkv/sett/internal/transfer/scratch"
 	"github.com/settkv/sett/kv"
 )
 
@@ -36,7 +37,7 @@ type Source struct {
 	skew   time.Duration // of the cluster's clock against this machine's
 
 	index  badgerfile.Index
-	spools []*spool
+	spools []*scratch.File
 	inputs int
 	// doubtful is true if any version of a key has something to report.
 	doubtful bool
@@ -70,7 +71,7 @@ func (s *Source) now() uint64 { return uint64(time.Now().Add(s.skew).Unix()) }
 // Close removes the temporary files.
 func (s *Source) Close() {
 	for _, temp := range s.spools {
-		_ = temp.file.Close() // nobody reads it again
+		_ = temp.Close() // nobody reads it again
 	}
 }
 
@@ -121,7 +122,7 @@ func (s *Source) AddDatabase(db badgerdir.Database) error {
 }
 
 func (s *Source) addCopy(r io.Reader) error {
-	temp, err := openSpool()
+	temp, err := scratch.Open("")
 	if err != nil {
 		return err
 	}

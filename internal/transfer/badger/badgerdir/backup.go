@@ -101,22 +101,22 @@ func writeFrame(w *bufio.Writer, list *pb.KVList) error {
 // openLinked opens a database through links to its files, because even a read-only Badger creates and deletes files.
 func openLinked(paths []string, key []byte) (_ *badger.DB, err error) {
 	defer dbdir.CatchPanic(&err)
-	links, err := files.MkdirTemp("sett-import-")
+	links, err := files.OpenTempDir("", "sett-import-")
 	if err != nil {
 		return nil, fmt.Errorf("%w; set TMPDIR to a directory that you can write to", err)
 	}
-	defer os.RemoveAll(links) // Badger keeps the files open
+	defer links.Close() // Badger keeps the files open
 	for _, path := range paths {
 		target, err := filepath.Abs(path)
 		if err == nil {
-			err = os.Symlink(target, filepath.Join(links, filepath.Base(path)))
+			err = os.Symlink(target, filepath.Join(links.Path, filepath.Base(path)))
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
 	// All indexes stay in memory. With a cache that is too small for them, Badger decodes them again and again.
-	db, err := badger.OpenManaged(dbdir.BaseOptions(links, 1<<20, dbdir.Logger(nil, "")).
+	db, err := badger.OpenManaged(dbdir.BaseOptions(links.Path, 1<<20, dbdir.Logger(nil, "")).
 		WithReadOnly(true).
 		WithEncryptionKey(key).
 		WithTableLoadingMode(options.FileIO).

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/settkv/sett/internal/transfer/etcd/etcdauth"
+	"github.com/settkv/sett/internal/transfer/scratch"
 	"github.com/settkv/sett/kv"
 )
 
@@ -33,7 +34,7 @@ const (
 type Builder struct {
 	rev             kv.Revision
 	now             time.Time
-	scratch         *scratch
+	scratch         *scratch.File
 	changes, leases sorter
 	newest          kv.Revision // of the changes
 	buf             []byte
@@ -50,18 +51,21 @@ func NewBuilder(h kv.BackupHeader, now time.Time, disk Disk) (*Builder, error) {
 	if err := disk.check(int64(h.Bytes + h.Keys*recordBytes)); err != nil {
 		return nil, err
 	}
-	s, err := openScratch(disk)
+	s, err := scratch.Open(disk.Dir)
 	if err != nil {
 		return nil, err
 	}
-	return &Builder{rev: h.Revision, now: now, scratch: s, changes: sorter{scratch: s}, leases: sorter{scratch: s}, expiryLease: firstExpiryLease}, nil
+	empty := sorter{disk: disk, scratch: s}
+	return &Builder{
+		rev: h.Revision, now: now, scratch: s, changes: empty, leases: empty, expiryLease: firstExpiryLease,
+	}, nil
 }
 
 // For makes the result the database of a member. Call it before Add.
 func (b *Builder) For(m *Member) { b.member, b.now = m, b.now.Truncate(time.Second) }
 
 // Close frees the disk space, and makes the Snapshot fail. Any goroutine may call it, also repeatedly.
-func (b *Builder) Close() { _ = b.scratch.file.Close() } // its content is of no use any more
+func (b *Builder) Close() { _ = b.scratch.Close() } // its content is of no use any more
 
 // Add adds a lease, a key, or a deletion of the snapshot's revision. All leases must come before the keys, as entries without a
 // key, in the unsigned order of their ids. Add keeps nothing of e.

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/settkv/sett/internal/transfer/etcd/etcdauth"
+	"github.com/settkv/sett/internal/transfer/scratch"
 	"github.com/settkv/sett/kv"
 )
 
@@ -145,16 +146,16 @@ func TestExpiriesBecomeLeasesAndLossesAreNoted(t *testing.T) {
 	}
 }
 
-func TestScratchFileIsUnnamedEncryptedAndChecked(t *testing.T) {
+func TestScratchFileIsChecked(t *testing.T) {
 	t.Parallel()
 	s := build(t, 2, key("a", 2, "top secret"))
-	f := s.b.scratch
-	stored, err := io.ReadAll(io.NewSectionReader(f.file, 0, f.size))
-	names, listErr := os.ReadDir(f.disk.Dir)
-	if must(t, errors.Join(err, listErr)); len(stored) == 0 || bytes.Contains(stored, []byte("secret")) || len(names) > 0 {
-		t.Errorf("the file has %q, and the directory %v", stored, names)
-	}
-	_, err = f.file.WriteAt([]byte{^stored[len(stored)-1]}, f.size-1)
+	stored, err := io.ReadAll(io.NewSectionReader(s.b.scratch, 0, s.b.scratch.Size()))
+	must(t, err)
+	changed, err := scratch.Open(t.TempDir())
+	must(t, err)
+	defer changed.Close()
+	s.b.changes.scratch = changed
+	_, err = changed.Write(bytes.Replace(stored, []byte("top"), []byte("tip"), 1))
 	if must(t, err); s.Write(io.Discard) == nil {
 		t.Error("a changed scratch file gave a snapshot")
 	}

@@ -10,6 +10,8 @@ import (
 	"hash/crc32"
 	"io"
 	"slices"
+
+	"github.com/settkv/sett/internal/transfer/scratch"
 )
 
 const (
@@ -40,7 +42,8 @@ func (h head) seed() uint32 {
 
 // sorter sorts more records than fit into memory. It writes sorted runs to a scratch file, and merges them as they are read.
 type sorter struct {
-	scratch *scratch
+	disk    Disk
+	scratch *scratch.File
 	pending []pending
 	bodies  []byte
 	runs    []run
@@ -67,7 +70,7 @@ func (s *sorter) add(h head, start, rest []byte) error {
 	}
 	s.pending = append(s.pending, pending{h, len(s.bodies)})
 	if size > runBytes { // it becomes a run by itself, without a copy
-		return s.writeRun(size, func(e *encrypter) { e.write(start); e.write(rest) })
+		return s.writeRun(size, func(write func([]byte)) { write(start); write(rest) })
 	}
 	s.bodies = append(append(s.bodies, start...), rest...)
 	return nil
@@ -79,31 +82,50 @@ func (s *sorter) flush() error {
 		return nil
 	}
 	slices.SortStableFunc(s.pending, func(a, b pending) int { return cmp.Compare(a.order, b.order) })
-	return s.writeRun(len(s.bodies), func(e *encrypter) {
+	return s.writeRun(len(s.bodies), func(write func([]byte)) {
 		for _, p := range s.pending {
-			e.write(s.bodies[p.at:][:p.size])
+			write(s.bodies[p.at:][:p.size])
 		}
 	})
 }
 
-func (s *sorter) writeRun(size int, bodies func(*encrypter)) (err error) {
+func (s *sorter) writeRun(size int, bodies func(write func([]byte))) (err error) {
 	var r run
-	r.heads, err = s.scratch.add(len(s.pending)*headBytes, func(e *encrypter) {
+	r.heads, err = s.addSection(len(s.pending)*headBytes, func(write func([]byte)) {
+		var b [headBytes]byte
 		for _, p := range s.pending {
-			var b [headBytes]byte
+			clear(b[:])
 			binary.BigEndian.PutUint64(b[:], p.order)
 			binary.BigEndian.PutUint32(b[8:], p.size)
 			if p.deleted {
 				b[12] = 1
 			}
-			e.write(b[:])
+			write(b[:])
 		}
 	})
 	if err == nil {
-		r.bodies, err = s.scratch.add(size, bodies)
+		r.bodies, err = s.addSection(size, bodies)
 	}
 	s.runs, s.pending, s.bodies = append(s.runs, r), s.pending[:0], s.bodies[:0]
 	return err
+}
+
+// section is a part of the scratch file.
+type section struct{ at, size int64 }
+
+// addSection appends the size bytes that fill writes.
+func (s *sorter) addSection(size int, fill func(write func([]byte))) (section, error) {
+	if err := s.disk.check(int64(size)); err != nil {
+		return section{}, err
+	}
+	added := section{s.scratch.Size(), int64(size)}
+	w := bufio.NewWriterSize(s.scratch, min(size, bufferBytes))
+	fill(func(p []byte) { _, _ = w.Write(p) }) // w keeps its error
+	return added, w.Flush()
+}
+
+func (s *sorter) read(part section) io.Reader {
+	return io.NewSectionReader(s.scratch, part.at, part.size)
 }
 
 // finish writes the last run, and frees the memory.
@@ -119,9 +141,9 @@ func (s *sorter) each(withBodies bool, do func(h head, body io.Reader) error) er
 	buffer := min(bufferBytes, runBytes/2/max(1, len(s.runs)))
 	all := make(cursors, len(s.runs))
 	for i, r := range s.runs {
-		all[i] = &cursor{run: i, heads: bufio.NewReaderSize(s.scratch.read(r.heads), buffer), left: r.heads.size / headBytes}
+		all[i] = &cursor{run: i, heads: bufio.NewReaderSize(s.read(r.heads), buffer), left: r.heads.size / headBytes}
 		if withBodies {
-			all[i].bodies = bufio.NewReaderSize(s.scratch.read(r.bodies), buffer)
+			all[i].bodies = bufio.NewReaderSize(s.read(r.bodies), buffer)
 		}
 		if err := all[i].next(); err != nil {
 			return err

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"math"
-	"os"
 	"sync/atomic"
 	"time"
 
@@ -52,7 +51,7 @@ func NewClient(cfg Config) (*Client, error) {
 		return nil, kv.Errorf(kv.CodeInvalidArgument, "no endpoint of etcd was given")
 	}
 	if cfg.Scratch.Available == nil {
-		cfg.Scratch = etcdfile.Disk{Dir: os.TempDir(), Available: func() int64 { return math.MaxInt64 }}
+		cfg.Scratch = etcdfile.Disk{Available: func() int64 { return math.MaxInt64 }}
 	}
 	c := &Client{cfg: cfg, leases: leaseCache{seconds: map[kv.LeaseID]int64{}}}
 	c.cluster.Store(cfg.ClusterID)

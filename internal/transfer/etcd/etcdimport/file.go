@@ -20,9 +20,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/storage/tempindex"
 	"github.com/settkv/sett/internal/transfer/etcd/etcdauth"
 	"github.com/settkv/sett/internal/transfer/etcd/etcdfile"
+	"github.com/settkv/sett/internal/transfer/scratch/tempindex"
 	"github.com/settkv/sett/kv"
 )
 

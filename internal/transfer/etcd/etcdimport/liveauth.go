@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
-	"fmt"
 	"io"
 	"slices"
 	"time"
@@ -15,7 +14,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/settkv/sett/internal/transfer/etcd/etcdauth"
-	"github.com/settkv/sett/internal/transfer/etcd/etcdfile"
+	"github.com/settkv/sett/internal/transfer/scratch"
+	"github.com/settkv/sett/kv"
 )
 
 // snapshotStall is how long etcd may send no part of a snapshot.
@@ -38,7 +38,7 @@ func (c *Conn) Auth(ctx context.Context) (auth etcdauth.State, err error) {
 	} else if err != nil || len(users)+len(roles) == 0 {
 		return auth, err
 	}
-	spool, err := etcdfile.NewSpool(c.client.cfg.Scratch)
+	spool, err := scratch.Open(c.client.cfg.Scratch.Dir)
 	if err != nil {
 		return auth, err
 	}
@@ -54,7 +54,7 @@ func (c *Conn) Auth(ctx context.Context) (auth etcdauth.State, err error) {
 }
 
 // download stores a snapshot of the member, and checks the SHA-256 at its end.
-func (c *Conn) download(ctx context.Context, to *etcdfile.Spool) error {
+func (c *Conn) download(ctx context.Context, to *scratch.File) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	stall := time.AfterFunc(snapshotStall, cancel)
@@ -66,9 +66,7 @@ func (c *Conn) download(ctx context.Context, to *etcdfile.Spool) error {
 		var part *pb.SnapshotResponse
 		part, err = stream.Recv()
 		stall.Reset(snapshotStall)
-		if err := to.Append(part.GetBlob(), part.GetRemainingBytes()); err != nil && c.client.imports {
-			return fmt.Errorf("%w (TMPDIR chooses another directory)", err)
-		} else if err != nil {
+		if err := c.store(part, to); err != nil {
 			return err
 		}
 		end = append(end, part.GetBlob()...)
@@ -82,4 +80,16 @@ func (c *Conn) download(ctx context.Context, to *etcdfile.Spool) error {
 		return corrupt("it does not match its SHA-256")
 	}
 	return nil
+}
+
+// store appends a part of a snapshot. It fails unless the disk can also spare the bytes that remain after it.
+func (c *Conn) store(part *pb.SnapshotResponse, to *scratch.File) error {
+	disk := c.client.cfg.Scratch
+	need, have := part.GetRemainingBytes()+uint64(len(part.GetBlob())), uint64(max(disk.Available(), 0))
+	if have < need {
+		return kv.Errorf(kv.CodeDiskFull, "etcd's snapshot needs %d MiB more in %s, which can spare %d MiB",
+			need>>20+1, disk.Dir, have>>20)
+	}
+	_, err := to.Write(part.GetBlob())
+	return err
 }

@@ -3,10 +3,11 @@ package tempindex
 import (
 	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/transfer/scratch"
 )
 
 // batchBytes is the size at which the pending changes are committed.
@@ -14,7 +15,7 @@ const batchBytes = 1 << 20
 
 // Index is a temporary database. It must not be used concurrently.
 type Index struct {
-	dir     string
+	dir     *files.TempDir
 	eng     *engine.Engine
 	pending map[string][]byte // the changes for the next commit; nil deletes
 	bytes   int
@@ -25,13 +26,15 @@ func Open(prefix string) (*Index, error) { return OpenIn("", prefix) }
 
 // OpenIn is Open within the directory parent. "" means the directory for temporary files.
 func OpenIn(parent, prefix string) (*Index, error) {
-	dir, err := os.MkdirTemp(parent, prefix)
+	dir, err := files.OpenTempDir(parent, prefix)
 	if err != nil {
 		return nil, fmt.Errorf("create a temporary directory: %w", err)
 	}
-	eng, err := engine.Open(engine.Config{Dir: dir, GCEnabled: true, MaxReaderAge: 24 * time.Hour})
+	eng, err := engine.Open(engine.Config{
+		Dir: dir.Path, EncryptionKeys: [][]byte{scratch.NewKey()}, GCEnabled: true, MaxReaderAge: 24 * time.Hour,
+	})
 	if err != nil {
-		return nil, errors.Join(err, os.RemoveAll(dir))
+		return nil, errors.Join(err, dir.Close())
 	}
 	return &Index{dir: dir, eng: eng, pending: map[string][]byte{}}, nil
 }
@@ -61,7 +64,7 @@ func (x *Index) commit() error {
 	clear(x.pending)
 	x.bytes = 0
 	if err := w.Commit([]byte{1}); err != nil {
-		return fmt.Errorf("sort the keys in %s (TMPDIR chooses another directory): %w", x.dir, err)
+		return fmt.Errorf("sort the keys in %s (TMPDIR chooses another directory): %w", x.dir.Path, err)
 	}
 	return nil
 }
@@ -75,4 +78,4 @@ func (x *Index) Read() (*engine.Reader, error) {
 }
 
 // Close removes the index.
-func (x *Index) Close() error { return errors.Join(x.eng.Close(), os.RemoveAll(x.dir)) }
+func (x *Index) Close() error { return errors.Join(x.eng.Close(), x.dir.Close()) }

@@ -108,20 +108,16 @@ func (c *Client) AccessState(ctx context.Context) (kv.AccessState, error) {
 // ChangeAccess applies a change that does one of three things: it sets a policy, it sets a token, or it is the edit
 // kv.EditEnable. With KeepSecret, the token must be a user, and the cluster draws its Hash.
 func (c *Client) ChangeAccess(ctx context.Context, a kv.AccessChange) error {
-	switch {
-	case a.SetPolicy != nil && a == kv.AccessChange{SetPolicy: a.SetPolicy}:
+	switch f, err := wire.NewAccessChange(a); {
+	case err != nil:
+		return err
+	case f.Policy != nil:
 		return c.PutPolicy(ctx, *a.SetPolicy)
-	case a.SetToken != nil && a == kv.AccessChange{SetToken: a.SetToken, KeepSecret: a.KeepSecret}:
-		f := wire.NewToken(*a.SetToken)
-		f.LoginsSince = a.SetToken.Since
-		if f.Name, f.PasswordHash = "", a.SetToken.Password; !a.KeepSecret {
-			f.SHA256 = hex.EncodeToString(a.SetToken.Hash[:])
-		}
-		return c.putToken(ctx, a.SetToken.Name, f)
-	case a.Edit != nil && a.Edit.Kind == kv.EditEnable && a.Edit.Token == "" && a == kv.AccessChange{Edit: a.Edit}:
-		return c.changeAccess(ctx, change(http.MethodPost, "/v1/auth/enable", wire.EnableAccess{Existing: true}))
+	case f.Token != nil:
+		f.Token.Name = ""
+		return c.putToken(ctx, a.SetToken.Name, *f.Token)
 	}
-	return kv.NotApplied(kv.CodeInvalidArgument, "the API has no request for this change; set one policy or one token at a time")
+	return c.changeAccess(ctx, change(http.MethodPost, "/v1/auth/enable", wire.EnableAccess{Existing: true}))
 }
 
 // DeleteToken revokes a token. It succeeds if no token has that name.

@@ -2,13 +2,10 @@ package client
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 
 	"github.com/settkv/sett/kv"
-	"github.com/settkv/sett/wire"
 )
 
 // Backup requests a backup and returns the file, compressed with zstd. ctx and Config.Timeout bound only the start. The
@@ -95,25 +92,6 @@ type RestoreOptions struct {
 
 // RestoreWith is Restore with options.
 func (c *Client) RestoreWith(ctx context.Context, r io.Reader, o RestoreOptions) (kv.Restored, error) {
-	put := request{method: http.MethodPut, path: "/v1/snapshot", header: http.Header{"Content-Type": {"application/octet-stream"}}}
-	if o.KeepRevisions {
-		put.query = url.Values{"keep_revisions": {"true"}}
-	}
-	u := newUpload(copyOf(r))
-	a, err := c.send(ctx, u, &put)
-	if cause := u.failed.Load(); err != nil && cause != nil {
-		return kv.Restored{}, fmt.Errorf("nothing was restored, because the backup cannot be read: %w", *cause)
-	}
-	if err != nil {
-		return kv.Restored{}, err
-	}
-	var f wire.Restored
-	var res kv.Restored
-	if err = wire.Unmarshal(a.body, &f); err == nil {
-		res, err = f.Result()
-	}
-	if err != nil {
-		return res, put.unreadable(a, err)
-	}
-	return res, nil
+	res, _, err := c.RestoreWithAccess(ctx, r, o, nil)
+	return res, err
 }

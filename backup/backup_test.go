@@ -259,10 +259,10 @@ func TestWriterRejectsDisorder(t *testing.T) {
 // A frame's length costs memory only as far as its bytes arrive.
 func TestFalseLengthCostsNoMemory(t *testing.T) {
 	w := &bytes.Buffer{}
-	if _, err := framing.NewWriter(w, &format, appendHeader(nil, header(0, 5))); err != nil {
+	if _, err := framing.NewWriter(w, &framed, appendHeader(nil, header(0, 5))); err != nil {
 		t.Fatal(err)
 	}
-	b := binary.LittleEndian.AppendUint64(w.Bytes(), uint64(format.MaxFrameBytes))
+	b := binary.LittleEndian.AppendUint64(w.Bytes(), uint64(framed.MaxFrameBytes))
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	_, _, err := read(bytes.NewReader(append(b, 1, 2, 3)))

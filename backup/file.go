@@ -13,14 +13,13 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/transfer/format"
 	"github.com/settkv/sett/kv"
 )
 
 // Files are compressed with zstd, and may then be encrypted with age. Unwrap detects both by their magic
 // bytes, so it accepts plain files too.
 const (
-	zstdMagic = "\x28\xb5\x2f\xfd"
-	ageMagic  = "age-encryption.org/"
 	// windowBytes bounds the memory of a compressor, and maxWindowBytes that of a decompressor.
 	windowBytes    = 1 << 20
 	maxWindowBytes = 8 << 20
@@ -148,7 +147,7 @@ func keyMistake(line string) string {
 	switch {
 	case has("ssh-") || has("openssh"):
 		return "is an SSH key, which Sett does not support; create a key with age-keygen"
-	case has(ageMagic) || has("age encrypted file"):
+	case has(format.AgeMagic) || has("age encrypted file"):
 		return "begins an encrypted file; if it has the keys, decrypt it with age -d"
 	case has("age-plugin-"):
 		return "is a key for a plugin of age, which Sett does not support; create a key with age-keygen"

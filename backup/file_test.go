@@ -11,6 +11,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/internal/transfer/format"
 	"github.com/settkv/sett/kv"
 )
 
@@ -104,7 +105,7 @@ func TestFilesAreRecognised(t *testing.T) {
 	if _, err := unwrap(cut[:len(cut)-20], private); err == nil {
 		t.Error("a truncated file was accepted")
 	}
-	for _, n := range []int{len(ageMagic), 100, 170} { // within the header and the nonce behind it
+	for _, n := range []int{len(format.AgeMagic), 100, 170} { // within the header and the nonce behind it
 		if _, err := unwrap(cut[:n], private); err == nil || errors.Is(err, kv.ErrInvalidArgument) || !strings.Contains(err.Error(), "truncated") {
 			t.Errorf("the first %d bytes: %v, which blames the key", n, err)
 		}
@@ -130,7 +131,7 @@ func TestPassPhraseIsBounded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	file := ageMagic + "v1\n-> scrypt " + strings.Repeat("A", 22) + " 22\n" + strings.Repeat("A", 43) + "\n--- " + strings.Repeat("A", 43) + "\n"
+	file := format.AgeMagic + "v1\n-> scrypt " + strings.Repeat("A", 22) + " 22\n" + strings.Repeat("A", 43) + "\n--- " + strings.Repeat("A", 43) + "\n"
 	if _, err := unwrap([]byte(file), secret); err == nil || !strings.Contains(errors.Unwrap(err).Error(), "work factor too large") {
 		t.Errorf("%v", err)
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/storage/framing"
+	"github.com/settkv/sett/internal/transfer/format"
 	"github.com/settkv/sett/kv"
 )
 
@@ -16,8 +17,8 @@ const FormatVersion = 1
 // starts from, so that store's backups stay readable.
 const maxCount = 1 << 63
 
-var format = framing.Format{
-	Magic: "SETTBACK", Version: FormatVersion, Name: "backup", Code: kv.CodeInvalidArgument,
+var framed = framing.Format{
+	Magic: format.SettMagic, Version: FormatVersion, Name: "backup", Code: kv.CodeInvalidArgument,
 	MaxHeaderBytes: 4 << 10,
 	// A frame must hold the largest value with its key and its attributes.
 	MaxFrameBytes: kv.MaxValueBytesBound + 1<<20,

@@ -9,7 +9,7 @@ import (
 	"io"
 
 	"github.com/settkv/sett/internal/storage/framing"
-	"github.com/settkv/sett/internal/transfer/badger/badgerfile"
+	"github.com/settkv/sett/internal/transfer/format"
 	"github.com/settkv/sett/kv"
 )
 
@@ -125,19 +125,14 @@ func (b *Reader) next() (bool, error) {
 
 // open reads the header of the next file.
 func (b *Reader) open() error {
-	head, err := b.r.Peek(2)
+	_, err := b.r.Peek(2)
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
 		return fmt.Errorf("read backup: %w", err)
 	}
-	what := mistakenForBackups[string(head)]
-	if badgerfile.Begins(b.r) {
-		what = "in Badger's format; sett import FILE and sett restore FILE load that into a running cluster, " +
-			"and sett restore --dry-run FILE checks it, if it is neither encrypted nor mixed with backups of Sett"
+	if k := format.Of(b.r); k != format.Sett && k != format.Unknown {
+		return kv.Errorf(kv.CodeInvalidArgument, "backup expected, but the data is %s", k.Advice())
 	}
-	if what != "" {
-		return kv.Errorf(kv.CodeInvalidArgument, "backup expected, but the data is %s", what)
-	}
-	file, raw, err := framing.NewReader(b.r, &format)
+	file, raw, err := framing.NewReader(b.r, &framed)
 	if err != nil {
 		return err
 	}
@@ -152,13 +147,6 @@ func (b *Reader) open() error {
 	}
 	b.file, b.header, b.order = file, h, order{header: h}
 	return nil
-}
-
-// mistakenForBackups describes other files by their first two bytes.
-var mistakenForBackups = map[string]string{
-	"\x1f\x8b": "compressed with gzip; decompress it first",
-	"\xff\xfe": "UTF-16 text; the > of Windows PowerShell corrupts a backup, so give sett snapshot save the name of the file",
-	`{"`:       "JSON: an export, which sett import loads, or an error that was saved in place of the backup",
 }
 
 // continues returns an error if a file with header h must not follow one with header last.

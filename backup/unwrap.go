@@ -12,7 +12,7 @@ import (
 
 	"github.com/settkv/sett/internal/storage/framing"
 	"github.com/settkv/sett/internal/storage/manifest"
-	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/internal/transfer/format"
 )
 
 const bufferBytes = 64 << 10
@@ -74,18 +74,15 @@ func (u *unwrapper) Read(p []byte) (n int, _ error) {
 	return n, u.err
 }
 
-// boltStart is how a bbolt file begins, as far as next looks: the header of page 0, and most of a magic number.
-const boltStart = "\x00\x00\x00\x00\x00\x00\x00\x00\x04\x00\x00\x00\x00\x00\x00\x00\xed\xda\x0c"
-
 // next opens the next file, or returns io.EOF.
 func (u *unwrapper) next() error {
-	head, err := u.in.Peek(len(ageMagic))
+	head, err := u.in.Peek(len(format.AgeMagic))
 	// The decompressor ignores up to three bytes after its data, so backups with a line end there have always opened.
-	if len(head) == 0 || u.decoder != nil && len(head) < len(zstdMagic) && len(bytes.TrimSpace(head)) == 0 {
+	if len(head) == 0 || u.decoder != nil && len(head) < len(format.ZstdMagic) && len(bytes.TrimSpace(head)) == 0 {
 		return err
 	}
 	switch {
-	case string(head) == ageMagic && !u.decrypted:
+	case string(head) == format.AgeMagic && !u.decrypted:
 		plain, err := u.secret.decrypt(&section{r: u.in, next: ageParts()})
 		if err != nil {
 			return err
@@ -95,7 +92,7 @@ func (u *unwrapper) next() error {
 		u.file = inner
 	case bytes.HasPrefix(head, []byte(manifest.Magic)):
 		return u.readManifest()
-	case isZstd(head):
+	case format.IsZstd(head):
 		if u.decoder == nil { // it starts no goroutine, and so needs no Close
 			u.decoder, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
 				zstd.WithDecoderMaxWindow(maxWindowBytes))
@@ -105,11 +102,9 @@ func (u *unwrapper) next() error {
 		}
 		u.file = u.decoder
 		return u.decoder.Reset(&section{r: u.in, next: zstdParts()})
-	case string(head) == boltStart:
-		return kv.Errorf(kv.CodeInvalidArgument, "the file is a snapshot of etcd, not a backup of Sett; use sett import --from-etcd-snapshot FILE")
 	default:
 		var e framing.Extent
-		u.file = &section{r: u.in, next: func(r *bufio.Reader) int64 { return e.Next(r, &format) }}
+		u.file = &section{r: u.in, next: func(r *bufio.Reader) int64 { return e.Next(r, &framed) }}
 	}
 	return nil
 }
@@ -124,7 +119,7 @@ func (u *unwrapper) readManifest() (err error) {
 		u.found(m)
 	}
 	if err == nil {
-		_, err = u.in.Peek(len(zstdMagic))
+		_, err = u.in.Peek(len(format.ZstdMagic))
 	}
 	if u.file = new(bytes.Reader); errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
@@ -153,11 +148,6 @@ func (s *section) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// isZstd reports whether head begins with a frame or a skippable frame of RFC 8878.
-func isZstd(head []byte) bool {
-	return len(head) >= len(zstdMagic) && (string(head[:4]) == zstdMagic || head[0]&0xf0 == 0x50 && string(head[1:4]) == "\x2a\x4d\x18")
-}
-
 // zstdParts measures consecutive zstd frames by their headers and those of their blocks. If a header is malformed or
 // truncated, the part is all the rest, and the decoder reports the error.
 func zstdParts() measure {
@@ -167,7 +157,7 @@ func zstdParts() measure {
 	return func(r *bufio.Reader) int64 {
 		if !inFrame {
 			head, _ := r.Peek(zstd.HeaderMaxSize) // a read reports the error again
-			if !isZstd(head) || bytes.HasPrefix(head, []byte(manifest.Magic)) {
+			if !format.IsZstd(head) || bytes.HasPrefix(head, []byte(manifest.Magic)) {
 				return 0
 			}
 			if frame.Decode(head) != nil {
@@ -200,15 +190,15 @@ func ageParts() measure {
 	return func(r *bufio.Reader) int64 {
 		if !started {
 			started = true
-			return int64(len(ageMagic))
+			return int64(len(format.AgeMagic))
 		}
-		if _, err := r.Peek(len(ageMagic)); err != nil {
+		if _, err := r.Peek(len(format.AgeMagic)); err != nil {
 			return math.MaxInt64
 		}
 		b, _ := r.Peek(r.Buffered())
-		if i := bytes.Index(b, []byte(ageMagic)); i >= 0 {
+		if i := bytes.Index(b, []byte(format.AgeMagic)); i >= 0 {
 			return int64(i)
 		}
-		return int64(len(b) - len(ageMagic) + 1)
+		return int64(len(b) - len(format.AgeMagic) + 1)
 	}
 }

@@ -11,6 +11,8 @@ import (
 	"unicode/utf16"
 
 	"filippo.io/age"
+
+	"github.com/settkv/sett/internal/transfer/format"
 )
 
 func newKey(t *testing.T) (*age.X25519Identity, *Secret) {
@@ -62,7 +64,7 @@ func TestCompressedFileEndsAfterBlocksOfAllKinds(t *testing.T) {
 	noise := make([]byte, 200<<10)
 	rand.Read(noise)
 	first, second := slices.Concat(noise, bytes.Repeat([]byte("text"), 50<<10)), chain(t)[1]
-	const repeated = zstdMagic + "\x20\xc8\x43\x06\x00x" // a frame of 200 times x, which Compress does not write
+	const repeated = format.ZstdMagic + "\x20\xc8\x43\x06\x00x" // a frame of 200 times x, which Compress does not write
 	got, err := unwrap(slices.Concat(wrap(t, first, nil), []byte(repeated), second), nil)
 	if err != nil || !bytes.Equal(got, slices.Concat(first, bytes.Repeat([]byte("x"), 200), second)) {
 		t.Errorf("%d bytes, %v", len(got), err)

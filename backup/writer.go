@@ -24,7 +24,7 @@ type Summary struct {
 // error the file is incomplete, and every reader rejects it.
 func Write(w io.Writer, src kv.Backup) (Summary, error) {
 	h := src.Header()
-	out, err := framing.NewWriter(w, &format, appendHeader(nil, h))
+	out, err := framing.NewWriter(w, &framed, appendHeader(nil, h))
 	if err != nil {
 		return Summary{}, err
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"mime"
-	"time"
 
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/front/gate"
@@ -47,9 +46,9 @@ func (s *Server) postBulk(_ context.Context, x *exchange) error {
 	if err := x.call.Grow(gate.RequestBytes + weight); err != nil {
 		return err
 	}
-	x.loaded = &loaded{}
+	x.loaded = &dump.Progress{}
 	err = x.session.Load(x.load)
-	result := wire.Loaded{Applied: x.loaded.applied, Revision: x.call.Revision, SkippedLeased: x.loaded.skippedLeased}
+	result := wire.Loaded{Applied: x.loaded.Applied, Revision: x.call.Revision, SkippedLeased: x.loaded.SkippedLeased}
 	return x.writeResult(result, err)
 }
 
@@ -63,7 +62,7 @@ func (x *exchange) load(apply gate.Apply) error {
 			return err
 		}
 	}
-	if x.loaded.lines == 0 && in.err == nil {
+	if x.loaded.Lines == 0 && in.err == nil {
 		return x.loadBatch(nil, apply)
 	}
 	return in.err
@@ -71,10 +70,10 @@ func (x *exchange) load(apply gate.Apply) error {
 
 // loadBatch applies all lines before the first bad one in one transaction, and then advances x.loaded.
 func (x *exchange) loadBatch(lines []byte, apply gate.Apply) error {
-	p := lineParser{json: wire.LineParser{Limits: x.s.cfg.Store.Settings()}, loaded: *x.loaded}
-	if p.ended { // only empty lines may follow
-		err := p.parse(lines)
-		*x.loaded = p.loaded
+	p := dump.LineParser{JSON: wire.LineParser{Limits: x.s.cfg.Store.Settings()}, Progress: *x.loaded}
+	if p.Ended { // only empty lines may follow
+		err := p.Parse(lines)
+		*x.loaded = p.Progress
 		return err
 	}
 	ctx := x.r.Context()
@@ -87,15 +86,15 @@ func (x *exchange) loadBatch(lines []byte, apply gate.Apply) error {
 	if err != nil {
 		return err
 	}
-	p.now = now
-	badLine := p.parse(lines)
-	if len(p.ops) > 0 || badLine == nil {
+	p.Now = now
+	badLine := p.Parse(lines)
+	if len(p.Ops) > 0 || badLine == nil {
 		// A batch that changes no key is proposed too, because the response names the revision at which it was decided.
-		if err := apply(ctx, p.ops); err != nil {
+		if err := apply(ctx, p.Ops); err != nil {
 			return err
 		}
 	}
-	*x.loaded = p.loaded
+	*x.loaded = p.Progress
 	return badLine
 }
 
@@ -125,7 +124,7 @@ func (r *batchReader) run() {
 // read reads the body up to its end or the first error. Whole lines may be left in buf.
 func (r *batchReader) read() error {
 	r.buf = make([]byte, 0, firstReadBytes)
-	text := input.Text(&badgerRejecter{r: &r.x.body})
+	text := input.Text(&formatCheck{r: &r.x.body})
 	for {
 		if err := r.makeSpace(); err != nil {
 			return err
@@ -170,7 +169,7 @@ func (r *batchReader) scan() error {
 	for line := range bytes.Lines(r.buf[r.scanned:]) {
 		text, whole := bytes.CutSuffix(line, []byte{'\n'})
 		if uint64(r.scanned+len(text)-r.end) > r.limit {
-			return errLine(r.before+r.lines+1, kv.TooLarge("line", r.limit))
+			return dump.AtLine(r.before+r.lines+1, kv.TooLarge("line", r.limit))
 		}
 		r.scanned += len(line)
 		if whole {
@@ -207,79 +206,4 @@ func (r *batchReader) handOver(wait bool) {
 	r.scanned -= r.end
 	r.before += r.lines
 	r.end, r.lines = 0, 0
-}
-
-// lineParser parses the lines of a bulk load into operations. It accepts an export unchanged: the line with "begin" must
-// be the first, and the count in the line with "end" must equal the number of lines in between. It ignores empty lines.
-type lineParser struct {
-	json wire.LineParser
-	// now is the cluster's time. A key whose expires_at has passed is left out.
-	now time.Time
-	ops []kv.Op
-	loaded
-}
-
-// loaded is the progress of a bulk load.
-type loaded struct {
-	lines         uint64 // lines that were read
-	applied       uint64 // those of them that put or delete a key
-	skippedLeased uint64 // those among applied that were skipped, because they are leased keys of an export
-	// begun and ended are true after the lines with "begin" and "end".
-	begun, ended bool
-}
-
-func errLine(n uint64, err error) error {
-	e := *kv.AsError(err)
-	e.Msg, e.Line = wire.AtLine(n)+e.Msg, n
-	return &e
-}
-
-// parse parses data up to the first bad line. p.lines includes the bad line.
-func (p *lineParser) parse(data []byte) error {
-	for line := range bytes.Lines(data) {
-		p.lines++
-		// Each of several concatenated files may have a byte order mark.
-		if line = bytes.TrimSpace(bytes.TrimPrefix(line, []byte(byteOrderMark))); len(line) == 0 {
-			continue
-		}
-		if err := p.line(line); err != nil {
-			return errLine(p.lines, err)
-		}
-	}
-	return nil
-}
-
-func (p *lineParser) line(line []byte) error {
-	op, m, err := p.json.Parse(line)
-	first := p.applied == 0 && !p.begun
-	switch {
-	case p.ended:
-		return kv.Errorf(kv.CodeInvalidArgument, `it comes after the line with "end"`)
-	case err != nil:
-		return err
-	case m.Error != nil:
-		return kv.Errorf(kv.CodeInvalidArgument, "the export ended with an error and is incomplete; export the data again")
-	case m.Begin && !first:
-		return kv.Errorf(kv.CodeInvalidArgument, `a line with "begin" is the first line or none`)
-	case m.End && m.Count != nil && *m.Count != p.applied:
-		return kv.Errorf(kv.CodeInvalidArgument, "the line with \"end\" counts %d lines, but %d lines came before it: the file is incomplete", *m.Count, p.applied)
-	case m.Begin || m.End:
-		p.begun, p.ended = true, m.End
-		return nil
-	case op.Kind == 0:
-		p.applied++
-		p.skippedLeased++
-		return nil
-	case first && dump.EtcdEntry(line, []byte(op.Key), op.Value):
-		return kv.Errorf(kv.CodeInvalidArgument, `it looks like an entry of etcd, whose key and value are base64: rename the fields to key_base64 `+
-			`and value_base64, or use sett import. To store them as they are, send the line {"begin":true} first`)
-	}
-	if err := gate.CheckExpiry(&op, p.now); err != nil {
-		return err
-	}
-	p.applied++
-	if op.ExpiresAt.IsZero() || op.ExpiresAt.After(p.now) {
-		p.ops = append(p.ops, op)
-	}
-	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/transfer/json/dump"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -19,10 +20,10 @@ func FuzzBulkLines(f *testing.F) {
 	limits := kv.ClusterSettings{MaxKeyBytes: 64, MaxValueBytes: 1000}
 	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		p := lineParser{json: wire.LineParser{Limits: limits}, now: now}
-		err := p.parse(data)
-		if uint64(len(p.ops)) > p.applied || p.applied > p.lines || p.lines > uint64(bytes.Count(data, []byte("\n")))+1 {
-			t.Fatalf("%d operations, %d applied, %d lines", len(p.ops), p.applied, p.lines)
+		p := dump.LineParser{JSON: wire.LineParser{Limits: limits}, Now: now}
+		err := p.Parse(data)
+		if uint64(len(p.Ops)) > p.Applied || p.Applied > p.Lines || p.Lines > uint64(bytes.Count(data, []byte("\n")))+1 {
+			t.Fatalf("%d operations, %d applied, %d lines", len(p.Ops), p.Applied, p.Lines)
 		}
 		if err != nil {
 			var e *kv.Error
@@ -30,16 +31,16 @@ func FuzzBulkLines(f *testing.F) {
 				t.Fatalf("error %v", err)
 			}
 		}
-		for _, op := range p.ops {
+		for _, op := range p.Ops {
 			if op.Key == "" || len(op.Key) > 64 || len(op.Value) > 1000 || op.TTL < 0 || op.TTL > kv.MaxTTL || (op.Kind != kv.OpPut && op.Kind != kv.OpDelete) {
 				t.Fatalf("operation %+v", op)
 			}
 		}
 		// A single line that encoding/json reads as a plain put must give the same put.
 		var plain map[string]string
-		if err == nil && len(p.ops) == 1 && p.lines == 1 && json.Unmarshal(data, &plain) == nil && len(plain) == 2 {
-			if v, ok := plain["value"]; ok && (string(p.ops[0].Value) != v || p.ops[0].Key != plain["key"]) && plain["key"] != "" {
-				t.Fatalf("%q: %+v", data, p.ops[0])
+		if err == nil && len(p.Ops) == 1 && p.Lines == 1 && json.Unmarshal(data, &plain) == nil && len(plain) == 2 {
+			if v, ok := plain["value"]; ok && (string(p.Ops[0].Value) != v || p.Ops[0].Key != plain["key"]) && plain["key"] != "" {
+				t.Fatalf("%q: %+v", data, p.Ops[0])
 			}
 		}
 	})

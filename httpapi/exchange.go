@@ -18,6 +18,7 @@ import (
 	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/internal/front/httprules"
 	"github.com/settkv/sett/internal/front/listener"
+	"github.com/settkv/sett/internal/transfer/json/dump"
 	"github.com/settkv/sett/kv"
 )
 
@@ -83,7 +84,7 @@ type exchange struct {
 	rejected bool // the response was sent before the body was read
 	// deletesRange is set if the request deletes a range in one transaction, and could do so in pages.
 	deletesRange bool
-	loaded       *loaded // nil unless a bulk load has begun
+	loaded       *dump.Progress // nil unless a bulk load has begun
 
 	// asEvent is set if the client gets 200 and an error event. Logs and metrics have the status of the error.
 	asEvent bool

@@ -65,7 +65,7 @@ func (x *exchange) problemOf(err error) (*wire.Problem, *kv.Error) {
 	p := wire.NewProblem(e)
 	p.Instance, p.RequestID = x.call.Path[:min(len(x.call.Path), maxInstanceBytes)], x.call.ID
 	if x.loaded != nil {
-		p.Line, p.Applied = e.Line, &x.loaded.applied
+		p.Line, p.Applied = e.Line, &x.loaded.Applied
 	}
 	if !x.mayDescribe(p.Status) {
 		p.Leader = ""

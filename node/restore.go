@@ -9,7 +9,11 @@ import (
 	"time"
 
 	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/transfer"
+	"github.com/settkv/sett/internal/transfer/format"
 	"github.com/settkv/sett/kv"
 )
 
@@ -20,28 +24,78 @@ const restoreName = "restoring"
 // If its settings name more members, it serves once a majority of them has joined it.
 // If RestoreOffline fails, the directory and badger.path stay empty.
 func RestoreOffline(ctx context.Context, cfg config.Config, opts Options, b kv.BackupFiles) (res kv.Restored, err error) {
+	about := func() transfer.Description { return transfer.Description{Format: format.Sett, Header: b.Header()} }
+	return RestoreJob(ctx, cfg, opts, transfer.Job{
+		Source:  transfer.Stream{Entries: b, Description: about},
+		Options: transfer.NodeRestore(), Report: new(transfer.Warnings),
+	})
+}
+
+// RestoreJob is RestoreOffline for this module: it runs a job whose destination is the data directory. A dry run
+// changes nothing, and returns only the number of entries, as Keys.
+func RestoreJob(ctx context.Context, cfg config.Config, opts Options, job transfer.Job) (res kv.Restored, err error) {
 	cfg, opts, err = complete(cfg, opts)
+	if err == nil {
+		err = checkEmpty(cfg.DataDir)
+	}
 	if err != nil {
 		return res, err
 	}
-	dir := cfg.DataDir
+	var to transfer.Local
+	to.State.Cluster.FeatureLevel = feature.Highest
+	to.State.Status.Backup.Scheduled, to.State.Status.Backup.Encrypted = cfg.BackupTarget != "", cfg.BackupKeyFile != ""
+	// The plan is made once the reading has begun, because the first file has the limits that its keys need.
+	from := job.Source
+	err = from.Read(ctx, func(b kv.Backup) error {
+		job.Source = transfer.Stream{Entries: b, Description: from.Describe}
+		job.Destination = &to
+		plan, err := job.Plan(ctx)
+		if err != nil {
+			return err
+		}
+		if plan.DryRun {
+			done, err := job.Run(ctx, plan)
+			res.Keys = done.Changes.Loaded
+			return err
+		}
+		return fill(ctx, cfg, opts, func(own transfer.Session) error {
+			to.Session = own
+			done, err := job.Run(ctx, plan)
+			res = done.Restored
+			return err
+		})
+	})
+	return res, err
+}
+
+// checkEmpty returns an error unless a data directory is empty or absent.
+func checkEmpty(dir string) error {
 	if err := checkFormat(dir); err != nil {
-		return res, err
-	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return res, fmt.Errorf("create data directory: %w", err)
+		return err
 	}
 	entries, err := files.ReadDir(dir)
-	if err != nil {
-		return res, fmt.Errorf("read data directory: %w", err)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("read data directory: %w", err)
 	}
 	if len(entries) > 0 {
-		return res, fmt.Errorf("data directory %s holds %q: name an empty directory, or stop its node "+
+		return fmt.Errorf("data directory %s holds %q: name an empty directory, or stop its node "+
 			"and move this one away", dir, entries[0].Name())
+	}
+	return nil
+}
+
+// fill calls load with a new cluster of one, and then makes that the content of the data directory.
+func fill(ctx context.Context, cfg config.Config, opts Options, load func(transfer.Session) error) (err error) {
+	dir := cfg.DataDir
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return fmt.Errorf("create data directory: %w", err)
+	}
+	if err := checkEmpty(dir); err != nil { // the source may have taken long to open
+		return err
 	}
 	build := filepath.Join(dir, restoreName)
 	if err := os.Mkdir(build, 0o700); err != nil { // of two restores at once, one must not delete the other's files
-		return res, fmt.Errorf("begin the restore: %w", err)
+		return fmt.Errorf("begin the restore: %w", err)
 	}
 	if rel, inside := files.Within(dir, cfg.Badger.Path); inside { // it moves into place with the rest
 		cfg.Badger.Path = filepath.Join(build, rel)
@@ -58,18 +112,21 @@ func RestoreOffline(ctx context.Context, cfg config.Config, opts Options, b kv.B
 	cfg.BackupTarget = "" // it would get backups of an empty cluster
 	n, err := Open(ctx, cfg, opts)
 	if err != nil {
-		return res, err
+		return err
 	}
-	res, err = n.restoreWithSetup(ctx, b)
+	for n.fsm.Info().Settings.MaxRevisionKeys == 0 && ctx.Err() == nil { // the last step of forming a cluster sets it
+		sleep.For(ctx, 10*time.Millisecond)
+	}
+	err = load(n.replica.Load().Own())
 	stop, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 	defer cancel()
 	if err := errors.Join(err, n.Shutdown(stop)); err != nil {
-		return res, err
+		return err
 	}
 	if err := n.state.MarkRestored(); err != nil {
-		return res, err
+		return err
 	}
-	return res, moveRestored(build, dir)
+	return moveRestored(build, dir)
 }
 
 // Seed calls RestoreOffline.

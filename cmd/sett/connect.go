@@ -41,8 +41,6 @@ type connection struct {
 	limit time.Duration
 	// knowsStandby is set once the user needs no note that the cluster is a standby.
 	knowsStandby bool
-	// beforeSwitch, if not nil, is called before a restore replaces all data.
-	beforeSwitch func(context.Context) error
 }
 
 // connectionFlags adds the flags of a client command to cmd. Their defaults come from the
@@ -106,8 +104,7 @@ func (a *app) getenv(name string) string {
 
 // dial returns a client for the given endpoints, or for those of the flags if there are none.
 func (c *connection) dial(endpoints ...string) (cl *client.Client, err error) {
-	c.limit, err = positiveDuration("--timeout (or SETT_TIMEOUT)", c.timeout)
-	if err := cmp.Or(err, c.resolve()); err != nil {
+	if err := cmp.Or(c.parseTimeout(), c.resolve()); err != nil {
 		return nil, err
 	}
 	if len(endpoints) == 0 {
@@ -118,6 +115,11 @@ func (c *connection) dial(endpoints ...string) (cl *client.Client, err error) {
 		Token: c.token, User: c.user.name, Password: c.user.password,
 	})
 	return cl, asUsage(err)
+}
+
+func (c *connection) parseTimeout() (err error) {
+	c.limit, err = positiveDuration("--timeout (or SETT_TIMEOUT)", c.timeout)
+	return err
 }
 
 // surveyor returns a surveyor of the endpoints of cl, which is a result of dial.
@@ -142,9 +144,14 @@ func (c *connection) stream(fn func(context.Context, *client.Client) error) erro
 		return err
 	}
 	defer cl.Close()
+	return c.untilSignal(cl, fn)
+}
+
+// untilSignal is stream with a client that outlasts the call.
+func (c *connection) untilSignal(cl *client.Client, fn func(context.Context, *client.Client) error) error {
 	ctx, stop := signal.NotifyContext(c.cmd.Context(), syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
-	err = fn(ctx, cl)
+	err := fn(ctx, cl)
 	if !errors.Is(err, kv.ErrStandby) {
 		c.noteStandby(cl)
 	}

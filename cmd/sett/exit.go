@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/settkv/sett/internal/transfer"
 	"github.com/settkv/sett/kv"
 )
 
@@ -43,6 +44,9 @@ func (e *codedError) Unwrap() error { return e.error }
 func exitCode(err error) int {
 	if e, ok := errors.AsType[*codedError](err); ok {
 		return e.code
+	}
+	if errors.Is(err, transfer.ErrUsage) {
+		return exitUsage
 	}
 	e, ok := errors.AsType[*kv.Error](err)
 	if !ok {

@@ -1,30 +1,34 @@
 package main
 
 import (
-	"cmp"
-	"context"
-	"fmt"
-	"io"
-	"os"
-	"strings"
+	"slices"
 
 	"github.com/spf13/cobra"
 
-	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/input"
-	badgerimport "github.com/settkv/sett/internal/transfer/badger"
-	"github.com/settkv/sett/internal/transfer/json/dump"
-	"github.com/settkv/sett/kv"
-	"github.com/settkv/sett/wire"
+	"github.com/settkv/sett/internal/transfer"
+	"github.com/settkv/sett/internal/transfer/source"
 )
 
+const badgerImportHelp = `From Badger, the newest version of each key is put, with its expiry. User metadata N
+other than 0 becomes the content type "application/octet-stream; badger-meta=N". A key that the
+input marks as deleted or expired is deleted in the cluster, whoever wrote it, and is counted.
+Name a full backup and its incremental ones in one command, in any order. Of two commands the
+later one wins, even with older data. An incremental backup lacks the effect of DropPrefix and
+DropAll, and the deletes that Badger has compacted away before it was made.
+
+Badger's data is checked before anything changes. For that, a pipe, a compressed file or a DIR
+is copied to an encrypted file in TMPDIR. A backup that Badger wrote has no checksum and no end
+mark, so a changed value or a cut between two frames can't be detected. Keys that can't be kept
+are named, and nothing is loaded unless --badger-skip-unfit is given. Those are keys with unmerged
+operands, a lost value, an expiry more than 100 years away, or a size above the cluster's limits.
+For a DIR, Badger keeps the indexes of all tables in memory; a backup file needs no such memory.`
+
 func (a *app) importCommand() *cobra.Command {
-	var o dump.Options
-	var format string
 	var etcd etcdImport
 	cmd := &cobra.Command{
-		Use:   "import [FILE | DIR | BADGER-FILE...]",
-		Short: "Import keys from Badger or from JSON of Sett, Consul or etcd, or move all data of etcd",
+		Use:   "import [FILE... | DIR] [--dry-run] [--prefix PREFIX]",
+		Short: "Import keys from Sett, Badger, Consul, etcd or JSON, or move all data of etcd",
 		Long: `Load keys from FILE, or from standard input if FILE is - or absent. The input is one of:
 
   - the output of sett export
@@ -35,6 +39,9 @@ func (a *app) importCommand() *cobra.Command {
   - a full or incremental backup of Badger v2, v3 or v4, from badger backup or DB.Backup:
     plain, gzip or zstd
   - DIR, the directory of a closed Badger v2 database, which stays unchanged
+  - a backup of Sett, a backup target, or a snapshot of etcd
+
+Other keys of the cluster stay. On a terminal the command asks before it replaces a value.
 
 The base64 of Consul and etcd is decoded. Their leases, sessions and flags are dropped,
 with a warning. Leased keys of sett export are skipped, with a warning. If the format is
@@ -49,8 +56,9 @@ Loading the same input again does no harm.
 --from-etcd and --from-etcd-snapshot replace all data by that of a running etcd, or of its
 snapshot or db file. They keep revisions, versions and leases, so that Kubernetes continues
 where it stopped. Stop etcd's clients first. The cluster's revision must be below etcd's.
-Users, passwords and roles are copied first, and if etcd required a login, the cluster does
-from then on. If the import fails, no key changes.`,
+Users, passwords and roles come too, and if etcd required a login, the cluster does from then
+on. If the import fails, neither keys nor users change. With --prefix only those keys are
+replaced, in ordinary transactions and without revisions or users.`,
 		Example: `  sett import badger.bak
   sett import full.bak monday.bak tuesday.bak
   sett import /var/lib/app/badger --badger-key-file app.key
@@ -60,135 +68,31 @@ from then on. If the import fails, no key changes.`,
   sett import --from-etcd-snapshot snapshot.db`,
 		Args: cobra.ArbitraryArgs,
 	}
-	conn := a.connectionFlags(cmd)
-	cmd.Flags().BoolVar(&o.Partial, "partial", false, "load a truncated input up to its end")
-	cmd.Flags().StringVar(&format, "format", "auto",
-		"auto, badger, sett (keys and values are text), consul (values are base64) or etcd (both are base64)")
+	flags := a.addTransferFlags(cmd, "import")
+	partial := cmd.Flags().Bool("partial", false, "load a truncated input up to its end")
 	etcd.addFlags(cmd)
-	badger := addBadgerFlags(cmd, conn)
-	badger.addDirectoryFlags(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		if err := etcd.checkFlags(cmd, args); err != nil {
-			return err
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		c := source.Config{Addresses: args, Options: transfer.Import(), Stdin: a.typedInput}
+		c.JSON.Partial = *partial
+		err := etcd.checkFlags(cmd, args)
+		switch {
+		case err != nil:
+		case etcd.wanted():
+			c, err = etcd.move(flags)
+		case slices.Contains(args, ""):
+			err = usagef("FILE is empty; name a file, or - for standard input")
+		case len(args) == 0:
+			c.Addresses = []string{input.Stdin}
 		}
-		name := cmp.Or(cmp.Or(args...), input.Stdin)
-		info := input.Stat(name)
-		isDir := name != input.Stdin && info != nil && info.IsDir()
-		if !isDir && badger.keyFile+badger.valueDir != "" {
-			return usagef("--badger-key-file and --badger-value-dir need the directory of a database, "+
-				"and %s is none; Badger does not encrypt its backups", shownName(name))
-		}
-		if etcd.wanted() {
-			return conn.stream(func(ctx context.Context, cl *client.Client) error { return etcd.run(ctx, conn, cl) })
-		}
-		if o.Format, err = dump.ParseFormat(format); err != nil {
-			return usagef("bad value %q for --format: %w", format, err)
-		}
-		if len(args) > 0 && args[0] == "" {
-			return usagef("FILE is empty; name a file, or - for standard input")
-		}
-		badger.options.Partial = o.Partial
-		if len(args) > 1 {
-			return badger.runFiles(args, o.Format)
-		}
-		if isDir && (o.Format == dump.Auto || o.Format == dump.Badger) {
-			return badger.runDirectory(name)
-		}
-		in, err := a.openFile(name)
 		if err != nil {
 			return err
 		}
-		defer in.Close()
-		var whole io.Reader = in
-		if name == input.Stdin {
-			whole = a.in // a redirected file needs no copy
+		t, err := flags.open(c)
+		if err != nil {
+			return err
 		}
-		whole, isBadger := badgerimport.Detect(whole)
-		switch {
-		case o.Format == dump.Badger || o.Format == dump.Auto && isBadger:
-			return badger.run(func(src *badgerimport.Source) error { return src.Add(whole) })
-		case isBadger:
-			return fmt.Errorf("the input is a backup of Badger; leave out --format %s", o.Format)
-		}
-		return conn.importJSON(whole, o)
+		defer t.close()
+		return t.run()
 	}
 	return cmd
-}
-
-// importJSON loads any input that package dump reads.
-func (c *connection) importJSON(in io.Reader, o dump.Options) (err error) {
-	a := c.app
-	size := int64(-1)
-	if f, ok := in.(*os.File); ok && in != a.in {
-		if size, err = checkFile(f, o); err != nil {
-			return err
-		}
-	}
-	bar, done := a.progress("import", size)
-	defer done()
-	// Open may wait for input. It runs before stream catches signals, so that they still end the command.
-	lines, err := dump.Open(io.TeeReader(in, bar), o)
-	if err != nil {
-		return err
-	}
-	a.warnOf(lines.Doubt()) // before the load, which may fail after it has stored some lines
-	return c.stream(func(ctx context.Context, cl *client.Client) error {
-		res, err := importLines(ctx, cl, lines, o)
-		if err != nil {
-			return err
-		}
-		done()
-		a.warnOf(lines.Warnings()...)
-		if res.SkippedLeased > 0 {
-			a.warnOf(fmt.Sprintf("skipped %d of %d lines, because their keys had a lease or were claims of jobs; "+
-				"sett snapshot save and sett restore keep leased keys", res.SkippedLeased, res.Applied))
-		}
-		loaded := res.Applied - res.SkippedLeased
-		return c.printResult(wire.Loaded(res), loaded,
-			fmt.Sprintf("loaded %d lines, the last at revision %d", loaded, res.Revision))
-	})
-}
-
-// importLines loads lines. If they were converted, its errors name the entries of the input.
-func importLines(ctx context.Context, cl *client.Client, lines *dump.Reader, o dump.Options) (client.LoadResult, error) {
-	if !lines.Converts() {
-		return cl.Import(ctx, lines, client.ImportOptions{Partial: o.Partial})
-	}
-	res, err := cl.Load(ctx, lines)
-	if err != nil { // the upload may still read lines, so Err must not be called
-		if e := *kv.AsError(err); e.Line != 0 {
-			if cause, ok := strings.CutPrefix(e.Msg, wire.AtLine(e.Line)); ok {
-				e.Msg = fmt.Sprintf("entry %d: %s", e.Line, cause)
-			}
-			e.Line = 0 // or advice.Line would count lines
-			return res, &codedError{exitCode(err), fmt.Errorf("%w; entries loaded before it: %d", &e, e.Applied)}
-		}
-		return res, err
-	}
-	if err := lines.Err(); err != nil {
-		return res, fmt.Errorf("%w; entries loaded: %d", err, res.Applied)
-	}
-	return res, nil
-}
-
-// checkFile returns the size of f, or -1 if f is not a regular file. It returns an error if a regular file is truncated,
-// unless o.Partial is set, or if the file needs a conversion that fails. It doesn't move the offset of f.
-func checkFile(f *os.File, o dump.Options) (int64, error) {
-	info, err := f.Stat()
-	if err != nil || !info.Mode().IsRegular() {
-		return -1, err
-	}
-	lines, err := dump.Open(io.NewSectionReader(f, 0, info.Size()), o)
-	switch {
-	case err != nil:
-		return 0, err
-	case lines.Converts():
-		_, _ = io.Copy(io.Discard, lines) // Err has the error
-		if err := lines.Err(); err != nil {
-			return 0, fmt.Errorf("%w; nothing was loaded", err)
-		}
-	case !o.Partial:
-		err = client.CheckExport(f, info.Size())
-	}
-	return info.Size(), err
 }

@@ -2,21 +2,16 @@ package main
 
 import (
 	"cmp"
-	"context"
-	"errors"
-	"fmt"
-	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/settkv/sett/backup"
-	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/contexts"
+	"github.com/settkv/sett/internal/transfer"
 	"github.com/settkv/sett/internal/transfer/etcd/etcdimport"
-	"github.com/settkv/sett/kv"
-	"github.com/settkv/sett/wire"
+	"github.com/settkv/sett/internal/transfer/format"
+	"github.com/settkv/sett/internal/transfer/source"
 )
 
 // etcdImport holds the flags with which sett import moves all data of etcd.
@@ -103,93 +98,22 @@ func (e *etcdImport) config(conn *connection) (etcdimport.Config, error) {
 	return cfg, asUsage(err)
 }
 
-// open returns the data of etcd.
-func (e *etcdImport) open(ctx context.Context, conn *connection, limits kv.ClusterSettings) (*etcdimport.Source, error) {
+// move returns the source and the preset of the flags.
+func (e *etcdImport) move(f *transferFlags) (source.Config, error) {
+	c := source.Config{Format: format.Etcd, Options: transfer.Move()}
+	c.Options.OnlyIfEmpty, c.Options.KeepRevisions = !e.replace, f.prefix == ""
+	if e.noUsers || f.prefix != "" {
+		c.Options.Setup = transfer.KeysOnly
+	}
 	if e.snapshot != "" {
-		return etcdimport.Open(ctx, e.snapshot, limits)
+		c.Addresses = []string{e.snapshot}
+		return c, nil
 	}
-	cfg, err := e.config(conn)
-	if err != nil {
-		return nil, err
+	if err := f.conn.parseTimeout(); err != nil {
+		return c, err
 	}
-	return etcdimport.Dial(ctx, cfg, limits)
-}
-
-func (e *etcdImport) run(ctx context.Context, conn *connection, cl *client.Client) error {
-	info, err := cl.Cluster(ctx)
-	if err != nil {
-		return err
-	}
-	keys, current, err := cl.Count(ctx, kv.Range{}, kv.ReadOptions{})
-	if err != nil {
-		return err
-	}
-	if keys > 0 && !e.replace {
-		return fmt.Errorf("the cluster has %d keys, which the import would delete; use a new cluster, or give --replace", keys)
-	}
-	reading, stop := context.WithCancel(ctx)
-	defer stop()
-	src, err := e.open(reading, conn, info.Settings)
-	if err != nil {
-		return err
-	}
-	defer src.Close()
-	empty := src.Header().Revision == 1 && keys == 0 // the revision of every new cluster, which no restore can have
-	if err := kv.CheckKeptRevision(src.Header().Revision, current); err != nil && !empty {
-		return err
-	}
-	if auth := src.Auth(); e.noUsers {
-		conn.app.warnOf("etcd's users and roles are left out; the data is open to everybody unless this cluster requires tokens")
-	} else if auth.Enabled || len(auth.Users)+len(auth.Roles) > 0 {
-		if cl, err = e.copyUsers(ctx, conn, cl, auth); err != nil {
-			return err
-		}
-		defer cl.Close()
-	}
-	if empty {
-		conn.app.warnOf("etcd has never had a key, so no keys and no leases were imported; check that it is the right one")
-		return conn.printResult(wire.NewRestored(kv.Restored{Revision: current}), current, fmt.Sprintf("imported 0 keys and 0 leases at revision %d", current))
-	}
-	return copyKeys(ctx, conn, cl, src, stop)
-}
-
-// copyKeys replaces all keys and leases by those of src. stop must end a read of src.
-func copyKeys(ctx context.Context, conn *connection, cl *client.Client, src *etcdimport.Source, stop func()) error {
-	res, err := conn.app.restoreExactly(ctx, cl, src, stop)
-	if err != nil {
-		return err
-	}
-	switch newest, err := src.Newest(); {
-	case err != nil:
-		conn.app.warnOf(fmt.Sprintf("it is unknown whether etcd was written to during the import: %v", err))
-	case newest > res.Revision:
-		conn.app.warnOf(fmt.Sprintf("etcd went on to revision %d during the import, and the changes after revision %d were not imported; "+
-			"stop its clients, and import again with --replace", newest, res.Revision))
-	}
-	return conn.printResult(wire.NewRestored(res), res.Revision, fmt.Sprintf("imported %d keys and %d leases at revision %d", res.Keys, src.Leases(), res.Revision))
-}
-
-// restoreExactly replaces all data by src, with its revisions. After a failure it calls stop, which must end a read of src.
-func (a *app) restoreExactly(ctx context.Context, cl *client.Client, src kv.Backup, stop func()) (kv.Restored, error) {
-	bar, done := a.progress("import", -1)
-	defer done()
-	body, send := io.Pipe()
-	written := make(chan struct{})
-	var unreadable error
-	go func() {
-		defer close(written)
-		_, err := backup.WriteCompressed(io.MultiWriter(send, bar), src)
-		unreadable = src.Err()
-		_ = send.CloseWithError(err)
-	}()
-	res, err := cl.RestoreWith(ctx, body, client.RestoreOptions{KeepRevisions: true})
-	_ = body.Close()
-	if err != nil {
-		stop()
-	}
-	<-written
-	if unreadable != nil && errors.Is(err, unreadable) {
-		return res, fmt.Errorf("%w; no key was imported", unreadable)
-	}
-	return res, err
+	live, err := e.config(f.conn)
+	live.WithoutUsers = c.Options.Setup == transfer.KeysOnly
+	c.LiveEtcd = &live
+	return c, err
 }

@@ -12,10 +12,8 @@ import (
 // openFile opens the named file, or standard input if the name is "" or "-". The caller must close it.
 func (a *app) openFile(name string) (io.ReadCloser, error) {
 	if name == "" || name == input.Stdin {
-		if isTerminal(a.in) {
-			fmt.Fprintln(a.err, "sett: reading from the terminal; end the input with Ctrl-D, or cancel with Ctrl-C")
-		}
-		return io.NopCloser(a.in), nil
+		in, err := a.typedInput()
+		return io.NopCloser(in), err
 	}
 	path, err := input.Path(name)
 	if err != nil {
@@ -33,6 +31,14 @@ func (a *app) openFile(name string) (io.ReadCloser, error) {
 		return nil, usagef("%s is a directory; name the file in it", name)
 	}
 	return f, nil
+}
+
+// typedInput returns standard input, which may be a terminal.
+func (a *app) typedInput() (io.Reader, error) {
+	if isTerminal(a.in) {
+		fmt.Fprintln(a.err, "sett: reading from the terminal; end the input with Ctrl-D, or cancel with Ctrl-C")
+	}
+	return a.in, nil
 }
 
 // maxInputBytes bounds a value or a transaction in memory. The cluster's own limit is not higher.

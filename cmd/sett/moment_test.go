@@ -1,17 +1,17 @@
 package main
 
 import (
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/backup/diff"
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/cli/backups"
 	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/transfer"
+	"github.com/settkv/sett/internal/transfer/remote"
+	"github.com/settkv/sett/internal/transfer/source"
 )
 
 func TestRestoreFromATarget(t *testing.T) {
@@ -82,16 +82,16 @@ func TestMissingOnlySparesAKeyThatWasJustCreated(t *testing.T) {
 	for _, line := range []string{"put k1 old", "put k2 old", "put k3 old", "backup " + file, "del --prefix k"} {
 		run(line)
 	}
-	chain, err := backups.Find(t.Context(), []string{file}, nil, nil)
+	o := transfer.Options{Mode: transfer.AddMissing}
+	from := source.Config{Addresses: []string{file}, Options: o, Report: new(transfer.Warnings)}
+	src, release, err := source.Open(t.Context(), from)
 	check.Must(t, err)
+	defer release()
 	cl, err := client.New(client.Config{Endpoints: []string{addr}, Timeout: time.Minute})
 	check.Must(t, err)
 	defer cl.Close()
-	taken := ""
-	_, err = chain.RestoreRange(t.Context(), cl, backups.RangeOptions{
-		MissingOnly: true, Progress: io.Discard, Found: func(string, diff.Kind) { run("put k2 new") }, Taken: func(key string) { taken += key },
-	})
-	if got := run("get k1") + run("get k2") + run("get k3"); err != nil || got != "oldnewold" || taken != "k2" {
-		t.Errorf("the values are %s, and %q was spared: %v", got, taken, err)
+	c, err := remote.Cluster{Client: cl}.Merge(t.Context(), src, o, func(string, transfer.Action) { run("put k2 new") })
+	if got := run("get k1") + run("get k2") + run("get k3"); err != nil || got != "oldnewold" || c.Added != 2 {
+		t.Errorf("the values are %s after %+v: %v", got, c, err)
 	}
 }

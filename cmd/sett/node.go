@@ -9,8 +9,6 @@ import (
 
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/cli/daemon"
-	"github.com/settkv/sett/internal/storage/manifest"
-	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
 )
 
@@ -136,73 +134,6 @@ The recovered cluster has a new id, so it rejects nodes with data of the old one
 	cmd.Flags().BoolVar(&yes, "yes", false, "make this node a cluster of one")
 	cmd.Flags().BoolVar(&replaceLog, "replace-log", false,
 		"set an unusable Raft log aside even if another disk, key or copy may give up fewer writes")
-	return cmd
-}
-
-func (a *app) nodeRestoreCommand(keyFile *string) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "restore [--data-dir DIR] {FILE [INCREMENT...] | TARGET [--at TIME]}",
-		Short: "Fill the empty data directory of a stopped node from a backup",
-		Long: `Fill the empty data directory of a stopped node from a full backup and those that continue
-it. Then start the node: it is a cluster of one with that data. Others join it with empty
-data directories and without bootstrap-expect. Restore only one member. If its settings
-name several, it serves once a majority of them has joined it.
-
-It is simpler to start empty nodes, and run sett restore TARGET.
-
-` + targetHelp + `
-
-Scheduled backups also bring back the tokens, policies, quotas and settings. From a TARGET
-these are the newest ones, also with --at.
-
-The other flags are settings of sett serve, because some of them shape the files on disk.
-Give the node's --id too: it is kept in the directory.`,
-		Args: cobra.MinimumNArgs(1),
-	}
-	config.AddFlags(cmd.Flags())
-	source := a.addSourceFlags(cmd)
-	var wanted setupFlags
-	wanted.add(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := wanted.check(false); err != nil {
-			return err
-		}
-		cfg, opts, err := a.offlineConfig(cmd, *keyFile)
-		if err != nil {
-			return err
-		}
-		chain, err := source.chain(args)
-		if err != nil {
-			return err
-		}
-		bar, done := a.progress("restore", -1)
-		var res kv.Restored
-		var setup *manifest.Setup
-		restore := func(b kv.BackupFiles) (err error) {
-			if _, s := chain.Origin(); s == nil && wanted.with {
-				return errNoSetup
-			}
-			res, err = node.RestoreOffline(cmd.Context(), cfg, opts, b)
-			return err
-		}
-		if wanted.keysOnly {
-			err = chain.WithContent(cmd.Context(), bar, restore)
-		} else {
-			setup, err = chain.WithSetup(cmd.Context(), bar, restore)
-		}
-		if done(); err != nil {
-			return err
-		}
-		if setup != nil {
-			fmt.Fprintf(a.err, "sett: restored %s\n", describeSetup(setup))
-			a.warnOfLostTokens(setup)
-		}
-		if setup == nil || !setup.Closed {
-			fmt.Fprintln(a.err, "sett: the new cluster needs no token until sett auth enable, so its data is open")
-		}
-		fmt.Fprintln(a.err, "sett: restore no other member; start the others with empty data directories")
-		return a.printf("restored %d keys at revision %d; start node %s with this directory\n", res.Keys, res.Revision, cfg.ID)
-	}
 	return cmd
 }
 

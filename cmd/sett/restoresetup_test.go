@@ -1,17 +1,9 @@
 package main
 
 import (
-	"context"
-	"errors"
-	"io"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
-
-	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/cli/backups"
-	"github.com/settkv/sett/internal/testing/check"
 )
 
 const (
@@ -90,20 +82,4 @@ func TestRestoreOfAFileWithoutSetup(t *testing.T) {
 	restore := "restore " + filepath.Join(dir, "file")
 	s.expect(restore+" --with-setup", false, "only keys")
 	s.expect(restore, true, "is now open")
-}
-
-func TestNoKeyIsRestoredIfTheSetupFails(t *testing.T) {
-	t.Parallel()
-	s := newSuccessor(t)
-	chain, err := backups.FindMoment(t.Context(), "testdata/target", backups.Moment{}, nil)
-	check.Must(t, err)
-	cl, err := client.New(client.Config{Endpoints: []string{s.addr}, Timeout: time.Minute})
-	check.Must(t, err)
-	defer cl.Close()
-	failure := errors.New("no setup")
-	chain.BeforeSwitch = func(context.Context) error { return failure }
-	if _, err := chain.Restore(t.Context(), cl, client.RestoreOptions{}, io.Discard); !errors.Is(err, failure) {
-		t.Errorf("the restore has returned %v", err)
-	}
-	s.expect("get early", false, "")
 }

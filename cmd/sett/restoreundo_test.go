@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/settkv/sett/internal/testing/long"
-	"github.com/settkv/sett/kv"
 )
 
 func TestWrongRestoreIsTakenBack(t *testing.T) {
@@ -74,14 +73,4 @@ func TestRestoreOfARevisionPassesOverACorruptLaterBackup(t *testing.T) {
 	writeBackupFile(t, o.dir, "sett-"+cluster+"-29990101T000000Z.backup", nil)
 	o.run("restore DIR --revision 2", exitDone, "restored 1 keys")
 	o.run("restore DIR --revision 9", exitOther, "29990101T000000Z")
-}
-
-func TestRestoreWarnsIfAnUndoMayNotFit(t *testing.T) {
-	for free, want := range map[uint64]bool{500 << 20: true, 2 << 30: false} {
-		status := &kv.Status{Disk: kv.DiskStatus{LiveBytes: 300 << 20, FreeBytes: free}}
-		got := undoSpaceWarning([]kv.NodeReport{{ID: "down"}, {ID: "n2", Status: status}})
-		if strings.Contains(got, "n2") != want {
-			t.Errorf("with %d bytes free: %q", free, got)
-		}
-	}
 }

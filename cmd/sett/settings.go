@@ -191,3 +191,21 @@ func (c *connection) printSettings(s kv.ClusterSettings) error {
 	}
 	return c.printTable(wire.NewSettings(s), rows)
 }
+
+// warnOfShorterUndo warns if a change of the settings ends the undo of a restore sooner.
+func (c *connection) warnOfShorterUndo(ctx context.Context, cl *client.Client, change kv.SettingsChange) error {
+	if change.UndoWindow == nil && change.HistoryRetention == nil {
+		return nil
+	}
+	status, err := cl.Status(ctx)
+	if err != nil || status.Disk.ReplacedBytes == 0 {
+		return err
+	}
+	info, err := cl.Cluster(ctx)
+	kept := change.Apply(info.Settings).RestoreUndoWindow()
+	if err == nil && kept < info.Settings.RestoreUndoWindow() {
+		c.app.warnOf("this also erases the data that a restore has replaced, " + kv.FormatDuration(kept) +
+			" after that restore; it can't be undone afterwards")
+	}
+	return err
+}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/transfer/badger/badgerfile"
+	"github.com/settkv/sett/internal/transfer/format"
 )
 
 // commandWords are subcommands that people try, and that sett snapshot may lack.
@@ -102,14 +103,14 @@ func exportFormatOf(path string) (string, error) {
 	defer f.Close()
 	var head [1024]byte
 	_, err = f.ReadAt(head[:], 0)
-	// In a database of bbolt these follow the head of the first page. etcd's own files have had transactions.
-	magic, transaction := string(head[16:20]), [8]byte(head[64:])
+	// The first page of a database of bbolt has this number. etcd's own files have had transactions.
+	transaction := [8]byte(head[64:])
 	switch {
 	case err != nil && !errors.Is(err, io.EOF):
 		return "", err
 	case bytes.HasPrefix(head[:], []byte(`{"begin":true,`)):
 		return "sett", nil
-	case magic == "\xed\xda\x0c\xed" && transaction == [8]byte{}:
+	case format.OfBytes(head[:]) == format.Etcd && transaction == [8]byte{}:
 		return "etcd", nil
 	case badgerfile.IsExport(f):
 		return "badger", nil

@@ -10,7 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/cli/backups"
+	"github.com/settkv/sett/internal/transfer/format"
+	"github.com/settkv/sett/internal/transfer/source"
 	"github.com/settkv/sett/kv"
 )
 
@@ -22,11 +23,11 @@ type prefixSize struct{ keys, bytes, deleted uint64 }
 func (a *app) snapshotInspectCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "inspect FILE", Short: "Print a backup's header, counts and sizes by prefix", Args: cobra.ExactArgs(1)}
 	out := a.outputFlag(cmd)
-	secrets := addSecretFlags(cmd)
+	from := a.addSourceFlags(cmd)
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		sizes := map[string]*prefixSize{}
 		var leased uint64
-		r, err := checkBackups(args, secrets, func(e *kv.BackupEntry) {
+		r, err := from.verify(args, func(e *kv.BackupEntry) {
 			if e.Item.Key == "" { // a lease without keys
 				return
 			}
@@ -41,7 +42,7 @@ func (a *app) snapshotInspectCommand() *cobra.Command {
 			s.keys++
 			s.bytes += uint64(len(e.Item.Key) + len(e.Item.Value))
 		})
-		if r.FormatVersion == 0 {
+		if r.FormatVersion == 0 && r.Format == format.Unknown {
 			return err // there is no header
 		}
 		// An incomplete backup is shown as far as it can be read, and is an error.
@@ -50,10 +51,10 @@ func (a *app) snapshotInspectCommand() *cobra.Command {
 	return cmd
 }
 
-func (c *printer) printInspection(r backups.Report, leased uint64, sizes map[string]*prefixSize) error {
+func (c *printer) printInspection(r source.Report, leased uint64, sizes map[string]*prefixSize) error {
 	if c.output == outputJSON {
 		return c.printJSON(struct {
-			backups.Report
+			source.Report
 			Leased uint64 `json:"leased_keys,omitzero"`
 		}{r, leased})
 	}
@@ -65,6 +66,9 @@ func (c *printer) printInspection(r backups.Report, leased uint64, sizes map[str
 		{"node", input.Printable(r.Node)}, {"created", r.CreatedAt.Format(time.RFC3339)},
 		{"revisions", fmt.Sprintf("%d to %d", r.BaseRevision+1, r.Revision)}, {"entries", fmt.Sprint(r.Keys)}, {"bytes", fmt.Sprint(r.Bytes)},
 		{"sha256", r.SHA256}, {"complete", fmt.Sprint(r.Complete)},
+	}
+	if r.Format != format.Unknown {
+		rows = [][]string{{"format", string(r.Format)}, {"entries", fmt.Sprint(r.Keys)}, {"bytes", fmt.Sprint(r.Bytes)}}
 	}
 	if leased > 0 {
 		rows = append(rows, []string{"leased", fmt.Sprint(leased)})

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/cli/backups"
+	"github.com/settkv/sett/internal/transfer/sett"
 	"github.com/settkv/sett/internal/transfer/sett/archive"
 )
 
@@ -41,11 +41,11 @@ backup-target it also says which moments can be restored.`,
 		if err != nil {
 			return err
 		}
-		list, err := backups.List(cmd.Context(), address, secret)
+		list, err := sett.List(cmd.Context(), address, secret)
 		if err != nil {
 			return err
 		}
-		spans, err := backups.Spans(cmd.Context(), address, secret)
+		spans, err := sett.Spans(cmd.Context(), address, secret)
 		if err != nil {
 			a.warnOf("not all chains could be followed: " + err.Error())
 		}
@@ -54,7 +54,7 @@ backup-target it also says which moments can be restored.`,
 	return cmd
 }
 
-func (c *printer) printBackups(list []*backups.Listed, spans []archive.Span) error {
+func (c *printer) printBackups(list []*sett.Listed, spans []archive.Span) error {
 	table := [][]string{{"NAME", "KIND", "CREATED", "REVISION", "BYTES", "CLUSTER", "CONTINUES"}}
 	for _, b := range list {
 		var created, revision string
@@ -63,9 +63,9 @@ func (c *printer) printBackups(list []*backups.Listed, spans []archive.Span) err
 		}
 		continues := input.Printable(b.Continues)
 		switch {
-		case b.Kind == backups.KindEncrypted:
+		case b.Kind == sett.KindEncrypted:
 			continues = "(needs its --pass-file or --key-file)"
-		case b.Kind == backups.KindUnreadable:
+		case b.Kind == sett.KindUnreadable:
 			continues = "(" + input.Printable(b.Error) + ")"
 		case !b.Restorable:
 			continues = fmt.Sprintf("(missing: a chain up to revision %d)", b.BaseRevision)
@@ -76,7 +76,21 @@ func (c *printer) printBackups(list []*backups.Listed, spans []archive.Span) err
 		defer c.app.printSpans(spans)
 	}
 	return c.printTable(struct {
-		Backups []*backups.Listed `json:"backups"`
-		Spans   []archive.Span    `json:"spans,omitzero"`
+		Backups []*sett.Listed `json:"backups"`
+		Spans   []archive.Span `json:"spans,omitzero"`
 	}{list, spans}, table)
+}
+
+func shownMoment(p archive.Point) string { return p.Time.Local().Format(archive.TimeFormat) }
+
+// printSpans says on standard error which moments can be restored, because scripts read the list of files.
+func (a *app) printSpans(spans []archive.Span) {
+	for i, s := range spans {
+		if i == 0 || spans[i-1].Cluster != s.Cluster {
+			fmt.Fprintf(a.err, "sett: the cluster %s can be restored to any moment\n", input.Printable(s.Cluster))
+		} else {
+			fmt.Fprintln(a.err, "  and after a gap")
+		}
+		fmt.Fprintf(a.err, "  from %s to %s (revisions %d to %d)\n", shownMoment(s.From), shownMoment(s.To), s.From.Revision, s.To.Revision)
+	}
 }

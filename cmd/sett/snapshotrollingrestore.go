@@ -59,16 +59,6 @@ func (r *rollingRestore) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	if len(args) == 1 {
-		file, err := rolling.Newest(cmd.Context(), args[0])
-		if err != nil {
-			return err
-		}
-		if file != args[0] {
-			fmt.Fprintln(config.Log, "sett: the newest backup is "+input.Printable(file))
-		}
-		args = []string{file}
-	}
 	if !r.resume {
 		config.Source = rolling.NewSource(args, selectingFlags(cmd))
 	}
@@ -99,7 +89,9 @@ func (r *rollingRestore) execute(run *rolling.Restore, args []string) error {
 	}
 	fmt.Fprintln(log, "sett: these nodes will get an empty disk in turn: "+order)
 	err := run.RestoreOnce(cmd.Context(), func(beforeSwitch func(context.Context) error) error {
-		r.conn.beforeSwitch = beforeSwitch
+		if err := beforeSwitch(cmd.Context()); err != nil {
+			return err
+		}
 		return r.restore(cmd, args)
 	})
 	if err != nil {
@@ -144,17 +136,4 @@ func selectingFlags(cmd *cobra.Command) (given []string) {
 		}
 	}
 	return given
-}
-
-// withBeforeSwitch returns a hook for a chain that calls c.beforeSwitch and then next. Both may be nil.
-func (c *connection) withBeforeSwitch(next func(context.Context) error) func(context.Context) error {
-	if c.beforeSwitch == nil {
-		return next
-	}
-	return func(ctx context.Context) error {
-		if err := c.beforeSwitch(ctx); err != nil || next == nil {
-			return err
-		}
-		return next(ctx)
-	}
 }

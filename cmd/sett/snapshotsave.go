@@ -16,6 +16,10 @@ import (
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/backups"
+	"github.com/settkv/sett/internal/transfer"
+	"github.com/settkv/sett/internal/transfer/format"
+	"github.com/settkv/sett/internal/transfer/sett"
+	"github.com/settkv/sett/internal/transfer/source"
 	"github.com/settkv/sett/kv"
 )
 
@@ -110,27 +114,35 @@ func parseRate(text string) (int64, error) {
 
 // findBase interprets --since, and reads the secret. If since is a revision or empty, the report has no cluster. Otherwise
 // findBase verifies that file, because an increment is worthless without its base.
-func findBase(since, destination string, secrets *secretFlags) (backups.Report, *backup.Secret, error) {
+func findBase(since, destination string, secrets *secretFlags) (sett.Report, *backup.Secret, error) {
 	if rev, err := input.Revision(cmp.Or(since, "0")); err == nil {
 		secret, err := secrets.secret()
-		return backups.Report{Revision: kv.Revision(rev)}, secret, err
+		return sett.Report{Revision: kv.Revision(rev)}, secret, err
 	}
 	sameFile := since == destination || os.SameFile(input.Stat(since), input.Stat(destination))
 	if since != input.Stdin && sameFile {
-		return backups.Report{}, nil, usagef("the increment would replace %s, which it continues; save it under another name", input.Printable(since))
+		return sett.Report{}, nil, usagef("the increment would replace %s, which it continues; save it under another name", input.Printable(since))
 	}
 	if since != input.Stdin && !target.Remote(since) && input.Stat(since) == nil {
-		return backups.Report{}, nil, usagef("bad value %q for --since: want a revision, or the file of the previous backup; no readable file has that name", since)
+		return sett.Report{}, nil, usagef("bad value %q for --since: want a revision, or the file of the previous backup; no readable file has that name", since)
 	}
-	chain, err := secrets.chain([]string{since})
+	secret, err := secrets.secretFor([]string{since})
 	if err != nil {
-		return backups.Report{}, nil, err
+		return sett.Report{}, nil, err
 	}
-	base, err := chain.Verify(secrets.cmd.Context(), nil)
+	src, release, err := source.Open(secrets.cmd.Context(), source.Config{
+		Addresses: []string{since}, Stdin: secrets.pipedInput, Secret: secret,
+		Format: format.Sett, Options: transfer.Verify(), Report: new(transfer.Warnings),
+	})
 	if err != nil {
-		return base, nil, fmt.Errorf("--since %w; give another backup or its revision, or save a full backup", err)
+		return sett.Report{}, nil, err
 	}
-	return base, chain.Secret(), nil
+	defer release()
+	base, err := source.Verify(secrets.cmd.Context(), src, nil)
+	if err != nil {
+		return base.Report, nil, fmt.Errorf("--since %w; give another backup or its revision, or save a full backup", err)
+	}
+	return base.Report, secret, nil
 }
 
 func (a *app) backupProgress() (io.Writer, func()) { return a.progress("backup", -1) }

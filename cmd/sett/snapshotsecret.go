@@ -10,7 +10,6 @@ import (
 
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/cli/backups"
 )
 
 // maxSecretBytes bounds a pass phrase or key file on standard input.
@@ -58,34 +57,21 @@ func (s *secretFlags) secret() (*backup.Secret, error) {
 	return secret, nil
 }
 
-// chain reads the secret, and returns the chain of the files at the addresses.
-func (s *secretFlags) chain(addresses []string) (*backups.Chain, error) {
-	secret, err := s.secretFor(addresses)
-	if err != nil {
-		return nil, err
-	}
-	return s.files(addresses, secret)
-}
-
 func (s *secretFlags) secretFor(addresses []string) (*backup.Secret, error) {
 	if cmp.Or(s.passFile, s.keyFile) == input.Stdin && slices.Contains(addresses, input.Stdin) {
 		return nil, usagef("standard input cannot hold both the backup and its secret; name a file for one of them")
 	}
+	if i := slices.Index(addresses, input.Stdin); i >= 0 && slices.Contains(addresses[i+1:], input.Stdin) {
+		return nil, usagef("give - only once; standard input may hold several files, one after another")
+	}
 	return s.secret()
 }
 
-func (s *secretFlags) files(addresses []string, secret *backup.Secret) (*backups.Chain, error) {
-	taken := false
-	stdin := func() (io.Reader, error) {
-		if taken {
-			return nil, usagef("give - only once; standard input may hold several files, one after another")
-		}
-		taken = true
-		in := s.cmd.InOrStdin()
-		if isTerminal(in) {
-			return nil, usagef("standard input is a terminal; pipe the backup into this command, or name its file")
-		}
-		return in, nil
+// pipedInput returns standard input, unless it is a terminal.
+func (s *secretFlags) pipedInput() (io.Reader, error) {
+	in := s.cmd.InOrStdin()
+	if isTerminal(in) {
+		return nil, usagef("standard input is a terminal; pipe the backup into this command, or name its file")
 	}
-	return backups.Find(s.cmd.Context(), addresses, stdin, secret)
+	return in, nil
 }

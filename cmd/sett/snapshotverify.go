@@ -5,7 +5,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/settkv/sett/internal/cli/backups"
+	"github.com/settkv/sett/internal/transfer"
+	"github.com/settkv/sett/internal/transfer/format"
+	"github.com/settkv/sett/internal/transfer/source"
 	"github.com/settkv/sett/kv"
 )
 
@@ -17,30 +19,33 @@ func (a *app) snapshotVerifyCommand() *cobra.Command {
 a chain: each has to continue the one before it. A FILE may be an address s3://BUCKET/KEY,
 or - for standard input.
 
-` + targetHelp,
+` + targetHelp + "\n\n" + formatsHelp,
 		Args: cobra.MinimumNArgs(1),
 	}
 	out := a.outputFlag(cmd)
-	source := a.addSourceFlags(cmd)
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		chain, err := source.chain(args)
-		if err != nil {
+	from := a.addSourceFlags(cmd)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		r, err := from.verify(args, nil)
+		switch {
+		case err != nil:
 			return err
+		case r.Format == format.Unknown:
+			return out.printResult(r, r.Revision,
+				fmt.Sprintf("complete: %d entries up to revision %d, SHA-256 %s", r.Keys, r.Revision, r.SHA256))
+		case !r.Complete:
+			a.warnOf("the data has neither a checksum nor an end mark, so it may be truncated")
 		}
-		r, err := chain.Verify(cmd.Context(), nil)
-		if err != nil {
-			return err
-		}
-		return out.printResult(r, r.Revision, fmt.Sprintf("complete: %d entries up to revision %d, SHA-256 %s", r.Keys, r.Revision, r.SHA256))
+		return out.printResult(r, r.Revision, fmt.Sprintf("readable: %d entries in the format of %s", r.Keys, r.Format))
 	}
 	return cmd
 }
 
-// checkBackups reads and verifies the chain of the files at the addresses.
-func checkBackups(addresses []string, secrets *secretFlags, each func(*kv.BackupEntry)) (backups.Report, error) {
-	c, err := secrets.chain(addresses)
+// verify reads the data at the addresses to its end. each may be nil.
+func (s *sourceFlags) verify(addresses []string, each func(*kv.BackupEntry)) (source.Report, error) {
+	src, release, err := s.open(source.Config{Addresses: addresses, Options: transfer.Verify()})
 	if err != nil {
-		return backups.Report{}, err
+		return source.Report{}, err
 	}
-	return c.Verify(secrets.cmd.Context(), each)
+	defer release()
+	return source.Verify(s.cmd.Context(), src, each)
 }

@@ -29,3 +29,17 @@ type Changes struct {
 	// Revision is one at which all changes are applied.
 	Revision kv.Revision
 }
+
+// Count counts one key.
+func (c *Changes) Count(a Action) {
+	switch a {
+	case Add:
+		c.Added++
+	case Change:
+		c.Changed++
+	case Delete:
+		c.Deleted++
+	case Conflict:
+		c.Conflicts++
+	}
+}

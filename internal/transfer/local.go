@@ -5,13 +5,14 @@ import (
 	"crypto/sha256"
 	"time"
 
-	"github.com/settkv/sett/internal/state/setup"
 	"github.com/settkv/sett/kv"
 )
 
 // Session is a node's access to its cluster.
 type Session interface {
-	setup.Session
+	ChangeAccess(context.Context, kv.AccessChange, kv.Idempotency, *kv.Trace) (bool, error)
+	SetSettings(context.Context, kv.SettingsChange, *kv.Trace) (kv.ClusterSettings, error)
+	SetQuota(context.Context, kv.DirectoryQuota, *kv.Trace) error
 	Restore(context.Context, kv.BackupFiles, *kv.Trace) (kv.Restored, error)
 	RestoreExactly(context.Context, kv.BackupFiles, *kv.Trace) (kv.Restored, error)
 	Grant(context.Context, kv.LeaseID, time.Duration, kv.Idempotency, *kv.Trace) (kv.Lease, kv.Revision, bool, error)
@@ -28,8 +29,26 @@ type Local struct {
 func (l Local) Describe(context.Context, Options) (State, error) { return l.State, nil }
 
 // SetSettings implements Destination.
-func (l Local) SetSettings(ctx context.Context, s kv.ClusterSettings) error {
-	return setup.Local{Session: l.Session}.SetSettings(ctx, s)
+func (l Local) SetSettings(ctx context.Context, to kv.ClusterSettings) error {
+	c := kv.SettingsChange{
+		HistoryRetention: &to.HistoryRetention, HistoryRetentionBytes: &to.HistoryRetentionBytes,
+		MaxKeyBytes: &to.MaxKeyBytes, MaxValueBytes: &to.MaxValueBytes, MaxRequestBytes: &to.MaxRequestBytes,
+		UndoWindow: &to.UndoWindow,
+	}
+	if to.MaxRevisionKeys != 0 { // an upgraded cluster may lack these two
+		c.MaxRevisionKeys = &to.MaxRevisionKeys
+	}
+	if to.UndoWindowBytes != 0 {
+		c.UndoWindowBytes = &to.UndoWindowBytes
+	}
+	_, err := l.Session.SetSettings(ctx, c, &kv.Trace{})
+	return err
+}
+
+// ChangeAccess implements setup.Cluster.
+func (l Local) ChangeAccess(ctx context.Context, c kv.AccessChange) error {
+	_, err := l.Session.ChangeAccess(ctx, c, kv.Idempotency{}, &kv.Trace{})
+	return err
 }
 
 // SetQuota implements Destination.
@@ -50,7 +69,7 @@ func (l Local) Replace(ctx context.Context, r Replacement) (kv.Restored, error) 
 	if err != nil || users == nil {
 		return res, err
 	}
-	return res, users.Apply(ctx, setup.Local{Session: l.Session})
+	return res, users.Apply(ctx, l)
 }
 
 func (l Local) loadKeys(ctx context.Context, from Source, p *Plan) (res kv.Restored, err error) {

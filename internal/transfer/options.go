@@ -67,6 +67,9 @@ func Takeover() Options {
 	return Options{Mode: Replace, Setup: MoveSetup, KeepRevisions: true, Offline: true}
 }
 
+// Verify is the preset of sett snapshot verify, which takes all that some other preset takes.
+func Verify() Options { return Options{Mode: Merge, DryRun: true, Offline: true} }
+
 // Keys returns the range of the prefix.
 func (o Options) Keys() kv.Range { return kv.PrefixRange(o.Prefix) }
 

@@ -105,6 +105,12 @@ func (p *Plan) decideKeys() error {
 			"use a new cluster, or give --replace", p.To.Keys)
 	case p.KeepRevisions && kind == format.Etcd:
 		return p.decideRevision()
+	case p.Mode == Replace && p.From.Unmarked && kind == format.Badger:
+		p.Before.warn("Badger does not mark an incremental backup; unless the input includes the full one, " +
+			"the restore lacks all keys that have not changed since")
+	case p.Mode == Replace && p.From.Unmarked:
+		p.Before.warn("the input has no end mark, and may have only some keys; a restore deletes all that it lacks, " +
+			"and sett import does not")
 	}
 	return nil
 }

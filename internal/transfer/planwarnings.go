@@ -108,9 +108,12 @@ func (p *Plan) warnIfOpen() {
 	case protected:
 		cause = "the backup's cluster required tokens and this one does not, so its closed data"
 		remedy = p.wayWithSetup() + ", or run sett auth enable"
-	case p.Offline && p.From.Format != format.Etcd:
+	case p.Offline && !p.KeepRevisions:
 		p.After.note("the new cluster needs no token until sett auth enable, so its data is open")
 		return
+	case p.From.Format == format.Etcd && p.Setup == KeysOnly: // a running etcd is not asked for its users then
+		cause = "etcd's users and roles are left out and this cluster requires no tokens, so the data"
+		remedy = "if it was closed, run sett auth enable"
 	case s != nil || p.From.Header.ClusterID == p.To.Cluster.ID:
 		return
 	case p.Mode == Merge && p.From.Format != format.Sett: // a file of keys is no sign of a protected cluster

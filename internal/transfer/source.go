@@ -2,7 +2,9 @@ package transfer
 
 import (
 	"context"
+	"errors"
 	"io"
+	"strings"
 
 	"github.com/settkv/sett/internal/transfer/format"
 	"github.com/settkv/sett/kv"
@@ -29,6 +31,8 @@ type Description struct {
 	Unread bool
 	// Prefix is not empty if the source is known to have only the keys with that prefix.
 	Prefix string
+	// Unmarked is set if the source has no end mark, so that a truncated one can pass for whole.
+	Unmarked bool
 	// Leases is the number of etcd's leases.
 	Leases int
 
@@ -57,12 +61,38 @@ func (e *SourceError) Error() string {
 	return e.Name + ": " + e.Cause
 }
 
+// Unreadable returns the SourceError for a cause.
+func Unreadable(name string, cause error) *SourceError {
+	text := cause.Error()
+	if e, ok := errors.AsType[*kv.Error](cause); ok && e.Msg != "" {
+		text = strings.Replace(text, e.Error(), e.Msg, 1) // its code and outcome speak of a request
+	}
+	return &SourceError{name, strings.TrimPrefix(text, name+": ")}
+}
+
+// BadData returns an error in the content of a backup as a SourceError, and any other error as it is.
+func BadData(err error) error {
+	if errors.Is(err, kv.ErrInvalidArgument) {
+		return Unreadable("", err)
+	}
+	return err
+}
+
+// IsUnreadable reports whether err is the fault of a source.
+func IsUnreadable(err error) bool { return errors.As(err, new(*SourceError)) }
+
 // File is an input of a source: a path, an object in a bucket, or standard input.
 type File struct {
 	Name string // for messages
 	Path string // is empty unless the file is a regular one on this machine
 	Open func(context.Context) (io.ReadCloser, error)
 	Once bool // it is a pipe, which can't be opened again
+}
+
+// Section is the result of File.Open for a file that can be read at any offset.
+type Section struct {
+	*io.SectionReader
+	io.Closer
 }
 
 // Stream is a Source whose reading has begun. It can be read once.

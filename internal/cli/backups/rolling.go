@@ -19,6 +19,7 @@ import (
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/survey"
+	"github.com/settkv/sett/internal/transfer/sett"
 	"github.com/settkv/sett/kv"
 )
 
@@ -112,7 +113,7 @@ func (r *Rolling) save(ctx context.Context, n survey.Node, rev kv.Revision) (one
 		return one, err
 	}
 	defer node.Close()
-	one = Rolled{Node: n.ID, File: filepath.Join(r.Dir, fmt.Sprintf("%s-%d%s", n.ID, rev, Suffix)), Revision: rev}
+	one = Rolled{Node: n.ID, File: filepath.Join(r.Dir, fmt.Sprintf("%s-%d%s", n.ID, rev, sett.Suffix)), Revision: rev}
 	sum := sha256.New()
 	s := Save{Client: node, Secret: r.Secret, Progress: r.Progress, each: func(e *kv.BackupEntry) { hashEntry(sum, e) }}
 	s.Query.ReadOptions = kv.ReadOptions{Consistency: kv.Stale, Revision: rev, MinRevision: rev}
@@ -144,7 +145,7 @@ func (r *Rolling) owns(ctx context.Context, path, cluster string, rev kv.Revisio
 	if err != nil || input.IsDevice(path) {
 		return false
 	}
-	h, err := readHeader(ctx, dir, name, r.Secret)
+	h, err := sett.ReadHeader(ctx, dir, name, r.Secret)
 	if errors.Is(err, backup.ErrEncrypted) {
 		return r.Secret != nil
 	}
@@ -161,7 +162,7 @@ func (r *Rolling) prune(ctx context.Context, newest Rolled) error {
 	var files []fs.FileInfo
 	for _, e := range entries {
 		name, ok := strings.CutPrefix(e.Name(), newest.Node+"-")
-		name, whole := strings.CutSuffix(name, Suffix)
+		name, whole := strings.CutSuffix(name, sett.Suffix)
 		rev, err := strconv.ParseUint(name, 10, 64)
 		if !ok || !whole || err != nil || e.Name() == filepath.Base(newest.File) {
 			continue

@@ -12,6 +12,7 @@ import (
 
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/transfer/sett"
 	"github.com/settkv/sett/kv"
 )
 
@@ -31,7 +32,7 @@ func TestPruneKeepsTheNewest(t *testing.T) {
 	dir := t.TempDir()
 	for age, name := range []string{"n1-7.backup", "n1-5.backup", "n1-900.backup", "n1-100.backup", "n1-x.backup", "n1-1-3.backup", "n2-1.backup"} {
 		path := filepath.Join(dir, name)
-		rev, _ := strconv.Atoi(strings.TrimSuffix(name[len("n1-"):], Suffix))
+		rev, _ := strconv.Atoi(strings.TrimSuffix(name[len("n1-"):], sett.Suffix))
 		var file bytes.Buffer
 		_, err := backup.Write(&file, headerOnly{header: kv.BackupHeader{Revision: kv.Revision(max(rev, 1))}})
 		check.Must(t, err)

@@ -12,6 +12,7 @@ import (
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/transfer/sett"
 	"github.com/settkv/sett/kv"
 )
 
@@ -34,7 +35,7 @@ type Save struct {
 
 // ToFile saves the backup at a path or an s3:// address. It replaces an existing file only with force. If a node fails,
 // it starts again at the next endpoint, unless the file is a pipe or a device.
-func (s *Save) ToFile(ctx context.Context, address string, force bool) (r Report, err error) {
+func (s *Save) ToFile(ctx context.Context, address string, force bool) (r sett.Report, err error) {
 	write := func(w io.Writer) (err error) {
 		r, err = s.To(ctx, w)
 		return err
@@ -49,7 +50,7 @@ func (s *Save) ToFile(ctx context.Context, address string, force bool) (r Report
 }
 
 // To writes the backup to w, and verifies it on the way.
-func (s *Save) To(ctx context.Context, w io.Writer) (r Report, err error) {
+func (s *Save) To(ctx context.Context, w io.Writer) (r sett.Report, err error) {
 	s.broken = false
 	body, err := s.Client.Backup(ctx, s.Query)
 	switch {
@@ -69,7 +70,7 @@ func (s *Save) To(ctx context.Context, w io.Writer) (r Report, err error) {
 	}
 	bar, done := s.Progress()
 	defer done()
-	r, err = copyBackup(w, io.TeeReader(in, bar), s.Secret, s.each)
+	r, err = sett.Copy(w, io.TeeReader(in, bar), s.Secret, s.each)
 	s.broken = in.broken.Load()
 	if err == nil && s.BaseCluster != "" && s.BaseCluster != r.ClusterID {
 		return r, fmt.Errorf("%s is a backup of cluster %q, but this is cluster %q; "+

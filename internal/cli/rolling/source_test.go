@@ -24,20 +24,6 @@ func save(t *testing.T, path, cluster string, rev kv.Revision) {
 	check.Must(t, err, os.WriteFile(path, file.Bytes(), 0o600))
 }
 
-func TestDirectoryStandsForTheNewestBackupOfItsOnlyCluster(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	want := filepath.Join(dir, "n1-10.backup")
-	save(t, want, "lost", 10)
-	save(t, filepath.Join(dir, "n1-9.backup"), "lost", 9)
-	if got, err := Newest(t.Context(), dir); got != want {
-		t.Errorf("got %q, %v", got, err)
-	}
-	save(t, filepath.Join(dir, "n1-1.backup"), "new", 1)
-	_, err := Newest(t.Context(), dir)
-	wantError(t, err, "several clusters")
-}
-
 func TestRewrittenFileAndPipeAreOtherSources(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "all.backup")

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/base/pair"
-	"github.com/settkv/sett/internal/state/setup"
+	"github.com/settkv/sett/internal/transfer"
 	"github.com/settkv/sett/kv"
 )
 
@@ -75,10 +75,7 @@ func (s *Source) Setup(ctx context.Context) (pair.Setup, error) {
 		return pair.Setup{}, err
 	}
 	if m.Setup != nil {
-		known = &knownSetup{pair.Setup{Access: setup.Changes(m.Setup, time.Now()), Settings: &m.Setup.Settings}, m.SetupSum}
-		for _, q := range m.Setup.Quotas {
-			known.Quotas = append(known.Quotas, kv.DirectoryQuota{Directory: string(q.Directory), Quota: q.Quota})
-		}
+		known = &knownSetup{transfer.SetupOfBackup(m.Setup).Setup, m.SetupSum}
 		s.setup.Store(known)
 	}
 	result := known.Setup

@@ -3,7 +3,7 @@ package takeover
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/settkv/sett/fsm"
-	"github.com/settkv/sett/internal/state/setup"
-	"github.com/settkv/sett/internal/transfer/etcd/etcdauth"
+	"github.com/settkv/sett/internal/transfer"
+	"github.com/settkv/sett/internal/transfer/etcd"
 	"github.com/settkv/sett/internal/transfer/etcd/etcdimport"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
@@ -33,10 +33,6 @@ func (t *Takeover) copy(ctx context.Context, n *node.Node) error {
 	if len(t.state.Alarmed(pb.AlarmType_NOSPACE)) > 0 {
 		t.cfg.Logger.Warn(noSpaceEnds)
 	}
-	changes, err := etcdauth.ToSett(t.state.Auth)
-	if err != nil {
-		return err
-	}
 	if err := n.Replica().Own().Enroll(ctx, t.Members, &kv.Trace{}); err != nil { // it also waits for the feature level
 		return err
 	}
@@ -44,17 +40,12 @@ func (t *Takeover) copy(ctx context.Context, n *node.Node) error {
 	if err != nil {
 		return err
 	}
-	session, info := n.Replica().UntilOpen(), n.FSM().Info()
-	if err := t.copyKeys(ctx, session, info); err != nil {
-		return err
+	err = t.transfer(ctx, n, has)
+	if errors.Is(err, errCompleted) {
+		return nil
 	}
-	for _, c := range setup.NewPlan(setup.Destination{Access: has, Level: info.Level}, changes).Changes {
-		if n.FSM().Info().EtcdID != 0 { // below the fourth feature level, Apply does not check this
-			return nil
-		}
-		if _, err := session.ChangeAccess(ctx, c, kv.Idempotency{}, &kv.Trace{}); err != nil {
-			return fmt.Errorf("copy the users and roles: %w", err)
-		}
+	if err != nil {
+		return err
 	}
 	if err := renewLeases(ctx, n.Replica().Own(), t.state.Leases); err != nil {
 		return err
@@ -62,43 +53,50 @@ func (t *Takeover) copy(ctx context.Context, n *node.Node) error {
 	return n.Replica().CompleteTakeover(ctx, t.data.Cluster, t.data.AppliedTerm, t.data.Applied)
 }
 
-// copyKeys restores keys and leases into a cluster in the state has.
-func (t *Takeover) copyKeys(ctx context.Context, to *replica.Session, has fsm.Info) error {
-	switch rev := t.state.Revision; {
-	case rev > 1 && has.Oldest == rev: // an earlier attempt has restored them
-		return nil
-	case has.Revision > rev:
+// transfer brings keys, leases and users into a cluster that has the users has.
+func (t *Takeover) transfer(ctx context.Context, n *node.Node, has kv.AccessState) error {
+	info, rev := n.FSM().Info(), t.state.Revision
+	if info.Revision > rev && (rev == 1 || info.Oldest != rev) {
 		return fmt.Errorf("the cluster has other data, of revision %d: start all members; if all run, stop them, "+
-			"and move everything but member/ out of their data directories", has.Revision)
+			"and move everything but member/ out of their data directories", info.Revision)
 	}
 	if err := os.MkdirAll(t.tempDir(), 0o700); err != nil {
 		return err
 	}
 	defer os.RemoveAll(t.tempDir())
-	src, err := etcdimport.OpenAt(ctx, databaseIn(t.cfg.Dir), t.tempDir(), t.state)
-	if err != nil {
-		return err
+	var warnings transfer.Warnings
+	from := etcd.New(func(ctx context.Context) (*etcdimport.Source, error) {
+		return etcdimport.OpenAt(ctx, databaseIn(t.cfg.Dir), t.tempDir(), t.state)
+	}, t.state, &warnings)
+	defer from.Close()
+	to := transfer.Local{Session: untilCompleted{n.Replica().UntilOpen(), n.FSM()}, State: transfer.State{
+		Cluster: kv.ClusterInfo{FeatureLevel: info.Level}, Access: has, RequiresTokens: has.Enabled,
+		Status: kv.Status{Revision: info.Revision, OldestRevision: info.Oldest},
+	}}
+	job := transfer.Job{Source: from, Destination: to, Options: transfer.Takeover(), Report: &warnings}
+	_, err := job.Do(ctx)
+	for _, text := range warnings {
+		t.cfg.Logger.Warn(text)
 	}
-	defer src.Close()
-	if t.state.Revision > 1 {
-		_, err := to.RestoreExactly(ctx, database{src}, &kv.Trace{})
-		return err
-	}
-	for src.Next() { // etcd has never had a key, and no restore can have the revision of a new cluster
-		e := src.Entry()
-		_, _, _, err := to.Grant(ctx, e.Item.Lease, e.LeaseTTL, kv.Idempotency{}, &kv.Trace{})
-		if err != nil && kv.AsError(err).Reason != kv.ReasonLeaseExists {
-			return err
-		}
-	}
-	return src.Err()
+	return err
 }
 
-// database makes a source restorable.
-type database struct{ *etcdimport.Source }
+var errCompleted = errors.New("another member has completed the takeover")
 
-// SHA256 is the same for all members, so that a second restore of one revision counts as a retry.
-func (database) SHA256() [sha256.Size]byte { return sha256.Sum256([]byte("etcd")) }
+// untilCompleted changes no user after the takeover. Below the fourth feature level, Apply does not check that.
+type untilCompleted struct {
+	*replica.Session
+	fsm *fsm.FSM
+}
+
+func (s untilCompleted) ChangeAccess(
+	ctx context.Context, c kv.AccessChange, once kv.Idempotency, w *kv.Trace,
+) (bool, error) {
+	if s.fsm.Info().EtcdID != 0 {
+		return false, errCompleted
+	}
+	return s.Session.ChangeAccess(ctx, c, once, w)
+}
 
 // renewLeases gives back the time of the copy, in which the leader has ended no lease. The shortest leases come last.
 func renewLeases(ctx context.Context, own *replica.Session, seconds map[kv.LeaseID]int64) error {

@@ -1,28 +1,12 @@
 package setup
 
 import (
-	"context"
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/settkv/sett/internal/storage/manifest"
 	"github.com/settkv/sett/kv"
 )
-
-// Limits gives c the settings and quotas of s. Call it before the keys are restored: they may need the settings, and a
-// quota is cheap to set on an empty directory.
-func Limits(ctx context.Context, c Cluster, s *manifest.Setup) error {
-	if err := c.SetSettings(ctx, s.Settings); err != nil {
-		return fmt.Errorf("restore the settings: %w", err)
-	}
-	for _, q := range s.Quotas {
-		if err := c.SetQuota(ctx, kv.DirectoryQuota{Directory: string(q.Directory), Quota: q.Quota}); err != nil {
-			return fmt.Errorf("restore the quota of %q: %w", q.Directory, err)
-		}
-	}
-	return nil
-}
 
 // Changes returns the tokens and policies of s as the input of NewPlan. They end all logins of the lost cluster, whose
 // last changes of passwords may be missing: its access revision is below the number of microseconds since 1970.

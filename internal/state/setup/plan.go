@@ -109,6 +109,11 @@ func (p *Plan) AddAdministrator(t kv.Token) {
 	p.Changes = slices.Insert(p.Changes, end, kv.AccessChange{SetToken: &t})
 }
 
+// Cluster receives tokens and policies. The Go client is one.
+type Cluster interface {
+	ChangeAccess(context.Context, kv.AccessChange) error
+}
+
 // Apply makes the remaining changes in their order, and removes them from the plan.
 func (p *Plan) Apply(ctx context.Context, c Cluster) error {
 	for ; len(p.Changes) > 0; p.Changes = p.Changes[1:] {

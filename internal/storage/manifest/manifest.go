@@ -51,13 +51,6 @@ type Backup struct {
 	Manifest Manifest
 }
 
-// SetupFiles are backup files that may have the setup of their cluster.
-type SetupFiles interface {
-	kv.BackupFiles
-	// Setup returns the newest setup that was read so far, or nil.
-	Setup() *Setup
-}
-
 // Tick is the cluster time of the revisions from From up to the next tick.
 type Tick struct {
 	From   kv.Revision

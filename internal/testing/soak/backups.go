@@ -7,15 +7,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/cli/backups"
 	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/transfer/sett"
 	"github.com/settkv/sett/kv"
 )
 
@@ -77,12 +76,12 @@ func (r *run) checkTarget(ctx context.Context) error {
 
 // readTarget returns the keys of the target's newest chain, at the revision that is nearest to revision.
 func (r *run) readTarget(ctx context.Context, revision uint64) (listing, error) {
-	chain, err := backups.FindMoment(ctx, r.backupTarget(), backups.Moment{}, nil)
+	chain, err := sett.FindMoment(ctx, r.backupTarget(), sett.Moment{}, nil)
 	if chain == nil {
 		return listing{}, errors.Join(errors.New("it has no chain"), err)
 	}
 	got := listing{min(revision, uint64(chain.Plan.End.Revision)), map[string]blackbox.Seen{}}
-	err = chain.WithContent(ctx, io.Discard, func(b kv.BackupFiles) error {
+	err = chain.Read(ctx, func(b kv.Backup) error {
 		for got.revision = max(got.revision, uint64(b.Header().Revision)); b.Next(); {
 			switch it := b.Entry().Item; {
 			case uint64(it.ModRevision) > got.revision:

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/cli/backups"
+	"github.com/settkv/sett/internal/transfer/sett"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -42,7 +42,7 @@ func TestNewestFullBackupIsChosenAfterTheClockWasSetBack(t *testing.T) {
 	if saved.Revision != rev || saved.File >= older {
 		t.Fatalf("saved %+v, want revision %d with a name before %s", saved, rev, older)
 	}
-	chain, err := backups.FindMoment(t.Context(), dir, backups.Moment{}, nil)
+	chain, err := sett.FindMoment(t.Context(), dir, sett.Moment{}, nil)
 	must(t, err)
 	if chain.Plan.End.Revision != rev {
 		t.Errorf("a restore takes %s, want %s", chain.Plan.Full.Name(), saved.File)

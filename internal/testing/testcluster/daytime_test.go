@@ -2,7 +2,6 @@ package testcluster
 
 import (
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"path/filepath"
@@ -11,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/cli/backups"
+	"github.com/settkv/sett/internal/transfer/sett"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -70,10 +69,10 @@ func (n timed) restart() {
 }
 
 // awaitSaved returns the chain of a time, once it ends with the revision rev.
-func (n timed) awaitSaved(at time.Time, rev kv.Revision) (chain *backups.Chain) {
+func (n timed) awaitSaved(at time.Time, rev kv.Revision) (chain *sett.Chain) {
 	n.t.Helper()
 	n.cluster.Await(time.Minute, "the backup", func() (err error) {
-		chain, err = backups.FindMoment(n.t.Context(), n.cfg.BackupTarget, backups.Moment{At: at}, nil)
+		chain, err = sett.FindMoment(n.t.Context(), n.cfg.BackupTarget, sett.Moment{At: at}, nil)
 		if err == nil && (chain == nil || chain.Plan.End.Revision != rev) {
 			err = fmt.Errorf("%v is not revision %d", at, rev)
 		}
@@ -93,10 +92,10 @@ func (n timed) awaitRestorable(rev kv.Revision) time.Time {
 	return state.RestorableTime
 }
 
-func (n timed) restore(chain *backups.Chain) {
+func (n timed) restore(chain *sett.Chain) {
 	n.t.Helper()
-	must(n.t, chain.WithContent(n.t.Context(), io.Discard, func(b kv.BackupFiles) error {
-		_, err := n.Running().Replica().Own().Restore(n.t.Context(), b, &kv.Trace{})
+	must(n.t, chain.Read(n.t.Context(), func(b kv.Backup) error {
+		_, err := n.Running().Replica().Own().Restore(n.t.Context(), b.(kv.BackupFiles), &kv.Trace{})
 		return err
 	}))
 }
@@ -179,7 +178,7 @@ func (n timed) wantSelected(r wire.RevisionSummary) {
 
 func (n timed) wantListedAtTarget(r wire.RevisionSummary) {
 	n.t.Helper()
-	history, err := backups.OpenHistory(n.t.Context(), n.cfg.BackupTarget, "", nil)
+	history, err := sett.OpenHistory(n.t.Context(), n.cfg.BackupTarget, "", nil)
 	must(n.t, err)
 	var got kv.RevisionSummary
 	q := kv.ChangesQuery{Selection: kv.Selection{Since: r.Time, Until: r.Time}, Limit: 1}
@@ -207,7 +206,7 @@ func TestAmbiguousMomentShowsBothReadings(t *testing.T) {
 	n.awaitSaved(time.Time{}, n.write("c").Revision)
 
 	refusal := n.get("/v1/revision?at="+between.UTC().Format(time.RFC3339Nano), http.StatusBadRequest)
-	_, err := backups.FindMoment(t.Context(), n.cfg.BackupTarget, backups.Moment{At: between}, nil)
+	_, err := sett.FindMoment(t.Context(), n.cfg.BackupTarget, sett.Moment{At: between}, nil)
 	choice := regexp.MustCompile(`(\S+) for revision (\d+)`)
 	choices := choice.FindAllStringSubmatch(fmt.Sprintf("%s %v", refusal.Body, err), -1)
 	if len(choices) != 4 {

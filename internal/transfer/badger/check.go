@@ -21,9 +21,6 @@ func (s *Source) Check(ctx context.Context, cl *client.Client) error {
 	switch {
 	case s.index.Exports > 1, s.index.Exports == 1 && s.inputs > 1:
 		return errors.New("an export of Sett is complete, and with other files it would bring old keys back; name it alone")
-	case s.o.Replace && s.index.Exports == 0:
-		s.o.Warn("Badger does not mark an incremental backup; unless the input includes the full one, " +
-			"the restore lacks all keys that have not changed since")
 	case !s.o.Replace:
 		page, err := cl.List(ctx, s.o.Keys, client.ListOptions{Limit: 1, KeysOnly: true})
 		if err != nil && !errors.Is(err, kv.ErrForbidden) {

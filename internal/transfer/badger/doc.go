@@ -1,5 +1,4 @@
-// Package badger turns backups and directories of Badger into the changes of sett import, or into a backup for
-// sett restore.
+// Package badger reads backups and directories of Badger as a transfer.Source.
 //
 // Invariants:
 //

@@ -7,29 +7,28 @@ import (
 	"iter"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/transfer"
 	"github.com/settkv/sett/internal/transfer/badger/badgerfile"
 	"github.com/settkv/sett/kv"
 )
-
-// Result counts the keys of an import.
-type Result struct {
-	// Applied is the number of keys that were put.
-	Applied uint64 `json:"applied"`
-	// Deleted is the number of keys that the cluster had, and that are deleted or expired in Badger.
-	Deleted uint64 `json:"deleted"`
-	// Skipped is the number of keys that can't be kept.
-	Skipped  uint64      `json:"skipped"`
-	Revision kv.Revision `json:"revision"`
-}
 
 // errStopped ends a walk whose consumer wants no more keys.
 var errStopped = errors.New("stopped")
 
 // Load puts the live keys, and then deletes those that are deleted or expired. It is not atomic.
-func (s *Source) Load(ctx context.Context, cl *client.Client) (Result, error) {
-	var res Result
+func (s *Source) Load(ctx context.Context, cl *client.Client) (transfer.Changes, error) {
+	res, err := s.load(ctx, cl)
+	if err != nil {
+		err = fmt.Errorf("%w; the import is incomplete, with at least %d keys loaded and %d deleted: "+
+			"fix the cause and repeat it", err, res.Loaded, res.Deleted)
+	}
+	return res, err
+}
+
+func (s *Source) load(ctx context.Context, cl *client.Client) (transfer.Changes, error) {
+	var res transfer.Changes
 	loaded, err := cl.LoadChanges(ctx, s.puts(ctx, cl, "import", &res.Skipped))
-	res.Applied, res.Revision = loaded.Applied, loaded.Revision
+	res.Loaded, res.Revision = loaded.Applied, loaded.Revision
 	if err != nil {
 		return res, err
 	}
@@ -69,7 +68,7 @@ func (s *Source) puts(
 }
 
 // deleteGone uses transactions, because a bulk load does not tell how many keys existed.
-func (s *Source) deleteGone(ctx context.Context, cl *client.Client, now uint64, res *Result) error {
+func (s *Source) deleteGone(ctx context.Context, cl *client.Client, now uint64, res *transfer.Changes) error {
 	const batchBytes, opBytes = 128 << 10, 16 // escaped, a batch still fits the lowest max-request-bytes
 	var ops []kv.Op
 	size := 0

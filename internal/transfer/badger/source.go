@@ -9,13 +9,15 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/transfer"
 	"github.com/settkv/sett/internal/transfer/badger/badgerdir"
 	"github.com/settkv/sett/internal/transfer/badger/badgerfile"
+	"github.com/settkv/sett/internal/transfer/format"
 	"github.com/settkv/sett/internal/transfer/scratch"
 	"github.com/settkv/sett/kv"
 )
 
-// Options are the options of Open.
+// Options are the options of New.
 type Options struct {
 	// Keys selects the keys. The zero value selects all.
 	Keys kv.Range
@@ -25,20 +27,22 @@ type Options struct {
 	Partial bool
 	// SkipUnfit leaves out the keys that can't be kept. KeepEmpty takes values that look lost for empty ones.
 	SkipUnfit, KeepEmpty bool
-	// Warn and Progress must not be nil. Progress begins a step that has total bytes, or -1 if that is unknown.
-	Warn     func(string)
-	Progress func(step string, total int64) (advance func(bytes int64), done func())
+	transfer.Reporter
 }
 
-// Source is the data of Badger for one cluster. Add the inputs, call Check, and then Load or WriteBackup.
+// Source is the data of Badger for one cluster. Add the inputs, call Check, and then Load or Read.
 type Source struct {
-	o      Options
-	limits kv.ClusterSettings
-	skew   time.Duration // of the cluster's clock against this machine's
+	o       Options
+	cluster *client.Client // nil only with Options.Replace
+	limits  kv.ClusterSettings
+	skew    time.Duration // of the cluster's clock against this machine's
 
 	index  badgerfile.Index
 	spools []*scratch.File
 	inputs int
+	files  []io.Closer
+	// database is true if the input is a directory, which has all keys.
+	database bool
 	// doubtful is true if any version of a key has something to report.
 	doubtful bool
 	// firstGone is the earliest time, in seconds, at which any record is deleted or expired.
@@ -51,43 +55,43 @@ type Source struct {
 	checkedAt uint64
 }
 
-// Open reads the limits and the clock of a cluster. The caller must close the Source.
-func Open(ctx context.Context, cl *client.Client, o Options) (*Source, error) {
-	info, err := cl.Cluster(ctx)
-	if err != nil {
-		return nil, err
-	}
-	s := &Source{o: o, limits: info.Settings, firstGone: math.MaxUint64}
-	now, err := cl.Now(ctx)
-	if err == nil { // an older node does not tell its time
-		s.skew = time.Until(now)
-	}
-	return s, nil
+// New returns a Source without inputs, for a cluster with the limits whose clock shows now. The caller must close it.
+func New(cl *client.Client, limits kv.ClusterSettings, now time.Time, o Options) *Source {
+	return &Source{o: o, cluster: cl, limits: limits, skew: time.Until(now), firstGone: math.MaxUint64}
 }
 
 // now returns the cluster's time in seconds since 1970.
 func (s *Source) now() uint64 { return uint64(time.Now().Add(s.skew).Unix()) }
 
-// Close removes the temporary files.
+// Close closes the inputs, and removes the temporary files.
 func (s *Source) Close() {
+	for _, f := range s.files {
+		_ = f.Close() // it was only read
+	}
 	for _, temp := range s.spools {
 		_ = temp.Close() // nobody reads it again
 	}
 }
 
-// Add reads backups that follow each other in r, and may be compressed. If r is a regular file, it must stay open.
-func (s *Source) Add(r io.Reader) error {
-	file, size := regularFile(r), int64(-1)
-	if file != nil {
-		r, size = file, file.Size()
+// Add reads backups that follow each other in f, and may be compressed.
+func (s *Source) Add(ctx context.Context, f transfer.File) error {
+	r, err := f.Open(ctx)
+	if err != nil {
+		return err
+	}
+	s.files = append(s.files, r)
+	size := int64(-1)
+	file, seekable := r.(transfer.Section)
+	if seekable {
+		size = file.Size()
 	}
 	advance, done := s.o.Progress("check", size)
 	defer done()
-	plain, compressed, err := decompress(io.TeeReader(r, counter(advance)))
+	plain, compressed, err := format.Decompress(io.TeeReader(r, advance))
 	switch {
 	case err != nil:
 		return fmt.Errorf("decompress the backup: %w", err)
-	case file == nil || compressed:
+	case !seekable || compressed:
 		err = s.addCopy(plain)
 	case s.o.Partial:
 		err = s.scan(plain, -1, file)
@@ -104,6 +108,7 @@ func (s *Source) Add(r io.Reader) error {
 
 // AddDatabase reads a closed database.
 func (s *Source) AddDatabase(db badgerdir.Database) error {
+	s.database = true
 	advance, done := s.o.Progress("check", -1)
 	defer done()
 	r, w := io.Pipe()
@@ -112,7 +117,7 @@ func (s *Source) AddDatabase(db badgerdir.Database) error {
 		ended <- db.Backup(w, advance)
 		_ = w.Close() // it never fails
 	}()
-	err := s.addCopy(io.TeeReader(r, counter(advance)))
+	err := s.addCopy(io.TeeReader(r, advance))
 	_ = r.CloseWithError(err) // Backup then returns err
 	failed := <-ended
 	if failed != nil {
@@ -174,12 +179,4 @@ func (s *Source) walk(ctx context.Context, step string, visit func(*badgerfile.M
 		}
 	}
 	return errors.Join(m.Err(), ctx.Err())
-}
-
-// counter is a writer that reports the number of bytes.
-type counter func(int64)
-
-func (c counter) Write(p []byte) (int, error) {
-	c(int64(len(p)))
-	return len(p), nil
 }

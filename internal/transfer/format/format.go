@@ -81,6 +81,9 @@ func (k Kind) Advice() string {
 	return ""
 }
 
+// Binary reports whether the data is known to be no text.
+func (k Kind) Binary() bool { return k != Unknown && k != JSON && k != UTF16 }
+
 // IsZstd reports whether head begins with a frame or a skippable frame of RFC 8878.
 func IsZstd(head []byte) bool {
 	skippable := len(head) >= len(ZstdMagic) && head[0]&0xf0 == 0x50 && string(head[1:4]) == "\x2a\x4d\x18"

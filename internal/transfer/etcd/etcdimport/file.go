@@ -2,6 +2,7 @@ package etcdimport
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -22,6 +23,7 @@ import (
 	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/internal/transfer/etcd/etcdauth"
 	"github.com/settkv/sett/internal/transfer/etcd/etcdfile"
+	"github.com/settkv/sett/internal/transfer/format"
 	"github.com/settkv/sett/internal/transfer/scratch/tempindex"
 	"github.com/settkv/sett/kv"
 )
@@ -195,14 +197,13 @@ func verify(ctx context.Context, in *os.File) (size int64, err error) {
 		return 0, err
 	}
 	defer context.AfterFunc(ctx, func() { _ = in.Close() })() // this ends the reading
-	const magicAt, magic = etcdfile.PageHeadBytes, etcdfile.Magic
-	head := make([]byte, magicAt+len(magic))
-	if _, err := in.ReadAt(head, 0); err != nil && !errors.Is(err, io.EOF) {
+	head := make([]byte, sectorBytes)
+	n, err := in.ReadAt(head, 0)
+	if err != nil && !errors.Is(err, io.EOF) {
 		return 0, err
 	}
-	if string(head[magicAt:]) != magic {
-		return 0, errors.New("it is not a snapshot of etcd: decompress a compressed one first, " +
-			"use sett import FILE for JSON, and sett snapshot restore for a backup of Sett")
+	if k := format.OfBytes(head[:n]); k != format.Etcd {
+		return 0, errors.New("it is not a snapshot of etcd, but " + cmp.Or(k.Advice(), "in an unknown format"))
 	}
 	size = info.Size()
 	switch size % sectorBytes {

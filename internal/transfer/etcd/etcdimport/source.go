@@ -37,6 +37,8 @@ type store interface {
 type Source struct {
 	// SkipInvalid, if not nil, gets the error of each key that is too large or corrupt, and the iteration goes on.
 	SkipInvalid func(error)
+	// Keys selects the keys. The zero value selects all.
+	Keys kv.Range
 
 	store  store
 	limits kv.ClusterSettings
@@ -90,6 +92,9 @@ func (s *Source) Next() bool {
 		var item *mvccpb.KeyValue
 		if item, s.err = s.store.next(); s.err != nil {
 			return false
+		}
+		if item != nil && !s.Keys.Contains(string(item.Key)) {
+			continue
 		}
 		if item != nil && s.SkipInvalid != nil {
 			if err := s.check(item); err != nil {

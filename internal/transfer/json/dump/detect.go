@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/transfer/format"
 	"github.com/settkv/sett/wire"
 )
 
@@ -63,7 +64,7 @@ type sample struct {
 	lines bool
 	// encoded is the first value that looks like base64.
 	encoded []byte
-	// etcdLike is true if an entry passed EtcdEntry, and etcdOrder if it had etcd's order of fields.
+	// etcdLike is true if an entry passed etcdEntry, and etcdOrder if it had etcd's order of fields.
 	etcdLike, etcdOrder bool
 	// plainKey is true if a key is not base64.
 	plainKey bool
@@ -134,7 +135,7 @@ func (s *sample) observe(e *entry, object []byte) Format {
 	}
 	key, _ := e.text("key", "Key") // the conversion reports the error
 	value, err := e.text("value", "Value")
-	if EtcdEntry(object, key, value) {
+	if etcdEntry(object, key, value) {
 		s.etcdLike, s.etcdOrder = true, e.index("key") == 0
 	}
 	// A listing of Sett has its value before the revisions. But a tool may have reordered the fields of etcd.
@@ -181,9 +182,11 @@ func checkStart(r *bufio.Reader) error {
 	if len(head) == 0 || head[0] == '{' || head[0] == '[' {
 		return nil
 	}
+	if k := format.OfBytes(head); k.Binary() {
+		return errors.New("the input is binary, not JSON: it is " + k.Advice())
+	}
 	if slices.ContainsFunc(head, func(b byte) bool { return b < '\t' }) { // text has no such bytes in any code page
-		return errors.New("the input is binary, not JSON: decompress a compressed file first, and use sett snapshot restore for a backup of Sett. " +
-			"For a snapshot of etcd, use --from-etcd-snapshot FILE. " +
+		return errors.New("the input is binary, not JSON: decompress a compressed file first. " +
 			"Snapshots of Consul can't be read; use consul kv export. " +
 			"If it should be a backup of Badger, --format badger says what is wrong with it")
 	}
@@ -198,9 +201,9 @@ func (e *entry) valueFirst() bool {
 	return i >= 0 && i < e.index("mod_revision")
 }
 
-// EtcdEntry reports whether a JSON object with this key and value looks like an element of "kvs" in a response of etcd. Such an object
+// etcdEntry reports whether a JSON object with this key and value looks like an element of "kvs" in a response of etcd. Such an object
 // has only fields that Sett has too. But its key and value are base64, and its value comes after the revisions.
-func EtcdEntry(object, key, value []byte) bool {
+func etcdEntry(object, key, value []byte) bool {
 	before, _, found := bytes.Cut(object, []byte(`"mod_revision"`))
 	if !found || bytes.Contains(before, []byte(`"value`)) || bytes.Contains(object, []byte(`_base64"`)) || !looksEncoded(key) {
 		return false

@@ -1,4 +1,4 @@
-package backups
+package sett
 
 import (
 	"bytes"
@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/settkv/sett/backup"
+	"github.com/settkv/sett/internal/transfer"
 	"github.com/settkv/sett/kv"
 )
 
@@ -32,25 +33,6 @@ func backupOf(t *testing.T, base, revision kv.Revision) io.Reader {
 	return &b
 }
 
-func TestSpooledPipeIsReadTwice(t *testing.T) {
-	t.Parallel()
-	stdin := func() (io.Reader, error) { return backupOf(t, 0, 3), nil }
-	chain, err := Find(t.Context(), []string{"-"}, stdin, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	remove, err := chain.Spool(t.Context(), "the test")
-	defer remove()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for range 2 {
-		if r, err := chain.Verify(t.Context(), nil); r.Revision != 3 || err != nil {
-			t.Errorf("%+v, %v", r, err)
-		}
-	}
-}
-
 // loggedFile records its Close.
 type loggedFile struct {
 	io.Reader
@@ -64,7 +46,7 @@ func TestFilesOfChainAreOpenedWhenNeeded(t *testing.T) {
 	var log []string
 	chain := Chain{}
 	for base := range kv.Revision(2) {
-		chain.files = append(chain.files, backupFile{open: func(context.Context) (io.ReadCloser, error) {
+		chain.files = append(chain.files, transfer.File{Open: func(context.Context) (io.ReadCloser, error) {
 			log = append(log, fmt.Sprint("open ", base))
 			return loggedFile{backupOf(t, base, base+1), func() { log = append(log, fmt.Sprint("close ", base)) }}, nil
 		}})

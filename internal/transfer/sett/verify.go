@@ -1,12 +1,14 @@
-package backups
+package sett
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"io"
 	"time"
 
 	"github.com/settkv/sett/backup"
+	"github.com/settkv/sett/internal/transfer"
 	"github.com/settkv/sett/kv"
 )
 
@@ -43,22 +45,19 @@ func readBackup(b *backup.Reader, each func(*kv.BackupEntry)) (Report, error) {
 	return out, b.Err()
 }
 
-// Verify reads and verifies the chain, which may begin with an increment. It calls each with every entry, unless each
-// is nil. With an error, the report covers the part before it.
+// Verify reads and verifies the chain. It calls each with every entry, unless each is nil.
+// With an error, the report covers the part before it.
 func (c *Chain) Verify(ctx context.Context, each func(*kv.BackupEntry)) (r Report, err error) {
-	err = c.read(ctx, false, io.Discard, func(b *backup.Reader) (err error) {
+	err = c.read(ctx, io.Discard, func(b *backup.Reader) (err error) {
 		r, err = readBackup(b, each)
 		return err
 	})
-	if err == nil {
-		err = c.findSetup(ctx)
-	}
-	return r, err
+	return r, cmp.Or(err, c.about.SetupErr)
 }
 
-// copyBackup copies a compressed backup from in to w, encrypts it unless secret is nil, and verifies it on the way.
+// Copy copies a compressed backup from in to w, encrypts it unless secret is nil, and verifies it on the way.
 // It calls each with every entry, unless each is nil.
-func copyBackup(w io.Writer, in io.Reader, secret *backup.Secret, each func(*kv.BackupEntry)) (r Report, err error) {
+func Copy(w io.Writer, in io.Reader, secret *backup.Secret, each func(*kv.BackupEntry)) (r Report, err error) {
 	out := w
 	var sealed io.WriteCloser
 	if secret != nil {
@@ -75,10 +74,10 @@ func copyBackup(w io.Writer, in io.Reader, secret *backup.Secret, each func(*kv.
 	defer plain.Close()
 	b, err := backup.NewPartReader(plain)
 	if err != nil {
-		return r, badBackup(err)
+		return r, transfer.BadData(err)
 	}
 	if r, err = readBackup(b, each); err != nil {
-		return r, badBackup(err)
+		return r, transfer.BadData(err)
 	}
 	if _, err := io.Copy(io.Discard, copied); err != nil { // bytes that the decompressor did not need
 		return r, err

@@ -1,4 +1,4 @@
-package backups
+package sett
 
 import (
 	"context"
@@ -124,7 +124,7 @@ func ChangesBeside(ctx context.Context, address string, secret *backup.Secret) s
 		return ""
 	}
 	last, _ := archive.Series{Target: t, Cluster: fulls[i].Cluster}.Last(ctx)
-	full, err := readHeader(ctx, t, name, secret)
+	full, err := ReadHeader(ctx, t, name, secret)
 	if err != nil || last.Revision <= full.Revision {
 		return ""
 	}

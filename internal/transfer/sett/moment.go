@@ -1,4 +1,4 @@
-package backups
+package sett
 
 import (
 	"context"
@@ -14,6 +14,8 @@ import (
 	"github.com/settkv/sett/backup/target"
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/transfer"
+	"github.com/settkv/sett/internal/transfer/format"
 	"github.com/settkv/sett/internal/transfer/sett/archive"
 	"github.com/settkv/sett/kv"
 )
@@ -48,8 +50,9 @@ func FindMoment(ctx context.Context, address string, m Moment, secret *backup.Se
 		return nil, err
 	}
 	c := &Chain{secret: secret}
+	chosen := &transfer.Target{Named: m.Cluster != ""}
 	clusters := chooser{Moment: m, target: t, secret: secret, into: into}
-	c.archive, c.Successor, err = clusters.choose(ctx, clustersOf(fulls))
+	c.archive, chosen.Successor, err = clusters.choose(ctx, clustersOf(fulls))
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +63,7 @@ func FindMoment(ctx context.Context, address string, m Moment, secret *backup.Se
 		return nil, inArchive(err)
 	}
 	c.Warning, err = c.checkReach(ctx, m, into)
-	if err != nil && m.Rescue && c.Successor == into.id {
+	if err != nil && m.Rescue && chosen.Successor == into.id {
 		return nil, errors.New("nothing was restored: --with-setup takes the backups of the cluster that this one " +
 			"has replaced, and they end before that time; to restore this cluster's own, give --keys-only")
 	}
@@ -68,13 +71,26 @@ func FindMoment(ctx context.Context, address string, m Moment, secret *backup.Se
 		return nil, err
 	}
 	full := c.Plan.Full.Name()
-	c.files = []backupFile{{name: input.Printable(full), open: c.Plan.OpenFull}}
+	c.files = []transfer.File{{Name: input.Printable(full), Open: c.Plan.OpenFull}}
 	if c.Plan.Journals() > 0 {
-		c.files = append(c.files, backupFile{name: input.Printable(address), open: func(ctx context.Context) (io.ReadCloser, error) {
-			return changesOf(ctx, c.Plan), nil
-		}})
+		c.files = append(c.files, transfer.File{Name: input.Printable(address),
+			Open: func(ctx context.Context) (io.ReadCloser, error) {
+				return changesOf(ctx, c.Plan), nil
+			}})
 	}
+	c.describeMoment(ctx, chosen)
 	return c, nil
+}
+
+// describeMoment completes the description of a chain at a target, with the newest setup there.
+func (c *Chain) describeMoment(ctx context.Context, chosen *transfer.Target) {
+	p := c.Plan
+	chosen.Encrypted = p.Full.Encrypted
+	setup, err := c.archive.Setup(ctx)
+	c.about = transfer.Description{
+		Format: format.Sett, Target: chosen, Setup: transfer.SetupOfBackup(setup), SetupErr: inArchive(err),
+		Header: kv.BackupHeader{ClusterID: p.Full.Cluster, Revision: p.End.Revision, CreatedAt: p.ShownEnd().Time},
+	}
 }
 
 // newest reports whether m selects the newest state.
@@ -94,27 +110,19 @@ func changesOf(ctx context.Context, p *archive.Plan) io.ReadCloser {
 	return r
 }
 
-// findSetup reads the newest setup of the chain's target, if it has one.
-func (c *Chain) findSetup(ctx context.Context) (err error) {
-	if c.archive != nil {
-		c.setup, err = c.archive.Setup(ctx)
-	}
-	return inArchive(err)
-}
-
-// inArchive converts an error in a file of a target to a *fileError.
+// inArchive converts an error in a file of a target to a *transfer.SourceError.
 func inArchive(err error) error {
 	if e, ok := errors.AsType[*archive.FileError](err); ok {
 		bad := unreadable(input.Printable(e.Name), e.Err)
 		if !errors.Is(err, backup.ErrEncrypted) && !errors.Is(err, kv.ErrUnknownVersion) {
-			bad.cause += "; if it stays unreadable, move it away to restore from the other files"
+			bad.Cause += "; if it stays unreadable, move it away to restore from the other files"
 		}
 		return bad
 	}
 	return err
 }
 
-// openTarget returns nil if address can't be a target. Find then reports what is wrong with it.
+// openTarget returns nil if address can't be a target. The caller reports what is wrong with it.
 func openTarget(ctx context.Context, address string) target.Target {
 	if target.Remote(address) {
 		if t, name, err := target.Locate(address, os.Getenv); err == nil {

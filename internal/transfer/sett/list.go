@@ -1,4 +1,4 @@
-package backups
+package sett
 
 import (
 	"cmp"
@@ -15,7 +15,7 @@ import (
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/backup/target"
 	"github.com/settkv/sett/internal/base/files"
-	"github.com/settkv/sett/internal/cli/advice"
+	"github.com/settkv/sett/internal/transfer"
 	"github.com/settkv/sett/kv"
 )
 
@@ -88,7 +88,7 @@ func describeBackup(ctx context.Context, t target.Target, name string, secret *b
 	var h kv.BackupHeader
 	var err error
 	if b.FileBytes, err = target.Size(ctx, t, name); err == nil {
-		h, err = readHeader(ctx, t, name, secret)
+		h, err = ReadHeader(ctx, t, name, secret)
 	}
 	switch {
 	case errors.Is(err, backup.ErrEncrypted):
@@ -98,7 +98,7 @@ func describeBackup(ctx context.Context, t target.Target, name string, secret *b
 	case errors.Is(err, kv.ErrInvalidArgument) && !errors.Is(err, kv.ErrUnknownVersion) && !strings.HasSuffix(name, Suffix):
 		return nil
 	case err != nil:
-		b.Kind, b.Error = KindUnreadable, advice.Line(err)
+		b.Kind, b.Error = KindUnreadable, transfer.Unreadable("", err).Cause
 	case h.Base != 0:
 		b.Kind = KindIncremental
 	}
@@ -106,7 +106,10 @@ func describeBackup(ctx context.Context, t target.Target, name string, secret *b
 	return b
 }
 
-func readHeader(ctx context.Context, t target.Target, name string, secret *backup.Secret) (h kv.BackupHeader, err error) {
+// ReadHeader returns the first header of a file at a target.
+func ReadHeader(
+	ctx context.Context, t target.Target, name string, secret *backup.Secret,
+) (h kv.BackupHeader, err error) {
 	f, err := t.Open(ctx, name)
 	if err != nil {
 		return h, err

@@ -1,4 +1,4 @@
-package backups
+package sett
 
 import (
 	"context"
@@ -45,7 +45,7 @@ type candidate struct {
 }
 
 // choose returns the archive of the only cluster that the user can mean. Otherwise its error describes all.
-// successor is as in Chain.
+// successor is as in transfer.Target.
 func (c chooser) choose(ctx context.Context, ids []string) (a *archive.Archive, successor string, err error) {
 	named := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return !strings.HasPrefix(id, c.Cluster) })
 	if len(named) == 1 {
@@ -195,7 +195,7 @@ func (c chooser) content(ctx context.Context, o candidate) string {
 	if o.err != nil {
 		return inArchive(o.err).Error()
 	}
-	full, err := readHeader(ctx, c.target, o.newest.Full.Name(), c.secret)
+	full, err := ReadHeader(ctx, c.target, o.newest.Full.Name(), c.secret)
 	if err != nil {
 		return err.Error()
 	}

@@ -1,0 +1,67 @@
+package main
+
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/transfer"
+	"github.com/settkv/sett/internal/transfer/source"
+	"github.com/settkv/sett/node"
+)
+
+func (a *app) nodeRestoreCommand(keyFile *string) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "restore [--data-dir DIR] {FILE [INCREMENT...] | TARGET [--at TIME]}",
+		Short: "Fill the empty data directory of a stopped node from a backup",
+		Long: `Fill the empty data directory of a stopped node from a full backup and those that continue
+it. Then start the node: it is a cluster of one with that data. Others join it with empty
+data directories and without bootstrap-expect. Restore only one member. If its settings
+name several, it serves once a majority of them has joined it.
+
+It is simpler to start empty nodes, and run sett restore TARGET.
+
+` + targetHelp + `
+
+` + formatsHelp + `
+
+Scheduled backups also bring back the tokens, policies, quotas and settings. From a TARGET
+these are the newest ones, also with --at. A snapshot of etcd brings its users and roles.
+
+The other flags are settings of sett serve, because some of them shape the files on disk.
+Give the node's --id too: it is kept in the directory.`,
+		Args: cobra.MinimumNArgs(1),
+	}
+	config.AddFlags(cmd.Flags())
+	from := a.addSourceFlags(cmd)
+	o := transfer.NodeRestore()
+	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "only check the backup and the directory")
+	cmd.Flags().Var(lastOnly{(*nonEmpty)(&o.Prefix), a}, "prefix", "restore only the keys with this prefix")
+	var setup setupFlags
+	setup.add(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := setup.check(false); err != nil {
+			return err
+		}
+		o.Setup = setup.choice(o.Setup)
+		cfg, opts, err := a.offlineConfig(cmd, *keyFile)
+		if err != nil {
+			return err
+		}
+		src, release, err := from.open(source.Config{Addresses: args, Options: o})
+		if err != nil {
+			return err
+		}
+		defer release()
+		res, err := node.RestoreJob(cmd.Context(), cfg, opts, transfer.Job{Source: src, Options: o, Report: from.report})
+		if err != nil {
+			return transfer.BadData(err)
+		}
+		if o.DryRun {
+			return a.printf("would restore %d entries\n", res.Keys)
+		}
+		from.report.Note("restore no other member; start the others with empty data directories")
+		return a.printf("restored %d keys at revision %d; start node %s with this directory\n",
+			res.Keys, res.Revision, cfg.ID)
+	}
+	return cmd
+}

@@ -1,0 +1,151 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/transfer"
+	"github.com/settkv/sett/internal/transfer/remote"
+	"github.com/settkv/sett/internal/transfer/source"
+)
+
+// reporter shows the messages and the progress of a transfer on standard error.
+type reporter struct {
+	app *app
+	// listing is set while keys are printed, whose lines a bar would break.
+	listing  bool
+	clearBar func() error // nil before the first bar
+}
+
+func (r *reporter) Note(text string) {
+	if r.clearBar != nil {
+		_ = r.clearBar() // an error affects only the display
+	}
+	fmt.Fprintln(r.app.err, "sett: "+text)
+}
+
+func (r *reporter) Warn(text string) { r.Note("warning: " + text) }
+
+func (r *reporter) Progress(step string, total int64) (transfer.Counter, func()) {
+	if r.listing || !isTerminal(r.app.err) {
+		return func(int64) {}, func() {}
+	}
+	bar := r.app.bytesBar(step, cmp.Or(total, -1))
+	r.clearBar = bar.Clear
+	return func(n int64) { _ = bar.Add64(n) }, func() { _ = bar.Finish() } // errors affect only the display
+}
+
+func (r *reporter) HandOver(name, secret string) {
+	r.Note(fmt.Sprintf("if you have no token of the old cluster, use the administrator's token %s afterwards. It ends "+
+		"in a day; with it, sett token create makes a lasting one:\nSETT_TOKEN=%s", name, secret))
+}
+
+// transferFlags are the flags of every command that brings data into a running cluster.
+type transferFlags struct {
+	conn              *connection
+	source            *sourceFlags
+	prefix            string
+	dryRun, list, yes bool
+}
+
+func (a *app) addTransferFlags(cmd *cobra.Command, verb string) *transferFlags {
+	f := &transferFlags{conn: a.connectionFlags(cmd), source: a.addSourceFlags(cmd)}
+	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "only print what would change")
+	cmd.Flags().Var(lastOnly{(*nonEmpty)(&f.prefix), a}, "prefix", verb+" only the keys with this prefix")
+	cmd.Flags().BoolVar(&f.list, "list", false, "with --dry-run: name each key that would change")
+	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "don't show the changes and ask on a terminal")
+	return f
+}
+
+// openTransfer is a transfer whose source is open. It must be closed.
+type openTransfer struct {
+	transfer.Job
+	conn   *connection
+	client *client.Client
+	keys   *keyPrinter
+	close  func()
+}
+
+// open adds the flags to the preset in c, and opens the source. Signals end the process while it waits for input.
+func (f *transferFlags) open(c source.Config) (_ *openTransfer, err error) {
+	if f.list && !f.dryRun {
+		return nil, usagef("--list needs --dry-run")
+	}
+	conn, o := f.conn, &c.Options
+	o.Prefix, o.DryRun = f.prefix, f.dryRun
+	o.Attended = conn.app.canAsk()
+	o.Confirm = o.Attended && !f.yes && !slices.Contains(c.Addresses, input.Stdin)
+	c.Client, err = conn.dial()
+	if err != nil {
+		return nil, err
+	}
+	src, release, err := f.source.open(c)
+	if err != nil {
+		c.Client.Close()
+		return nil, err
+	}
+	report := f.source.report
+	report.listing = f.list
+	if !conn.cmd.Flags().Changed("list") { // scripts read the table of a dry run with files
+		report.listing = f.dryRun && conn.printsTable() && (src.Describe().Target != nil || o.Mode == transfer.AddMissing)
+	}
+	t := &openTransfer{conn: conn, client: c.Client, keys: newKeyPrinter(conn, report.listing), close: func() {
+		release()
+		c.Client.Close()
+	}}
+	to := remote.Cluster{Client: c.Client, Token: conn.token, Dial: conn.dialWith, Report: report}
+	t.Job = transfer.Job{Source: src, Destination: to, Options: *o, Report: report, Found: t.keys.found}
+	return t, nil
+}
+
+// dialWith returns a client that uses another token.
+func (c *connection) dialWith(token string) (*client.Client, error) {
+	other := *c
+	other.token, other.user = token, userFlags{}
+	return other.dial()
+}
+
+// run plans the transfer, asks on a terminal, runs it, and prints the result.
+func (t *openTransfer) run() error {
+	var plan *transfer.Plan
+	var ask bool
+	err := t.conn.untilSignal(t.client, func(ctx context.Context, _ *client.Client) (err error) {
+		plan, err = t.Plan(ctx)
+		if err == nil && plan.Asks() {
+			ask, err = t.showPreview(ctx, plan)
+		}
+		return err
+	})
+	if err == nil && ask {
+		err = t.conn.app.confirm() // here Ctrl-C ends the command
+	}
+	if err != nil {
+		return err
+	}
+	return t.conn.untilSignal(t.client, func(ctx context.Context, _ *client.Client) error {
+		res, err := t.Run(ctx, plan)
+		if err != nil {
+			return err
+		}
+		return t.printResult(plan, res)
+	})
+}
+
+// lastOnly is a prefix that warns if it is repeated, because sett undo takes several.
+type lastOnly struct {
+	*nonEmpty
+	app *app
+}
+
+func (f lastOnly) Set(prefix string) error {
+	if was := f.String(); was != "" && was != prefix {
+		f.app.warnOf("only the last --prefix counts; restore " + shownName(was) + " with another command")
+	}
+	return f.nonEmpty.Set(prefix)
+}

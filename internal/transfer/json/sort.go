@@ -1,0 +1,136 @@
+package json
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/transfer/scratch"
+	"github.com/settkv/sett/internal/transfer/scratch/tempindex"
+	"github.com/settkv/sett/kv"
+)
+
+// sorter keeps the last operation of each key in a range. The values lie in a file, so that the index stays small.
+type sorter struct {
+	keys   kv.Range
+	now    time.Time
+	index  *tempindex.Index // a key has a place and its content type, or nothing if it is deleted
+	file   *scratch.File
+	values *bufio.Writer
+	size   int64
+}
+
+// space begins the keys of the index, because the engine reserves some first bytes.
+const space = "k"
+
+// place has the position of a value in the file, and its expiry in milliseconds or 0.
+type place [3]int64
+
+func openSorter(keys kv.Range, now time.Time) (*sorter, error) {
+	file, err := scratch.Open("")
+	if err != nil {
+		return nil, err
+	}
+	index, err := tempindex.Open("sett-json-")
+	if err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return &sorter{keys: keys, now: now, index: index, file: file, values: bufio.NewWriterSize(file, 256<<10)}, nil
+}
+
+func (s *sorter) close() { _ = errors.Join(s.index.Close(), s.file.Close()) } // nobody reads them again
+
+func (s *sorter) add(ops []kv.Op) error {
+	for i := range ops {
+		op := &ops[i]
+		if !s.keys.Contains(op.Key) {
+			continue
+		}
+		if op.Lease != 0 {
+			return fmt.Errorf("the key %.200q has a lease of a running cluster, which only a plain import keeps", op.Key)
+		}
+		record, err := s.store(op)
+		if err := cmp.Or(err, s.index.Set(space+op.Key, record)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// store writes the value of op, and returns its record for the index.
+func (s *sorter) store(op *kv.Op) ([]byte, error) {
+	if op.Kind == kv.OpDelete {
+		return []byte{}, nil
+	}
+	var expires int64
+	if op.TTL > 0 {
+		expires = s.now.Add(op.TTL).UnixMilli()
+	} else if !op.ExpiresAt.IsZero() {
+		expires = op.ExpiresAt.UnixMilli()
+	}
+	at := place{s.size, int64(len(op.Value)), expires}
+	s.size += int64(len(op.Value))
+	if _, err := s.values.Write(op.Value); err != nil {
+		return nil, err
+	}
+	record, err := binary.Append(nil, binary.BigEndian, at[:])
+	return append(record, op.ContentType...), err
+}
+
+// entries yields the keys in order. A value is valid until the next entry.
+func (s *sorter) entries(ctx context.Context, deletes bool) iter.Seq2[kv.BackupEntry, error] {
+	return func(yield func(kv.BackupEntry, error) bool) {
+		err := s.each(ctx, func(e kv.BackupEntry) bool { return e.Deleted && !deletes || yield(e, nil) })
+		if err != nil {
+			yield(kv.BackupEntry{}, err)
+		}
+	}
+}
+
+func (s *sorter) each(ctx context.Context, visit func(kv.BackupEntry) bool) error {
+	if err := s.values.Flush(); err != nil {
+		return err
+	}
+	r, err := s.index.Read()
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	it := r.Scan(engine.ScanOptions{Start: []byte(space), End: []byte{space[0] + 1}})
+	defer it.Close()
+	var e kv.BackupEntry
+	for it.Next() {
+		e.Item = kv.Item{Key: string(it.Key()[len(space):]), Value: e.Item.Value[:0]}
+		e.Deleted = len(it.Value()) == 0
+		if !e.Deleted {
+			err = s.fetch(&e.Item, it.Value())
+		}
+		if err := cmp.Or(err, ctx.Err()); err != nil || !visit(e) {
+			return err
+		}
+	}
+	return it.Err()
+}
+
+func (s *sorter) fetch(item *kv.Item, record []byte) error {
+	var at place
+	n, err := binary.Decode(record, binary.BigEndian, at[:])
+	if err != nil {
+		return err
+	}
+	offset, size := at[0], int(at[1])
+	if expires := at[2]; expires != 0 {
+		item.ExpiresAt = time.UnixMilli(expires).UTC()
+	}
+	item.ContentType, item.Value = string(record[n:]), slices.Grow(item.Value, size)[:size]
+	_, err = io.ReadFull(io.NewSectionReader(s.file, offset, int64(size)), item.Value)
+	return err
+}

@@ -1,0 +1,101 @@
+package remote
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/settkv/sett/backup"
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/transfer"
+	"github.com/settkv/sett/kv"
+)
+
+// verdictWait bounds the wait for the local check of bytes that a node has rejected. The check may block on a pipe.
+const verdictWait = 5 * time.Second
+
+// encoded is a source that is a backup of Sett already. Its bytes go unchanged, so the cluster reports their hash.
+type encoded interface {
+	WriteBackup(context.Context, io.Writer) error
+}
+
+// upload is the request that replaces all data.
+type upload struct {
+	client *client.Client
+	source transfer.Source
+	plan   *transfer.Plan
+	access []kv.AccessChange
+	// beforeSwitch, if not nil, is called when all keys are sent. The cluster switches only after it has returned nil.
+	beforeSwitch func(context.Context) error
+}
+
+func (u upload) send(ctx context.Context) (res kv.Restored, err error) {
+	if u.plan.NoKeys {
+		return kv.Restored{Revision: u.plan.To.Status.Revision}, nil
+	}
+	reading, cancel := context.WithCancel(ctx)
+	defer cancel()
+	body, w := io.Pipe()
+	defer context.AfterFunc(reading, func() { _ = w.CloseWithError(reading.Err()) })()
+	written := make(chan error, 1)
+	go func() {
+		err := u.write(reading, w)
+		written <- err
+		_ = w.CloseWithError(err)
+	}()
+	// The request starts with the first byte. A wrong secret then does not occupy the cluster's only restore.
+	buffered := bufio.NewReaderSize(body, 64<<10)
+	_, err = buffered.Peek(1)
+	if err == nil {
+		o := client.RestoreOptions{KeepRevisions: u.plan.KeepRevisions}
+		res, _, err = u.client.RestoreWithAccess(ctx, buffered, o, u.access) // the plan has the same warnings
+	}
+	_ = body.Close() // it never fails
+	switch local := u.await(written, err, cancel); {
+	case err == nil || local == nil || ctx.Err() != nil:
+	case transfer.IsUnreadable(local) && (errors.Is(err, local) || errors.Is(err, kv.ErrInvalidArgument)):
+		return res, fmt.Errorf("nothing was restored, because the backup cannot be read: %w", local)
+	case errors.Is(err, local): // the client has blamed the backup
+		return res, local
+	}
+	return res, transfer.BadData(err)
+}
+
+// await returns the result of write, after the request has ended with err. Only the files of Sett can block on a pipe;
+// any other source must not be closed while it is read.
+func (u upload) await(written <-chan error, err error, cancel func()) error {
+	_, blocks := u.source.(encoded)
+	switch {
+	case err == nil || len(written) > 0:
+		return <-written
+	case !blocks:
+		cancel()
+		return <-written
+	case !errors.Is(err, kv.ErrInvalidArgument):
+		return nil
+	}
+	select {
+	case local := <-written:
+		return local
+	case <-time.After(verdictWait):
+		return nil
+	}
+}
+
+func (u upload) write(ctx context.Context, w io.Writer) (err error) {
+	if files, ok := u.source.(encoded); ok {
+		err = files.WriteBackup(ctx, w)
+	} else {
+		err = u.source.Read(ctx, func(b kv.Backup) error {
+			_, err := backup.Write(w, b)
+			return err
+		})
+	}
+	if err == nil && u.beforeSwitch != nil {
+		return u.beforeSwitch(ctx)
+	}
+	return err
+}

@@ -8,11 +8,42 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/internal/state/backupstream"
+	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
 
 func backupAt(since, rev kv.Revision) kv.BackupQuery {
 	return kv.BackupQuery{Since: since, ReadOptions: kv.ReadOptions{Revision: rev}}
+}
+
+// agingReader remembers the scanners and walks of backups.
+type agingReader struct {
+	backupReader
+	opened []*time.Time
+}
+
+func (r *agingReader) Scan(im *mvcc.Image, start string, memory *budget.Hold) backupstream.Scanner {
+	s := r.backupReader.Scan(im, start, memory)
+	r.opened = append(r.opened, &s.(backupScanner).opened)
+	return s
+}
+
+func (r *agingReader) Walk(from, to kv.Revision) *mvcc.Walk {
+	w := r.backupReader.Walk(from, to)
+	r.opened = append(r.opened, &w.Opened)
+	return w
+}
+
+// agingBackups returns an opener, and a function that makes its backups continue in the newest commit.
+func (m *machine) agingBackups() (backups *backupstream.Opener, age func()) {
+	r := &agingReader{backupReader: backupReader{m.FSM}}
+	return backupstream.NewOpener(r), func() {
+		for _, opened := range r.opened {
+			*opened = time.Time{}
+		}
+	}
 }
 
 func TestBackupOfMissingHistory(t *testing.T) {
@@ -54,12 +85,13 @@ func TestBackupHoldsItsHistory(t *testing.T) {
 	}
 	// In the end, only the last key exists.
 	rev := m.mustTxn(put("big", strings.Repeat("v", 200_000))).Revision
-	full, err := m.Backup(backupAt(0, base), "n1")
+	backups, age := m.agingBackups()
+	full, err := backups.Open(backupstream.Options{Revision: base})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer full.Close()
-	changes, err := m.Backup(backupAt(base, rev), "n1")
+	changes, err := backups.Open(backupstream.Options{Since: base, Revision: rev})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,7 +101,7 @@ func TestBackupHoldsItsHistory(t *testing.T) {
 	if _, err := m.Trim(context.Background()); err != nil {
 		t.Fatal(err)
 	}
-	full.(*fullBackup).scanner.opened, changes.(*changesBackup).walk.Opened = time.Time{}, time.Time{}
+	age()
 	n := 0
 	for full.Next() {
 		if string(full.Entry().Item.Value) != "old" {
@@ -103,7 +135,8 @@ func TestHeldHistoryCanBeDropped(t *testing.T) {
 	for i := range 10 {
 		m.mustTxn(put("a", fmt.Sprint(i)), put("b", fmt.Sprint(i)))
 	}
-	b, err := m.Backup(backupAt(0, 5), "n1")
+	backups, age := m.agingBackups()
+	b, err := backups.Open(backupstream.Options{Revision: 5})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -120,7 +153,7 @@ func TestHeldHistoryCanBeDropped(t *testing.T) {
 			t.Errorf("dropped %v: trimmed up to %d, %v", drop, m.state.Trimmed, err)
 		}
 	}
-	b.(*fullBackup).scanner.opened = time.Time{}
+	age()
 	if b.Next() || !errors.Is(b.Err(), kv.ErrCompacted) {
 		t.Errorf("%v, want compacted", b.Err())
 	}

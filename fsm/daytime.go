@@ -58,14 +58,6 @@ func (f *FSM) TimeOfDay() (now time.Time, ok bool) {
 	return daytime.Shift(codec.TimeOf(max(ms, p.Clock)), p.corrections.Offset()), ok
 }
 
-// createdAt returns the time for the header of a backup that begins now.
-func (f *FSM) createdAt() time.Time {
-	if now, ok := f.TimeOfDay(); ok && f.KeepsTimeOfDay() {
-		return now
-	}
-	return time.Now().UTC()
-}
-
 // tokenTime converts a cluster time for the comparison with the expiry of a token, which is a time of day.
 func (m *metadata) tokenTime(ms uint64) time.Time {
 	return daytime.Shift(codec.TimeOf(ms), m.corrections.Skew())

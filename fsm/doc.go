@@ -1,7 +1,8 @@
 // Package fsm is Sett's replicated state machine. Only this package changes data, and only committed Raft entries make it
 // do so. It evaluates commands, commits their changes, and serves reads at any revision that is kept. The parts that it
 // joins are in internal/state: the format of the log (command), the versioned keyspaces (mvcc), the checks of the data
-// (integrity), the leader's timer of leases (leasetimer), estimates (cost), watch fan-out (watch) and the node's clock (clock).
+// (integrity), the leader's timer of leases (leasetimer), estimates (cost), watch fan-out (watch), the node's clock
+// (clock) and the reading of backups (backupstream).
 //
 // One delivery of entries is one commit of the engine, or several, each of which ends between two commands. A commit
 // contains records, history, change blocks, metadata, stored results of idempotency keys, and the log position, revision and

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/state/backupstream"
 	"github.com/settkv/sett/internal/state/clock"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/command"
@@ -82,7 +83,7 @@ type FSM struct {
 	awaitedTrims  atomic.Int32  // the calls of Trim in progress
 	// scrubbed is nil before the first step of scrubbing.
 	scrubbed atomic.Pointer[scrubProgress]
-	backedUp integrity.Tallies
+	backups  *backupstream.Opener
 	marks    marks
 
 	// mu is held while entries are applied, while a trim commits, and while other code needs an unchanged state.
@@ -155,6 +156,7 @@ func Open(cfg Config) (*FSM, error) {
 	}
 	f := &FSM{cfg: cfg, store: cfg.Store, stepBytes: stepBytes, groupCommands: groupCommands}
 	f.hub = watch.NewHub(history{f})
+	f.backups = backupstream.NewOpener(backupReader{f})
 	f.timer = &leasetimer.Timer{Now: f.Stamp, Read: f.reading, MaxOwned: mvcc.MaxLeases / 2}
 	f.batchBytes = f.store.Engine().BatchBytes() * 9 / 10
 	f.mayFree = func(bytes int) bool { return f.store.Engine().MayFree(bytes) }

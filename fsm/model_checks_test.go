@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/state/backupstream"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
@@ -100,8 +101,9 @@ func (r *modelRun) compareUsage() {
 func (r *modelRun) compareBackups(base, rev kv.Revision) {
 	r.t.Helper()
 	data := map[string]kv.Item{}
-	read := func(q kv.BackupQuery) {
-		b, err := r.m.Backup(q, "n1")
+	backups, age := r.m.agingBackups()
+	read := func(q backupstream.Options) {
+		b, err := backups.Open(q)
 		if err != nil {
 			r.t.Fatal(err)
 		}
@@ -118,22 +120,16 @@ func (r *modelRun) compareBackups(base, rev kv.Revision) {
 				it.Value = append([]byte{}, it.Value...)
 				data[it.Key] = it
 			}
-			if r.rng.IntN(4) == 0 { // makes the backup continue in a new commit
-				switch b := b.(type) {
-				case *fullBackup:
-					b.scanner.opened = time.Time{}
-				case *changesBackup:
-					b.walk.Opened = time.Time{}
-				}
+			if r.rng.IntN(4) == 0 {
+				age()
 			}
 		}
 		if h := b.Header(); b.Err() != nil || h.Base != q.Since || h.Revision != q.Revision {
 			r.t.Fatalf("%+v: header %+v, %v", q, h, b.Err())
 		}
 	}
-	full := kv.BackupQuery{ReadOptions: kv.ReadOptions{Revision: base}}
-	read(full)
-	read(kv.BackupQuery{Since: base, ReadOptions: kv.ReadOptions{Revision: rev}})
+	read(backupstream.Options{Revision: base})
+	read(backupstream.Options{Since: base, Revision: rev})
 	if want := r.o.past[rev]; !maps.EqualFunc(data, want, func(a, b kv.Item) bool { return reflect.DeepEqual(a, b) }) {
 		r.t.Fatalf("backups of %d and %d have %d keys, want %d, or they differ", base, rev, len(data), len(want))
 	}

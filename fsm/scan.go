@@ -9,25 +9,10 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// admitted is embedded in scanners and backups. It reserves memory in the budget before they read a value.
-type admitted struct{ hold *budget.Hold }
-
-// Admit charges each value that Next reads to h, until the following call of Next.
-func (a *admitted) Admit(h *budget.Hold) { a.hold = h }
-
-// admit reserves memory for the value of r. The caller must have finished with the previous value.
-func (a *admitted) admit(r *mvcc.Record) error {
-	if r.Size > budget.FreeBytes/2 {
-		return a.hold.Next(r.Memory())
-	}
-	a.hold.Drop()
-	return nil
-}
-
 // Scanner iterates over a range at one revision. It is not safe for concurrent use, uses constant memory, and must be
 // closed. It holds history for a bounded time only. A longer scan ends with kv.ErrCompacted; it never omits keys.
 type Scanner struct {
-	admitted
+	hold    *budget.Hold
 	f       *FSM
 	q       kv.Scan // rest of the scan
 	release func()
@@ -70,6 +55,9 @@ func (s *Scanner) read(im *mvcc.Image) {
 	s.scan.Reused = new(mvcc.Record)
 }
 
+// Admit charges each value that Next reads to h, until the following call of Next.
+func (s *Scanner) Admit(h *budget.Hold) { s.hold = h }
+
 // Revision returns the revision of all results.
 func (s *Scanner) Revision() kv.Revision { return s.im.Rev }
 
@@ -105,13 +93,6 @@ func (s *Scanner) Next() bool {
 	return true
 }
 
-// errRecopied ends a read of the revision rev, whose data a standby has replaced.
-func errRecopied(rev kv.Revision) error {
-	e := kv.Errorf(kv.CodeCompacted, "this standby has copied revision %d again during the read; repeat it", rev)
-	e.OldestRevision, e.RestoredAt = rev, rev
-	return e
-}
-
 func (s *Scanner) next() (bool, error) {
 	old, rolled := time.Since(s.opened) > mvcc.RefreshAfter, s.begun && s.entry.CommonPrefix != ""
 	if s.begun && (old || rolled) {
@@ -128,7 +109,7 @@ func (s *Scanner) next() (bool, error) {
 		}
 		if im.State.Set != s.im.State.Set {
 			im.Close()
-			return false, errRecopied(im.Rev)
+			return false, mvcc.ErrRecopied(im.Rev)
 		}
 		im.Cached, im.Uncopied = s.im.Cached, s.im.Uncopied
 		s.scan.Close()
@@ -156,7 +137,8 @@ func (s *Scanner) next() (bool, error) {
 	}
 	s.entry.Item.Value = nil
 	if !s.q.KeysOnly {
-		if err = s.admit(rec); err == nil {
+		err = rec.Admit(s.hold)
+		if err == nil {
 			rec.Value, err = s.im.Value(rec)
 		}
 	}

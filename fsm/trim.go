@@ -297,5 +297,13 @@ func (h *holds) limit(rev kv.Revision) kv.Revision {
 	return rev
 }
 
+// Hold keeps the history after rev on this node, even if it is compacted, until release is called or d has passed. If
+// some of that history is gone, Hold keeps the rest.
+func (f *FSM) Hold(rev kv.Revision, d time.Duration) (release func()) {
+	f.holds.mu.Lock()
+	defer f.holds.mu.Unlock()
+	return f.holds.takeLocked(max(rev, f.holds.floor), d)
+}
+
 // DropHolds lets the next trim remove all compacted history. Scans and backups that need it end with kv.ErrCompacted.
 func (f *FSM) DropHolds() { f.holds.drop(f.pub.Load().Compact) }

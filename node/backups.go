@@ -13,6 +13,7 @@ import (
 	"github.com/settkv/sett/backup/schedule"
 	"github.com/settkv/sett/backup/target"
 	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/state/backupstream"
 	"github.com/settkv/sett/internal/storage/manifest"
 	"github.com/settkv/sett/kv"
 )
@@ -112,7 +113,9 @@ func (s backupStore) Backup(ctx context.Context) (kv.Backup, error) {
 	return s.n.replica.Load().Own().Backup(ctx, kv.BackupQuery{}, &kv.Trace{})
 }
 
-func (s backupStore) Manifest(b kv.Backup) (manifest.Manifest, error) { return s.n.fsm.Manifest(b) }
+func (s backupStore) Manifest(b kv.Backup) (manifest.Manifest, error) {
+	return s.n.fsm.Backups().Manifest(b)
+}
 
 func (s backupStore) Leads() (kv.Revision, bool) {
 	_, ready := s.n.consensus.Ready()
@@ -129,5 +132,6 @@ func (s backupStore) Journal(since kv.Revision) (b manifest.Backup, more bool, e
 	if err := s.n.Err(); err != nil { // its data may be wrong
 		return b, false, err
 	}
-	return s.n.fsm.Journal(since, s.n.cfg.ID)
+	j, err := s.n.fsm.Backups().Open(backupstream.Options{Node: s.n.cfg.ID, Since: since, Journal: true})
+	return j.WithManifest(), j.More, err
 }

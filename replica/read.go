@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/base/backend"
+	"github.com/settkv/sett/internal/state/backupstream"
 	"github.com/settkv/sett/kv"
 )
 
@@ -63,7 +64,9 @@ func (s *Session) Backup(ctx context.Context, q kv.BackupQuery, w *kv.Trace) (kv
 	if err := s.prepare(ctx, has(kv.PermissionSnapshots), o, w); err != nil {
 		return nil, err
 	}
-	b, err := s.r.fsm.BackupWithin(q, s.r.cfg.ID, backend.CallOf(ctx).Hold)
+	b, err := s.r.fsm.Backups().Open(backupstream.Options{
+		Node: s.r.cfg.ID, Memory: backend.CallOf(ctx).Hold, Revision: q.Revision, Since: q.Since,
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/state/backupstream"
 	"github.com/settkv/sett/internal/state/codec"
 	format "github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/setup"
@@ -101,7 +102,7 @@ func (s standbyStore) Force(ctx context.Context, version uint64) error {
 }
 
 func (s standbyStore) Keys(_ context.Context, start string) (kv.Backup, error) {
-	b, err := s.r.fsm.KeysFrom(start)
+	b, err := s.r.fsm.Backups().Open(backupstream.Options{Start: start})
 	if err != nil {
 		return nil, err
 	}

@@ -6,12 +6,11 @@ import (
 	"time"
 
 	"github.com/settkv/sett/backup"
-	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/base/backend"
 	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/storage/manifest"
+	"github.com/settkv/sett/internal/state/backupstream"
 	"github.com/settkv/sett/kv"
 )
 
@@ -58,7 +57,7 @@ func (s *Session) Supply(ctx context.Context, q pair.Query, w *kv.Trace) (pair.F
 	}
 	f := &feed{
 		guard: guard{session: s, allowed: actsAsStandby}, part: q.Part, confirmed: time.Now(), held: time.Now(),
-		files: s.r.fsm.Supply(q, s.r.cfg.ID, backend.CallOf(ctx).Hold),
+		files: s.r.fsm.Backups().Series(q, s.r.cfg.ID, backend.CallOf(ctx).Hold),
 	}
 	if err := f.open(ctx); err != nil {
 		return nil, err
@@ -70,10 +69,9 @@ func (s *Session) Supply(ctx context.Context, q pair.Query, w *kv.Trace) (pair.F
 type feed struct {
 	guard
 	part      pair.Part
-	files     *fsm.Supplier
-	file      manifest.Backup // the last one that was opened
+	files     *backupstream.Series
+	file      backupstream.Stream // the last one that was opened
 	written   bool
-	more      bool
 	confirmed time.Time
 	// release ends the hold on the history that was taken at the time held. If it is nil, the feed began then.
 	release func()
@@ -81,11 +79,11 @@ type feed struct {
 }
 
 func (f *feed) open(ctx context.Context) error {
-	file, more, err := f.files.Next(ctx)
+	file, err := f.files.Next(ctx)
 	if err != nil {
 		return err
 	}
-	f.file, f.more = file, more
+	f.file = file
 	switch h := file.Header(); f.part {
 	case pair.PartCopy:
 		f.hold(h.Revision)
@@ -128,13 +126,13 @@ func (f *feed) Write(ctx context.Context, w io.Writer) (more bool, err error) {
 	}
 	_, err = backup.Write(w, &guardedBackup{f.file.Backup, f.guard})
 	backend.CallOf(ctx).Hold.Drop()
-	return f.more || f.part == pair.PartChanges, err
+	return f.file.More || f.part == pair.PartChanges, err
 }
 
 // await waits until the next file is due. It fails on a node that is cut off, whose empty journals would hide the
 // cluster's changes.
 func (f *feed) await(ctx context.Context) error {
-	if f.more {
+	if f.file.More {
 		return nil
 	}
 	r := f.session.r

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/settkv/sett/internal/base/backend"
+	"github.com/settkv/sett/internal/state/backupstream"
 	"github.com/settkv/sett/kv"
 )
 
@@ -22,7 +23,9 @@ func (s *Session) WholeBackupAt(
 	if err := s.prepare(ctx, has(kv.PermissionSnapshots), kv.ReadOptions{Consistency: level}, w); err != nil {
 		return nil, kv.AccessState{}, err
 	}
-	b, err := s.r.fsm.BackupWithLeases(s.r.cfg.ID, backend.CallOf(ctx).Hold)
+	b, err := s.r.fsm.Backups().Open(backupstream.Options{
+		Node: s.r.cfg.ID, Memory: backend.CallOf(ctx).Hold, Leases: true,
+	})
 	if err != nil {
 		return nil, kv.AccessState{}, err
 	}

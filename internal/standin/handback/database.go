@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/state/backupstream"
 	"github.com/settkv/sett/internal/transfer/etcd/etcdauth"
 	"github.com/settkv/sett/internal/transfer/etcd/etcdfile"
 	"github.com/settkv/sett/kv"
@@ -15,7 +16,7 @@ func hasLastChanges(info fsm.Info) bool { return info.Revision > max(info.Oldest
 // fill adds the leases, keys and users of f to b. The backup verifies the keys against the digest.
 func fill(ctx context.Context, b *etcdfile.Builder, f *fsm.FSM) (*etcdfile.Snapshot, error) {
 	if info := f.Info(); hasLastChanges(info) { // a watch from the newest revision must get its deletions
-		changes, err := f.Backup(kv.BackupQuery{Since: info.Revision - 1}, "")
+		changes, err := f.Backups().Open(backupstream.Options{Since: info.Revision - 1})
 		if err != nil {
 			return nil, err
 		}
@@ -23,7 +24,7 @@ func fill(ctx context.Context, b *etcdfile.Builder, f *fsm.FSM) (*etcdfile.Snaps
 			return nil, err
 		}
 	}
-	data, err := f.BackupWithLeases("", nil)
+	data, err := f.Backups().Open(backupstream.Options{Leases: true})
 	if err != nil {
 		return nil, err
 	}

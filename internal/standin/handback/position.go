@@ -8,6 +8,7 @@ import (
 
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/standin/datadir"
+	"github.com/settkv/sett/internal/state/backupstream"
 	"github.com/settkv/sett/internal/transfer/etcd/etcdfile"
 	"github.com/settkv/sett/node"
 )
@@ -68,7 +69,7 @@ func summarize(f *fsm.FSM) (string, error) {
 	for _, r := range f.Records() {
 		fmt.Fprintln(h, r.ServerID, r.Listed())
 	}
-	data, err := f.BackupWithLeases("", nil)
+	data, err := f.Backups().Open(backupstream.Options{Leases: true})
 	if err != nil {
 		return "", err
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/state/backupstream"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/internal/testing/long"
@@ -89,7 +90,7 @@ func (m *rotting) flip(key []byte) {
 }
 
 func (m *rotting) backUp(since, rev kv.Revision) error {
-	b, err := m.Backup(backupAt(since, rev), "n1")
+	b, err := m.Backups().Open(backupstream.Options{Since: since, Revision: rev})
 	if err != nil {
 		return err
 	}
@@ -103,10 +104,6 @@ func (m *rotting) backUp(since, rev kv.Revision) error {
 func (m *rotting) send() error {
 	m.Snapshot()
 	return m.Send(io.Discard)
-}
-
-func backupAt(since, rev kv.Revision) kv.BackupQuery {
-	return kv.BackupQuery{Since: since, ReadOptions: kv.ReadOptions{Revision: rev}}
 }
 
 // sendUnchecked sends the content to another machine without a check, as older versions do.

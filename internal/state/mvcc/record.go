@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/base/budget"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/kv"
 )
@@ -225,4 +226,13 @@ func (d DataSet) WritePieces(w *engine.Writer, f Fresh, r *Record, rev kv.Revisi
 		}
 	}
 	return bytes
+}
+
+// Admit reserves memory in h for the value of r. The caller must have finished with the previous value of h.
+func (r *Record) Admit(h *budget.Hold) error {
+	if r.Size > budget.FreeBytes/2 {
+		return h.Next(r.Memory())
+	}
+	h.Drop()
+	return nil
 }

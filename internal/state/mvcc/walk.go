@@ -14,6 +14,13 @@ import (
 // An open reader of an old commit would keep the data store from dropping overwritten data.
 const RefreshAfter = time.Second
 
+// ErrRecopied ends a read of the revision rev, whose data a standby has replaced.
+func ErrRecopied(rev kv.Revision) error {
+	e := kv.Errorf(kv.CodeCompacted, "this standby has copied revision %d again during the read; repeat it", rev)
+	e.OldestRevision, e.RestoredAt = rev, rev
+	return e
+}
+
 // Walk iterates over the changes after revision From, up to revision to, in constant memory. Next compares each change with
 // the stored records, and fails with a corruption error if a change or a record is missing.
 type Walk struct {

@@ -1,0 +1,160 @@
+package backupstream
+
+import (
+	"cmp"
+
+	"github.com/settkv/sett/internal/base/daytime"
+	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/internal/storage/manifest"
+	"github.com/settkv/sett/kv"
+)
+
+// A journal ends with the change block that reaches one of these limits, so that a backlog is saved in steps.
+const (
+	journalRevisions = 250_000
+	journalBytes     = 256 << 20
+)
+
+func (o *Opener) openJournal(opts Options) (Stream, error) {
+	release, _ := o.r.Hold(opts.Since) // HeldImage fails if some of the history is gone
+	im, err := o.r.HeldImage(opts.Since)
+	if err != nil {
+		release()
+		return Stream{}, err
+	}
+	defer im.Close()
+	m, err := o.planJournal(im, opts)
+	if err != nil {
+		release()
+		return Stream{}, o.r.FailIfCorrupt(err)
+	}
+	b := &backup{Opener: o, memory: opts.Memory, release: release, header: kv.BackupHeader{
+		ClusterID: o.r.State().ClusterID, Node: opts.Node, CreatedAt: m.Corrections.TimeOfDay(m.Time),
+		Base: opts.Since, Revision: im.Rev,
+	}}
+	j := &journal{backup: b, walk: o.r.Walk(opts.Since, im.Rev)}
+	return Stream{Backup: daytime.ShiftExpiry(j, m.Corrections.Skew()), Manifest: m, More: !im.Newest()}, nil
+}
+
+// planJournal moves im from the base of a journal to its last revision, and returns the journal's manifest.
+func (o *Opener) planJournal(im *mvcc.Image, opts Options) (m manifest.Manifest, err error) {
+	maxBytes := uint64(journalBytes)
+	if opts.forStandby {
+		maxBytes = seriesBytes
+	}
+	ticks, err := o.advance(im, maxBytes)
+	if err != nil {
+		return m, err
+	}
+	if opts.forStandby {
+		m, err = dated(m, im, o.r.State())
+	} else {
+		m, err = manifestOf(im, o.r.State())
+	}
+	if err != nil {
+		return m, err
+	}
+	m.Ticks = ticks
+	m.Authors, err = authorsAfter(im, opts.Since)
+	return m, err
+}
+
+// advance moves im to the last revision of the journal that begins after im's revision. It returns the ticks.
+func (o *Opener) advance(im *mvcc.Image, maxBytes uint64) (ticks []manifest.Tick, err error) {
+	add := func(rev kv.Revision, a kv.Attribution) {
+		if ms := codec.Millis(a.Time); ms != 0 && (ticks == nil || ms > ticks[len(ticks)-1].Millis) {
+			ticks = append(ticks, manifest.Tick{From: rev, Millis: ms})
+		}
+	}
+	since := im.Rev
+	times := o.r.Attributions(im)
+	times.Arrivals = true
+	base, err := times.Of(since)
+	if err != nil {
+		return nil, err
+	}
+	if !base.Approximate {
+		add(since, base)
+	}
+	blocks := im.ReadBlocks(since + 1)
+	defer blocks.Close()
+	var first, last *mvcc.Block
+	for !im.Newest() && im.Rev-since < journalRevisions && (first == nil || last.Written-first.Written < maxBytes) {
+		last, err = blocks.Next()
+		if last == nil {
+			return nil, cmp.Or(err, mvcc.ErrMissing(im.Rev+1))
+		}
+		if len(last.Changes) == 0 {
+			add(max(last.From, since+1), last.Arrival(last.Last))
+		}
+		for i := range last.Changes {
+			if rev := last.Changes[i].Rev; rev > since {
+				add(rev, last.Arrival(rev))
+			}
+		}
+		first, im.Rev = cmp.Or(first, last), last.Last
+	}
+	return ticks, nil
+}
+
+// authorsAfter returns the authors of the revisions after since, up to that of im.
+func authorsAfter(im *mvcc.Image, since kv.Revision) (authors manifest.Authors, err error) {
+	blocks := im.ReadBlocks(since + 1)
+	defer blocks.Close()
+	for since < im.Rev {
+		b, err := blocks.Next()
+		if b == nil {
+			return nil, cmp.Or(err, mvcc.ErrMissing(since+1))
+		}
+		for i := range b.Changes {
+			if c := &b.Changes[i]; c.Rev > since {
+				by := b.Attribution(c.Rev)
+				authors.Add(c.Rev, manifest.Author{Name: by.Author, Cause: by.Cause, Expiry: c.Kind == kv.EventExpire})
+				since = c.Rev
+			}
+		}
+		since = b.Last // the block may have no changes
+	}
+	return authors, nil
+}
+
+// journal has an entry for each change of a walk.
+type journal struct {
+	*backup
+	walk *mvcc.Walk
+}
+
+// Close releases the journal. It is idempotent.
+func (j *journal) Close() {
+	j.walk.Close()
+	j.close()
+}
+
+func (j *journal) Next() bool {
+	if j.closed() {
+		return false
+	}
+	c, err := j.walk.NextChange()
+	if c != nil {
+		err = j.take(c)
+	}
+	if c == nil || err != nil {
+		j.Close()
+		j.err = j.r.FailIfCorrupt(err)
+	}
+	return !j.closed()
+}
+
+// take makes c the current entry.
+func (j *journal) take(c *mvcc.Change) error {
+	if c.Kind != kv.EventPut {
+		j.entry = kv.BackupEntry{Item: kv.Item{Key: c.Key, ModRevision: c.Rev}, Deleted: true}
+		return nil
+	}
+	rec, err := j.walk.Image.Changed(&c.KeyChange, c.Rev)
+	if err != nil {
+		return err
+	}
+	return j.setEntry(j.walk.Image, c.Key, rec)
+}

@@ -12,8 +12,8 @@ import (
 // frameBytes is the memory of an uncompressed backup.
 const frameBytes = 1 << 20
 
-// supplyBuffers has the memory that each part takes while it is sent.
-var supplyBuffers = map[pair.Part]int64{
+// feedBuffers has the memory that each part takes while it is sent.
+var feedBuffers = map[pair.Part]int64{
 	pair.PartHead: streamBytes, pair.PartSetup: streamBytes, pair.PartLeases: frameBytes, pair.PartResults: frameBytes,
 	pair.PartKeys: backupBytes, pair.PartCopy: backupBytes, pair.PartChanges: backupBytes,
 }
@@ -22,7 +22,7 @@ var supplyBuffers = map[pair.Part]int64{
 // context for the feed, which the caller must close. A feed is audited if it has keys or tokens.
 func (s Session) Supply(ctx context.Context, q pair.Query) (f pair.Feed, life context.Context, err error) {
 	c := s.c
-	buffers, known := supplyBuffers[q.Part]
+	buffers, known := feedBuffers[q.Part]
 	invalid := cmp.Or(
 		require(known, "the part is head, setup, leases, keys, copy, changes or results"),
 		require(q.Revision != 0 || q.Part != pair.PartChanges, "the part changes needs a revision"),

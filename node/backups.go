@@ -105,7 +105,8 @@ func (s backupStore) Now() time.Time {
 }
 
 func (s backupStore) OnDuty(ctx context.Context, number uint64) bool {
-	return s.keysKnown() && !s.n.fsm.AwaitsCopy() && s.n.replica.Load().OnDuty(ctx, number)
+	r := s.n.replica.Load()
+	return r != nil && s.keysKnown() && !s.n.fsm.AwaitsCopy() && r.OnDuty(ctx, number)
 }
 
 func (s backupStore) Backup(ctx context.Context) (kv.Backup, error) {

@@ -42,19 +42,26 @@ type backupMonitor struct {
 	loggedAt time.Time
 }
 
-// openBackups starts the scheduled backups, if this node has a target, and their monitor.
+// openBackups opens the scheduled backups, if this node has a target, and creates their monitor. The schedule is idle
+// until the replica is open, because until then the node is neither on duty nor a ready leader.
 func (n *Node) openBackups(c schedule.Config) {
-	ctx, stop := context.WithCancel(context.Background())
-	m := &backupMonitor{n: n, store: backupStore{n, c.Secret}, target: c.Target, stop: stop}
+	m := &backupMonitor{n: n, store: backupStore{n, c.Secret}, target: c.Target}
 	if c.Target != nil {
 		c.Store, c.Keys = m.store, m.store
 		c.History, c.Describer = m.store, m.store
 		n.backups = schedule.Open(c)
+	}
+	n.monitor = m
+}
+
+// start starts the monitor's loops. The replica must be open.
+func (m *backupMonitor) start() {
+	var ctx context.Context
+	ctx, m.stop = context.WithCancel(context.Background())
+	if m.target != nil {
 		m.loops.Go(func() { m.watchShared(ctx) })
 	}
 	m.loops.Go(func() { (&backupRecorder{backupMonitor: m}).run(ctx) })
-	n.monitor = m
-	n.replica.Load().BackUpWith(m)
 }
 
 // own returns the state of this node's schedule.

@@ -67,9 +67,11 @@ func (n *Node) open(ctx context.Context) (err error) {
 	}
 	// No step below may fail, because abort does not stop these parts.
 	memory := budget.New(n.cfg.MaxInflightBytes)
-	n.openReplica(memory)
 	n.openBackups(backups)
-	n.openFollower()
+	n.openReplica(memory)
+	n.monitor.start()
+	n.follower.Start()
+	n.registerFollower()
 	n.openTraces(ctx)
 	n.registerState()
 	n.serveClients(ports, conns, memory)
@@ -161,5 +163,6 @@ func (n *Node) openReplica(memory *budget.Budget) {
 		RecoveryTokens: n.recovery, ScrubInterval: n.cfg.ScrubInterval, FSM: n.fsm, Consensus: n.consensus, Cluster: n.cluster, Port: n.port, Disk: disk{n}, Budget: memory,
 		OnFatal: n.fatal, WallClock: n.opts.WallClock, Logger: n.log, Takeover: n.takeoverDetail, Login: n.opts.Login,
 		NeedsCertificate: n.cfg.TLS.ClientCA != "", OpenSource: n.openSource,
+		Backups: n.monitor, NewFollower: n.newFollower,
 	}))
 }

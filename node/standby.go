@@ -14,15 +14,12 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// openFollower starts the node's part in a standby.
-func (n *Node) openFollower() {
-	store := n.replica.Load()
-	n.follower = standby.Start(standby.Config{
-		Store: store.StandbyStore(), Cluster: standbyCluster{n}, Open: n.openSource,
-		Logger: n.log.With("component", "standby"),
+// newFollower creates the node's part in a standby, and does not start it.
+func (n *Node) newFollower(store pair.Store) pair.Follower {
+	n.follower = standby.New(standby.Config{
+		Store: store, Cluster: standbyCluster{n}, Open: n.openSource, Logger: n.log.With("component", "standby"),
 	})
-	store.FollowWith(n.follower)
-	n.registerFollower()
+	return n.follower
 }
 
 func (n *Node) openSource(src kv.StandbySource, clusterID string) (pair.Source, error) {
@@ -39,7 +36,7 @@ func (c standbyCluster) ID(kind kv.SourceKind) string {
 	if kind == kv.SourceEtcd {
 		return strconv.FormatUint(c.n.clusterNumber(), 16)
 	}
-	return c.n.replica.Load().ClusterID()
+	return c.n.cluster.ClusterID()
 }
 
 func (c standbyCluster) Leads() (bool, <-chan struct{}) {

@@ -21,9 +21,6 @@ type Backups interface {
 	BackupNow(ctx context.Context) (kv.SavedBackup, error)
 }
 
-// BackUpWith connects the scheduled backups, which start after the replica.
-func (r *Replica) BackUpWith(b Backups) { r.backups.Store(&b) }
-
 func (r *Replica) backupState() kv.BackupState {
 	if b := r.backups.Load(); b != nil {
 		return (*b).State()

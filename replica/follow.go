@@ -9,22 +9,11 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// follower is a node's part in a standby. All methods but State are called only on the leader.
-type follower interface {
-	State() kv.StandbyState
-	Status() kv.StandbyStatus
-	Follow(ctx context.Context, src kv.StandbySource) error
-	Switch(ctx context.Context, s kv.Switch) error
-}
-
 // standbyRequest has at most one field set. Without one, it only asks for the status.
 type standbyRequest struct {
 	Follow *kv.StandbySource `json:"follow,omitzero"`
 	Switch *kv.Switch        `json:"switch,omitzero"`
 }
-
-// FollowWith connects the follower of a standby, which starts after the replica.
-func (r *Replica) FollowWith(f follower) { r.follower.Store(&f) }
 
 func (r *Replica) standbyState() kv.StandbyState {
 	if f := r.follower.Load(); f != nil {

@@ -40,7 +40,7 @@ type Disk interface {
 	Stats() kv.StorageStats
 }
 
-// Config holds the settings of Open. All fields but Budget, Takeover and WallClock are required.
+// Config holds the settings of Open. All fields but Budget, Backups, NewFollower, Takeover and WallClock are required.
 type Config struct {
 	// ID is the node's name for people. ServerID identifies it in the Raft configuration.
 	ID, ServerID string
@@ -59,6 +59,11 @@ type Config struct {
 	Disk      Disk
 	// Budget admits the results that are sent to other nodes. Nil admits all.
 	Budget *budget.Budget
+	// Backups is this node's part in the scheduled backups. The replica may call it before Open returns.
+	Backups Backups
+	// NewFollower returns this node's part in a standby. Open calls it once, with the replica's StandbyStore. The
+	// follower must start no work of its own until Open has returned.
+	NewFollower func(pair.Store) pair.Follower
 
 	// RecoveryTokens are the hashes of tokens that may do everything, without an entry in the replicated state.
 	RecoveryTokens [][sha256.Size]byte
@@ -94,8 +99,8 @@ type Replica struct {
 	trials     trialLog
 	ownWrites  ownWrites
 	freezes    freezes
-	backups    atomic.Pointer[Backups]
-	follower   atomic.Pointer[follower]
+	backups    atomic.Pointer[Backups]         // atomic only for the deprecated BackUpWith
+	follower   atomic.Pointer[pair.Follower]   // atomic only for the deprecated FollowWith
 	anonymous  atomic.Pointer[Session]         // the newest session without a token, which all such callers share
 	watches    atomic.Pointer[context.Context] // see watchLife
 	passwords  *login.Passwords
@@ -136,6 +141,12 @@ func Open(cfg Config) *Replica {
 	r.leaseCalls = make(chan leaseCall, leaseBatch)
 	r.disks.own, r.costs = cfg.Disk.Room, cfg.FSM
 	r.memory, r.turn = semaphore.NewWeighted(txnMemoryBytes), semaphore.NewWeighted(1)
+	if cfg.Backups != nil {
+		r.backups.Store(&cfg.Backups)
+	}
+	if cfg.NewFollower != nil {
+		r.follower.Store(new(cfg.NewFollower(r.StandbyStore())))
+	}
 	r.jobs = maintenance.Start(r.life, jobStore{r}, maintenance.Config{
 		ServerID: cfg.ServerID, ClusterName: cfg.ClusterName, Settings: cfg.Settings, ScrubInterval: cfg.ScrubInterval,
 		FSM: cfg.FSM, Cluster: cfg.Cluster, OnFatal: cfg.OnFatal, WallClock: cfg.WallClock, Logger: cfg.Logger,

@@ -29,7 +29,7 @@ type Cluster interface {
 	OpenMembers(ctx context.Context) []string
 }
 
-// Config holds the settings of Start. All fields are required.
+// Config holds the settings of New. All fields are required.
 type Config struct {
 	Store   pair.Store
 	Cluster Cluster
@@ -62,10 +62,15 @@ type Follower struct {
 	wg     sync.WaitGroup
 }
 
-// Start returns a Follower that works until Stop. It is idle in a cluster that is no standby.
-func Start(cfg Config) *Follower {
+// New returns a Follower that reports its state, and does no work until Start.
+func New(cfg Config) *Follower {
 	f := &Follower{cfg: cfg, store: cfg.Store, log: cfg.Logger, changing: semaphore.NewWeighted(1)}
 	f.warnings.Every, f.errands.byKey = time.Minute, map[string]*errand{}
+	return f
+}
+
+// Start starts the work, which lasts until Stop. The Follower is idle in a cluster that is no standby.
+func (f *Follower) Start() {
 	var ctx context.Context
 	ctx, f.cancel = context.WithCancel(context.Background())
 	f.wg.Go(func() {
@@ -75,7 +80,6 @@ func Start(cfg Config) *Follower {
 			f.run(ctx)
 		}
 	})
-	return f
 }
 
 // Stop starts to end the work.

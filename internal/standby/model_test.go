@@ -96,10 +96,11 @@ func following(t *testing.T, kind kv.SourceKind, test func(w *world)) {
 }
 
 func (w *world) start() {
-	w.f = Start(Config{
+	w.f = New(Config{
 		Store: modelStore{w}, Cluster: w, Logger: slog.New(slog.DiscardHandler),
 		Open: func(_ kv.StandbySource, id string) (pair.Source, error) { return &modelSource{w, id}, nil },
 	})
+	w.f.Start()
 }
 
 func (w *world) stop() {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/settkv/sett/backup/target"
 	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/transfer/sett"
+	settbackup "github.com/settkv/sett/internal/transfer/sett"
 	"github.com/settkv/sett/internal/transfer/sett/archive"
 	"github.com/settkv/sett/kv"
 )
@@ -92,7 +92,7 @@ func (s *savedChanges) list(conn *connection, q kv.ChangesQuery) error {
 	if err != nil {
 		return err
 	}
-	history, err := sett.OpenHistory(s.cmd.Context(), s.address, s.cluster, secret)
+	history, err := settbackup.OpenHistory(s.cmd.Context(), s.address, s.cluster, secret)
 	if err != nil {
 		return err
 	}

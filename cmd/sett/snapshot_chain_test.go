@@ -15,7 +15,7 @@ import (
 
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/transfer/sett"
+	settbackup "github.com/settkv/sett/internal/transfer/sett"
 	"github.com/settkv/sett/kv"
 )
 
@@ -185,7 +185,7 @@ func TestListShowsChains(t *testing.T) {
 	} {
 		writeBackupFile(t, dir, name, content)
 	}
-	var out struct{ Backups []sett.Listed }
+	var out struct{ Backups []settbackup.Listed }
 	r := sett(t, "", nil, "snapshot", "list", "--output", "json", dir)
 	if err := json.Unmarshal([]byte(r.out), &out); err != nil {
 		t.Fatal(r, err)

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/transfer/sett"
+	settbackup "github.com/settkv/sett/internal/transfer/sett"
 	"github.com/settkv/sett/internal/transfer/sett/archive"
 )
 
@@ -41,11 +41,11 @@ backup-target it also says which moments can be restored.`,
 		if err != nil {
 			return err
 		}
-		list, err := sett.List(cmd.Context(), address, secret)
+		list, err := settbackup.List(cmd.Context(), address, secret)
 		if err != nil {
 			return err
 		}
-		spans, err := sett.Spans(cmd.Context(), address, secret)
+		spans, err := settbackup.Spans(cmd.Context(), address, secret)
 		if err != nil {
 			a.warnOf("not all chains could be followed: " + err.Error())
 		}
@@ -54,7 +54,7 @@ backup-target it also says which moments can be restored.`,
 	return cmd
 }
 
-func (c *printer) printBackups(list []*sett.Listed, spans []archive.Span) error {
+func (c *printer) printBackups(list []*settbackup.Listed, spans []archive.Span) error {
 	table := [][]string{{"NAME", "KIND", "CREATED", "REVISION", "BYTES", "CLUSTER", "CONTINUES"}}
 	for _, b := range list {
 		var created, revision string
@@ -63,9 +63,9 @@ func (c *printer) printBackups(list []*sett.Listed, spans []archive.Span) error 
 		}
 		continues := input.Printable(b.Continues)
 		switch {
-		case b.Kind == sett.KindEncrypted:
+		case b.Kind == settbackup.KindEncrypted:
 			continues = "(needs its --pass-file or --key-file)"
-		case b.Kind == sett.KindUnreadable:
+		case b.Kind == settbackup.KindUnreadable:
 			continues = "(" + input.Printable(b.Error) + ")"
 		case !b.Restorable:
 			continues = fmt.Sprintf("(missing: a chain up to revision %d)", b.BaseRevision)
@@ -76,7 +76,7 @@ func (c *printer) printBackups(list []*sett.Listed, spans []archive.Span) error 
 		defer c.app.printSpans(spans)
 	}
 	return c.printTable(struct {
-		Backups []*sett.Listed `json:"backups"`
+		Backups []*settbackup.Listed `json:"backups"`
 		Spans   []archive.Span `json:"spans,omitzero"`
 	}{list, spans}, table)
 }

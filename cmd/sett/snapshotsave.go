@@ -18,7 +18,7 @@ import (
 	"github.com/settkv/sett/internal/cli/backups"
 	"github.com/settkv/sett/internal/transfer"
 	"github.com/settkv/sett/internal/transfer/format"
-	"github.com/settkv/sett/internal/transfer/sett"
+	settbackup "github.com/settkv/sett/internal/transfer/sett"
 	"github.com/settkv/sett/internal/transfer/source"
 	"github.com/settkv/sett/kv"
 )
@@ -114,28 +114,28 @@ func parseRate(text string) (int64, error) {
 
 // findBase interprets --since, and reads the secret. If since is a revision or empty, the report has no cluster. Otherwise
 // findBase verifies that file, because an increment is worthless without its base.
-func findBase(since, destination string, secrets *secretFlags) (sett.Report, *backup.Secret, error) {
+func findBase(since, destination string, secrets *secretFlags) (settbackup.Report, *backup.Secret, error) {
 	if rev, err := input.Revision(cmp.Or(since, "0")); err == nil {
 		secret, err := secrets.secret()
-		return sett.Report{Revision: kv.Revision(rev)}, secret, err
+		return settbackup.Report{Revision: kv.Revision(rev)}, secret, err
 	}
 	sameFile := since == destination || os.SameFile(input.Stat(since), input.Stat(destination))
 	if since != input.Stdin && sameFile {
-		return sett.Report{}, nil, usagef("the increment would replace %s, which it continues; save it under another name", input.Printable(since))
+		return settbackup.Report{}, nil, usagef("the increment would replace %s, which it continues; save it under another name", input.Printable(since))
 	}
 	if since != input.Stdin && !target.Remote(since) && input.Stat(since) == nil {
-		return sett.Report{}, nil, usagef("bad value %q for --since: want a revision, or the file of the previous backup; no readable file has that name", since)
+		return settbackup.Report{}, nil, usagef("bad value %q for --since: want a revision, or the file of the previous backup; no readable file has that name", since)
 	}
 	secret, err := secrets.secretFor([]string{since})
 	if err != nil {
-		return sett.Report{}, nil, err
+		return settbackup.Report{}, nil, err
 	}
 	src, release, err := source.Open(secrets.cmd.Context(), source.Config{
 		Addresses: []string{since}, Stdin: secrets.pipedInput, Secret: secret,
 		Format: format.Sett, Options: transfer.Verify(), Report: new(transfer.Warnings),
 	})
 	if err != nil {
-		return sett.Report{}, nil, err
+		return settbackup.Report{}, nil, err
 	}
 	defer release()
 	base, err := source.Verify(secrets.cmd.Context(), src, nil)

@@ -12,7 +12,7 @@ import (
 	"github.com/settkv/sett/internal/transfer"
 	"github.com/settkv/sett/internal/transfer/format"
 	"github.com/settkv/sett/internal/transfer/json/dump"
-	"github.com/settkv/sett/internal/transfer/sett"
+	settbackup "github.com/settkv/sett/internal/transfer/sett"
 	"github.com/settkv/sett/internal/transfer/source"
 )
 
@@ -52,8 +52,8 @@ func (a *app) addSourceFlags(cmd *cobra.Command) *sourceFlags {
 }
 
 // moment parses the flags. A duration counts back from this machine's clock, because the cluster may be lost.
-func (s *sourceFlags) moment() (m sett.Moment, err error) {
-	m = sett.Moment{Cluster: s.cluster}
+func (s *sourceFlags) moment() (m settbackup.Moment, err error) {
+	m = settbackup.Moment{Cluster: s.cluster}
 	switch {
 	case s.at != "" && s.revision != "":
 		return m, usagef("--at can't be combined with --revision")

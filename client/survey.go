@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/url"
+	"strings"
 	"sync"
 	"time"
 
@@ -23,6 +24,9 @@ type EndpointReport struct {
 	Cluster *kv.ClusterInfo
 	// Health has the reports that the node has collected from all members. It is nil for a node with an older version of Sett.
 	Health *kv.ClusterHealth
+	// Quorum says whether the cluster can commit, which needs no token. It is set only if the node is ready and Err is
+	// not nil, and not for a node with an older version of Sett.
+	Quorum *kv.Check
 	Err    error
 }
 
@@ -43,7 +47,12 @@ func (c *Client) Survey(ctx context.Context) []EndpointReport {
 	var wg sync.WaitGroup
 	for i := range reports {
 		wg.Go(func() {
-			if reports[i] = c.survey(ctx, i); reports[i].Health != nil && reports[i].Health.Quorum {
+			r := c.survey(ctx, i)
+			if r.Err != nil && r.NotReady == nil {
+				r.Quorum = c.probeQuorum(ctx, i)
+			}
+			reports[i] = r
+			if r.Health != nil && r.Health.Quorum || r.Quorum != nil && r.Quorum.OK {
 				confirmed()
 			}
 		})
@@ -87,6 +96,20 @@ func (c *Client) survey(ctx context.Context, i int) EndpointReport {
 		rep.Node, rep.Status, rep.Cluster, rep.Health = status.ID, &status, &info, view.Health
 	}
 	return rep
+}
+
+// probeQuorum returns EndpointReport.Quorum for endpoint i.
+func (c *Client) probeQuorum(ctx context.Context, i int) *kv.Check {
+	r := read("/readyz")
+	r.untimed, r.query = true, url.Values{"quorum": {"true"}}
+	_, v := c.attempt(ctx, i, &r)
+	switch {
+	case v.err == nil:
+		return &kv.Check{Name: kv.CheckQuorum, OK: true}
+	case errors.Is(v.err, kv.ErrInvalidArgument): // an older version
+		return nil
+	}
+	return &kv.Check{Name: kv.CheckQuorum, Detail: strings.TrimPrefix(v.err.Msg, kv.CheckQuorum+": ")}
 }
 
 // callAt is like call, but makes one attempt at endpoint i.

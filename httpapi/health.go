@@ -21,10 +21,8 @@ func probeChecks(h Health, r *http.Request) func() []kv.Check {
 	case "/livez":
 		return live
 	case "/readyz":
-		if p, _ := parseParams(nil, r.URL.RawQuery, probeParams(r)); p.flag("writable") { // the caller reports an error
-			return func() []kv.Check { return append(slices.Clip(h.Ready()), writableCheck(h)) }
-		}
-		return h.Ready
+		p, _ := parseParams(nil, r.URL.RawQuery, probeParams(r)) // the caller reports an error
+		return func() []kv.Check { return readyChecks(h, p) }
 	case "/health": // etcd's probe. With serializable=true it is a liveness probe, which must not fail without a quorum.
 		if r.URL.Query().Get("serializable") == "true" {
 			return live
@@ -38,9 +36,22 @@ func probeChecks(h Health, r *http.Request) func() []kv.Check {
 
 func probeParams(r *http.Request) []string {
 	if r.URL.EscapedPath() == "/readyz" {
-		return []string{"verbose", "writable"}
+		return []string{"verbose", "writable", "quorum"}
 	}
 	return []string{"verbose"}
+}
+
+// readyChecks returns the checks of /readyz. A node that fails anyway does not ask for the quorum.
+func readyChecks(h Health, p params) []kv.Check {
+	checks := slices.Clip(h.Ready())
+	if p.flag("writable") {
+		checks = append(checks, writableCheck(h))
+	}
+	q, can := h.(backend.QuorumChecker)
+	if can && p.flag("quorum") && !slices.ContainsFunc(checks, func(c kv.Check) bool { return !c.OK }) {
+		checks = append(checks, q.QuorumCheck())
+	}
+	return checks
 }
 
 // writableCheck tells a proxy which cluster of a pair takes the writes.

@@ -2270,10 +2270,13 @@ paths:
       tags: [node]
       operationId: readyz
       summary: Readiness probe
-      description: With writable, it also fails on a standby and on a fenced source.
+      description: >-
+        With writable, it also fails on a standby and on a fenced source.
+        With quorum, it also fails unless a majority of the voters confirms a leader that can commit.
       parameters:
         - {name: verbose, in: query, schema: {$ref: "#/components/schemas/Switch"}}
         - {name: writable, in: query, schema: {$ref: "#/components/schemas/Switch"}}
+        - {name: quorum, in: query, schema: {$ref: "#/components/schemas/Switch"}}
       responses:
         "200": {description: The check passed, content: {text/plain: {schema: {type: string}}}}
         "400": {$ref: "#/components/responses/Invalid"}

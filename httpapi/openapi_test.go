@@ -265,7 +265,7 @@ func (d *description) seeSuccess(t *testing.T) {
 		{req: "POST /v1/backup", status: 200},
 		{req: "GET /v1/standby/source/data?part=setup&known=7", status: 200},
 		{req: "POST /v1/standby/source/fence", body: anOrder, headers: []string{orderType}, status: 200},
-		{req: "GET /v1/standby", status: 200}, {req: "GET /readyz?writable=1", status: 200},
+		{req: "GET /v1/standby", status: 200}, {req: "GET /readyz?writable=1&quorum=1", status: 200},
 		{req: "PUT /v1/standby", headers: []string{"Content-Type: application/json"}, body: aSource, status: 200},
 		{req: "POST /v1/standby/switch", headers: []string{"Content-Type: application/json"}, body: aStep, status: 200},
 		{req: "POST /v1/cluster/members", headers: []string{"Content-Type: application/json"}, body: `{"id":"n4","raft_addr":"h:1","http_addr":"h:2","voter":false}`, status: 201},

@@ -119,9 +119,9 @@ func (s *ProbeServer) scrape(w http.ResponseWriter, r *http.Request, metrics pro
 	}
 }
 
-// respondWhenFull serves the probes beyond maxProbeConns.
+// respondWhenFull serves the probes beyond maxProbeConns, except the one that waits.
 func (s *ProbeServer) respondWhenFull(r *http.Request, _ *kv.Error) *http.Response {
-	if respond := s.node().probe(r); respond != nil && isRead(r) {
+	if respond := s.node().probe(r); respond != nil && isRead(r) && !r.URL.Query().Has("quorum") {
 		return respond()
 	}
 	return problemResponse(kv.Errorf(kv.CodeOverloaded, "probe-addr has %d open connections, which is its limit; retry", maxProbeConns))

@@ -22,6 +22,9 @@ type Cut struct {
 	To   string `json:"to"`
 }
 
+// CutRemedy is the advice for a Cut.
+const CutRemedy = "check the firewall and the MTU of the network between their Raft addresses"
+
 // String describes the cut for people.
 func (c Cut) String() string { return c.From + " can't reach " + c.To }
 

@@ -84,6 +84,14 @@ type Check struct {
 	Detail string `json:"detail,omitempty"`
 }
 
+// Names of checks.
+const (
+	// CheckServing fails on a node that has a leader, but can serve no linearizable read. It appears only then.
+	CheckServing = "serving"
+	// CheckQuorum passes if a majority of the voters confirms a leader that can commit. It runs only on request.
+	CheckQuorum = "quorum"
+)
+
 // ClusterHealth is the state of a cluster, as one node has collected it from the others.
 type ClusterHealth struct {
 	// Quorum is true if a leader has confirmed with a majority of the voters that it leads, after the request arrived.

@@ -120,6 +120,8 @@ func (s trials) cause(leader string) string {
 type trialLog struct {
 	sum   atomic.Pointer[trials]
 	heard atomic.Uint64 // see trial.heard
+	// quorum runs the attempts that probes ask for. They don't count for readiness.
+	quorum sharedCheck
 }
 
 func (l *trialLog) load() trials {
@@ -160,7 +162,7 @@ func (r *Replica) servingCheck() []kv.Check {
 	if s.leader != leaderStalled {
 		detail = fmt.Sprintf("this node could serve no linearizable read for more than %v: %s", servedWithin, detail)
 	}
-	return []kv.Check{{Name: "serving", Detail: detail}}
+	return []kv.Check{{Name: kv.CheckServing, Detail: detail}}
 }
 
 // whyBehind returns a clause that says why this node has not caught up with its leader, and what to do.

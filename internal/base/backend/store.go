@@ -22,6 +22,10 @@ type Collector interface {
 	Health(ctx context.Context) kv.ClusterHealth
 }
 
+// QuorumChecker checks that the cluster can commit. It bounds its own cost, because its callers need no token. A store
+// without it is judged by its readiness.
+type QuorumChecker interface{ QuorumCheck() kv.Check }
+
 // Authenticator lets users log in.
 type Authenticator interface {
 	// Login exchanges a password for a token. from is the client's address.

@@ -26,8 +26,8 @@ const (
 )
 
 // Health returns the health of a cluster and a sentence about it, or an error unless it has a quorum. Without a valid
-// token, and from older versions, it learns only whether a node is ready. That counts as a quorum once it has lasted
-// for stepDownTime.
+// token it learns only that, and no margin. From older versions it learns only whether a node is ready. That counts as
+// a quorum once it has lasted for stepDownTime.
 func (c *Surveyor) Health(ctx context.Context) (*kv.ClusterHealth, string, error) {
 	began := time.Now()
 	for readySince := began; ; {
@@ -36,22 +36,42 @@ func (c *Surveyor) Health(ctx context.Context) (*kv.ClusterHealth, string, error
 		if s.Best != nil && s.Best.Health != nil && s.Best.Health.Quorum {
 			return c.summarize(s)
 		}
-		i := slices.IndexFunc(s.reports, func(r client.EndpointReport) bool { return r.Health == nil && r.NotReady == nil })
-		if i >= 0 && asked.Sub(readySince) >= min(stepDownTime, c.Timeout/4) {
-			sentence := "ready: " + s.reports[i].Node + " has a leader; " + unknownMargin
+		w := s.witness()
+		denied := w != nil && w.Quorum != nil && !w.Quorum.OK
+		ready := w != nil && !denied
+		if ready && (w.Quorum != nil || asked.Sub(readySince) >= min(stepDownTime, c.Timeout/4)) {
+			sentence := "ready: " + w.Node + " has a leader; " + unknownMargin
 			return &kv.ClusterHealth{Quorum: true, Nodes: []kv.NodeReport{}}, sentence, CheckStandby(ctx, c.Client)
 		}
-		if i < 0 {
+		if !ready {
 			readySince = time.Now()
 		}
-		if (i >= 0 || time.Since(began) < min(electionTime, c.Timeout/3)) && sleep.For(ctx, healthPause) {
+		if (ready || time.Since(began) < min(electionTime, c.Timeout/3)) && sleep.For(ctx, healthPause) {
 			continue
+		}
+		if s.Best == nil && denied {
+			return nil, "", fmt.Errorf("no quorum is confirmed by %s: %s", w.Node, w.Quorum.Detail)
 		}
 		if s.Best == nil {
 			return nil, "", fmt.Errorf("no quorum is confirmed: %s", advice.Line(s.failure()))
 		}
 		return nil, "", fmt.Errorf("the cluster is not available, says %s: %s", s.Best.Node, s.NoQuorum())
 	}
+}
+
+// witness returns a ready node that has not sent the cluster's health, or nil. It prefers one that has confirmed a
+// quorum, and then one that has failed to, because the readiness of an older version proves less.
+func (s View) witness() (best *client.EndpointReport) {
+	for i := range s.reports {
+		switch r := &s.reports[i]; {
+		case r.Health != nil || r.NotReady != nil:
+		case r.Quorum != nil && r.Quorum.OK:
+			return r
+		case best == nil || best.Quorum == nil && r.Quorum != nil:
+			best = r
+		}
+	}
+	return best
 }
 
 // summarize returns the result of Health for a cluster with a quorum, and warns of members that are not ready.
@@ -88,6 +108,6 @@ func (c *Surveyor) summarize(s View) (*kv.ClusterHealth, string, error) {
 // mayBeStalled reports whether the quorum needs a node that does not serve. An older leader counts only its heartbeats.
 func mayBeStalled(h *kv.ClusterHealth) bool {
 	return h.Margin.Ready <= h.Margin.Voters/2 && slices.ContainsFunc(h.Nodes, func(n kv.NodeReport) bool {
-		return slices.ContainsFunc(n.Checks, func(c kv.Check) bool { return c.Name == "serving" && !c.OK })
+		return slices.ContainsFunc(n.Checks, func(c kv.Check) bool { return c.Name == kv.CheckServing && !c.OK })
 	})
 }

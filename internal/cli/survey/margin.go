@@ -43,7 +43,7 @@ func Tolerance(m kv.Margin) string {
 // Remedies returns the advice for each broken link, and for each voter that is gone.
 func Remedies(m kv.Margin) (list []string) {
 	for _, cut := range m.Cuts {
-		list = append(list, cut.String()+": check the firewall and the MTU of the network between their Raft addresses")
+		list = append(list, cut.String()+": "+kv.CutRemedy)
 	}
 	for _, name := range m.Gone {
 		list = append(list, name+" still counts as a voter; if it is gone for good, run: sett remove "+name)

@@ -9,7 +9,7 @@ import (
 )
 
 func TestQuorumOfAnOlderLeaderNeedsVotersThatServe(t *testing.T) {
-	stuck := kv.NodeReport{ID: "n2", Responded: true, Checks: []kv.Check{{Name: "serving"}}}
+	stuck := kv.NodeReport{ID: "n2", Responded: true, Checks: []kv.Check{{Name: kv.CheckServing}}}
 	for ready, healthy := range map[int]bool{1: false, 2: true} {
 		best := &client.EndpointReport{
 			Cluster: &kv.ClusterInfo{FeatureLevel: feature.Level4}, Status: &kv.Status{},
@@ -17,6 +17,18 @@ func TestQuorumOfAnOlderLeaderNeedsVotersThatServe(t *testing.T) {
 		}
 		if _, _, err := (&Surveyor{Warn: func([]string) {}}).summarize(View{Best: best}); (err == nil) != healthy {
 			t.Errorf("with %d ready voters: %v", ready, err)
+		}
+	}
+}
+
+func TestReadinessOfAnOlderNodeDoesNotOutweighAFailedCheck(t *testing.T) {
+	var s View
+	for _, r := range []client.EndpointReport{
+		{Node: "older"}, {Node: "denies", Quorum: &kv.Check{}}, {Node: "confirms", Quorum: &kv.Check{OK: true}},
+	} {
+		s.reports = append(s.reports, r)
+		if got := s.witness().Node; got != r.Node {
+			t.Errorf("got %s, want %s", got, r.Node)
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/internal/front/httprules"
+	"github.com/settkv/sett/kv"
 )
 
 // The versions of etcd that Sett reports. Clients choose features by them.
@@ -41,7 +42,7 @@ func (s *Server) newPages() map[string]*method {
 	add(gate.Operation{Route: "/health", Probe: true}, func(w http.ResponseWriter, r *http.Request) {
 		query, excluded := r.URL.Query(), []string{}
 		if query.Get("serializable") == "true" {
-			excluded = append(excluded, "leader", "caught-up", "serving")
+			excluded = append(excluded, "leader", "caught-up", kv.CheckServing)
 		}
 		reason := httprules.FirstFailure(gate.WithAlarms(s.WithQuota(s.cfg.Store.Ready()), query["exclude"]), excluded...)
 		if reason != "" {

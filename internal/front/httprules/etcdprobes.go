@@ -29,7 +29,7 @@ var etcdChecks = map[string]func(Health) string{
 	"/readyz/data_corruption": func(h Health) string {
 		return cmp.Or(whyNotLive(h), FirstFailure(slices.DeleteFunc(slices.Clone(h.Ready()), func(c kv.Check) bool { return c.Name != "storage" })))
 	},
-	"/readyz/serializable_read": func(h Health) string { return FirstFailure(h.Ready(), "leader", "serving") },
+	"/readyz/serializable_read": func(h Health) string { return FirstFailure(h.Ready(), "leader", kv.CheckServing) },
 	"/readyz/linearizable_read": func(h Health) string { return FirstFailure(h.Ready()) },
 	"/readyz/non_learner": func(h Health) string {
 		if member, ok := h.(Member); !ok {

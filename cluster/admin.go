@@ -111,7 +111,7 @@ func (a Admin) lockRemoval(ctx context.Context, id string, force bool) (*world, 
 		err = w.checkQuorumWithout(s.ID, force)
 		if err == nil && s.Voter && !force {
 			patience = 2 * w.liveWithin / 3 // a voter that has just started becomes ready meanwhile
-			err = c.checkServingWithout(ctx, w, s)
+			err = c.checkRemoval(ctx, w, s, 0)
 		}
 		if err == nil {
 			return w, nil
@@ -175,7 +175,7 @@ func (c *Cluster) removeAbsent(ctx context.Context, w *world, id string) error {
 }
 
 // prepareRemoval logs a removal or demotion of s that the quorum guard would have refused without force. If s is this
-// leader, it transfers leadership to any voter. moved is false if that fails or if no other voter is live. The leader
+// leader, it hands leadership over. moved is false if that fails or if no other voter is live. The leader
 // then makes the change itself: Raft allows a leader to remove itself, and it steps down afterwards.
 func (c *Cluster) prepareRemoval(ctx context.Context, w *world, s kv.Server, force bool) (moved bool) {
 	total, live := w.voters(s.ID)
@@ -185,7 +185,7 @@ func (c *Cluster) prepareRemoval(ctx context.Context, w *world, s kv.Server, for
 	if s.ID != w.self || live == 0 {
 		return false
 	}
-	err := c.cfg.Consensus.Transfer(ctx, "")
+	err := c.HandOver(ctx)
 	if err != nil {
 		c.log.Warn("leadership not handed over", "error", err)
 	}

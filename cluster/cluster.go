@@ -237,10 +237,12 @@ type Cluster struct {
 	earlierRestores sync.Map                  // a set of cluster ids; see runRestoreCheck
 
 	report    atomic.Pointer[func() Report]          // see ReportWith
+	checks    atomic.Pointer[func() []kv.Check]      // see ChecksWith
 	top       atomic.Pointer[func(depth int) kv.Top] // see TopWith
 	diagnosis atomic.Pointer[diagnosis]              // nil while a leader is known
 	joins     joinResults
 	margin    recentMargin
+	callers   callers
 }
 
 type rejection struct {
@@ -272,7 +274,7 @@ func Open(ctx context.Context, cfg Config) (*Cluster, error) {
 	run, c.cancel = context.WithCancel(context.Background())
 	for _, loop := range []func(context.Context){
 		g.runJoin, g.runUpdates, g.runMoves, g.runOwnName, c.runHasten, c.form.run, c.recon.run, c.runRemovalCheck, c.runDiagnosis,
-		c.runReservations, c.runLone, c.runRestoreCheck,
+		c.runReservations, c.runLone, c.runRestoreCheck, c.runCallerCheck,
 	} {
 		c.wg.Go(func() { loop(run) })
 	}

@@ -36,10 +36,7 @@ func (c *Cluster) withLinks(
 ) (reports []kv.NodeReport) {
 	var wg sync.WaitGroup
 	wg.Go(func() { reports = collect(ctx) })
-	var ids []string
-	for _, s := range voters {
-		ids = append(ids, s.ID)
-	}
+	ids := idsOf(voters)
 	unreached := forEach(ctx, voters, func(ctx context.Context, s kv.Server) []string {
 		found, _ := c.unreachedBy(ctx, s.ID, ids...) // if the voter does not respond, its report says so
 		return found
@@ -53,25 +50,36 @@ func (c *Cluster) withLinks(
 	return reports
 }
 
-// checkLinks returns an error unless the server id reaches all but spare of the others. It tries twice, because a busy
-// node may respond late.
-func (c *Cluster) checkLinks(ctx context.Context, id string, spare int, others ...string) error {
+// checkLink returns an error unless the server id reaches the other one. It tries twice, because a busy node may
+// respond late.
+func (c *Cluster) checkLink(ctx context.Context, id, other string) error {
 	var cut kv.Cut
 	for range 2 {
-		missed, err := c.unreachedBy(ctx, id, others...)
+		missed, err := c.unreachedBy(ctx, id, other)
 		switch {
 		case err != nil:
 			cut = kv.Cut{From: c.cfg.Name, To: c.nameOf(id)}
-		case len(missed) > spare:
+		case len(missed) > 0:
 			cut = kv.Cut{From: c.nameOf(id), To: c.nameOf(missed[0])}
 		default:
 			return nil
 		}
 	}
-	return kv.NotApplied(kv.CodeConflict, "%s: %s", cut, checkNetwork)
+	return kv.NotApplied(kv.CodeConflict, "%s: %s", cut, kv.CutRemedy)
 }
 
-const checkNetwork = "check the firewall and the MTU of the network between their Raft addresses"
+// ReachesQuorum tests this node's own links, and reports whether they lead to a majority of the voters.
+func (c *Cluster) ReachesQuorum(ctx context.Context) bool {
+	ids := idsOf(c.voters())
+	return len(ids)-len(c.unreached(ctx, ids)) >= quorum(len(ids))
+}
+
+func idsOf(servers []kv.Server) (ids []string) {
+	for _, s := range servers {
+		ids = append(ids, s.ID)
+	}
+	return ids
+}
 
 // unreachedBy is unreached on the server from. It finds nothing if that server has an older version.
 func (c *Cluster) unreachedBy(ctx context.Context, from string, ids ...string) (found []string, err error) {

@@ -202,7 +202,7 @@ func (c *Cluster) removeUnlisted(ctx context.Context, w *world, r kv.MemberRecor
 	if !started {
 		return c.removeAbsent(ctx, w, r.ServerID)
 	}
-	if err := w.checkQuorumWithout(s.ID, false); err != nil {
+	if err := c.checkRemoval(ctx, w, s, 0); err != nil {
 		return err
 	}
 	if moved := c.prepareRemoval(ctx, w, s, false); moved {

@@ -28,6 +28,7 @@ const (
 	pathClock      = "/clock"
 	pathStatus     = "/status"
 	pathReport     = "/report"
+	pathChecks     = "/checks"
 	pathLinks      = "/links"
 	pathPing       = "/ping"
 	pathTop        = "/top"
@@ -116,6 +117,7 @@ func (c *Cluster) handler() http.Handler {
 	})
 	handle(mux, "GET "+pathStatus, members, func(context.Context, empty) (Status, error) { return c.ownStatus(), nil })
 	handle(mux, "GET "+pathReport, members, c.onReport)
+	handle(mux, "GET "+pathChecks, members, c.onChecks)
 	handle(mux, "POST "+pathLinks, members, c.onLinks)
 	handle(mux, "POST "+pathPing, members, func(context.Context, ping) (empty, error) { return empty{}, nil })
 	handle(mux, "POST "+pathTop, members, c.onTop)

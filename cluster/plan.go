@@ -102,7 +102,8 @@ func (w *world) voters(except string) (total, live int) {
 	return total, live
 }
 
-// checkQuorumWithout returns an error if a server must not be removed or demoted.
+// checkQuorumWithout returns an error if a server must not be removed or demoted. It is the part of
+// Cluster.checkRemoval that needs no call, so plans use it too. It permits no change by itself, except a forced one.
 //
 // Invariant (quorum guard): a change that would leave fewer live voters than a quorum is
 // refused unless forced. The last voter always stays.

@@ -208,14 +208,23 @@ func (c *Cluster) apply(ctx context.Context, w *world, s step) error {
 	case stepPromote:
 		return c.makeVoter(ctx, s.server, "it has caught up", s.with...)
 	case stepDemote:
+		if err := c.checkRemoval(ctx, w, s.server, 0); err != nil {
+			return err
+		}
 		moved := c.prepareRemoval(ctx, w, s.server, false)
 		if moved {
 			return leadershipMoved()
 		}
 		return c.logChange(memberDemoted, s.server, byAdmin, c.cfg.Consensus.Demote(ctx, s.server.ID))
 	case stepReplace:
+		if err := c.checkRemoval(ctx, w, s.server, 0); err != nil {
+			return err
+		}
 		return c.replace(ctx, w, s.server, s.peer.target())
 	case stepRemove:
+		if err := c.checkRemoval(ctx, w, s.server, minVotersLeft); err != nil {
+			return err
+		}
 		return c.removeServer(ctx, w, s.server, fmt.Sprintf("it was gone for %v", w.silence(s.server.ID).Round(time.Second)))
 	case stepInvite:
 		return c.addServer(ctx, s.id, s.how)
@@ -259,10 +268,10 @@ func (c *Cluster) makeVoter(ctx context.Context, s kv.Server, why string, with .
 		}
 	}
 	for _, must := range append(with, s) { // in a quiet cluster, the log shows no broken link
-		if err := c.checkLinks(ctx, c.cfg.ServerID, 0, must.ID); err != nil {
+		if err := c.checkLink(ctx, c.cfg.ServerID, must.ID); err != nil {
 			return err
 		}
-		if err := c.checkLinks(ctx, must.ID, 0, c.cfg.ServerID); err != nil {
+		if err := c.checkLink(ctx, must.ID, c.cfg.ServerID); err != nil {
 			return err
 		}
 	}

@@ -76,7 +76,7 @@ func (c *Cluster) askReport(ctx context.Context, s kv.Server) kv.NodeReport {
 	f := c.examine(ctx, s)
 	contact, _ := c.cfg.Consensus.LastContact(s.ID)
 	if ctx.Err() != nil && contact.After(asked) {
-		f.remedy = "it runs, because it responds to heartbeats; check its load, and " + checkNetwork
+		f.remedy = "it runs, because it responds to heartbeats; check its load, and " + kv.CutRemedy
 	}
 	n.Responded, n.Problem, n.OtherCluster = false, f.cause+": "+f.remedy, f.cluster
 	return n

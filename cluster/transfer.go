@@ -8,7 +8,7 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// Transfer hands leadership to the voter named to, or to any voter if to is ""; leader only.
+// Transfer hands leadership to the voter named to, or as HandOver does if to is ""; leader only.
 // It returns the new leader's name once that node leads. If another server than to has become
 // the leader, it fails with kv.ErrNoLeader: that server must be asked.
 func (a Admin) Transfer(ctx context.Context, to string) (leader string, err error) {
@@ -31,14 +31,17 @@ func (a Admin) Transfer(ctx context.Context, to string) (leader string, err erro
 		case !w.live(s.ID):
 			return "", kv.NotApplied(kv.CodeConflict, "%s does not respond, so it can't take over", to)
 		}
-		if err := c.checkSuccessor(ctx, w, s.ID); err != nil {
+		if err := c.checkSuccessor(ctx, s.ID); err != nil {
 			return "", err
 		}
 		serverID = s.ID
+		err = c.cfg.Consensus.Transfer(ctx, serverID)
 	} else if _, live := w.voters(w.self); live == 0 {
-		return "", kv.NotApplied(kv.CodeConflict, "there is no live voter that could take over")
+		err = kv.NotApplied(kv.CodeConflict, "there is no live voter that could take over")
+	} else {
+		err = c.HandOver(ctx)
 	}
-	if err := c.cfg.Consensus.Transfer(ctx, serverID); err != nil {
+	if err != nil {
 		return "", err
 	}
 	next, err := c.nextLeader(ctx)
@@ -48,17 +51,18 @@ func (a Admin) Transfer(ctx context.Context, to string) (leader string, err erro
 	return next.ID, err
 }
 
-// checkSuccessor returns an error unless the server id reaches a majority of the voters. It need not be ready, because
-// this leader may be the cause.
-func (c *Cluster) checkSuccessor(ctx context.Context, w *world, id string) error {
-	var live []string
-	for _, s := range w.servers {
-		if s.Voter && w.live(s.ID) {
-			live = append(live, s.ID)
+// checkSuccessor returns an error unless the server id has working links with a majority of the voters. It need not be
+// ready, because this leader may be the cause. It tries twice, because a busy node may respond late.
+func (c *Cluster) checkSuccessor(ctx context.Context, id string) error {
+	var voters voterReports
+	for range 2 {
+		voters = c.askVoters(ctx, c.inContact)
+		if voters.canLead(id) {
+			return nil
 		}
 	}
-	total, _ := w.voters("")
-	return c.checkLinks(ctx, id, max(len(live)-quorum(total), 0), live...)
+	return kv.NotApplied(kv.CodeConflict, "%s has no working links with a majority of the voters (%s): %s",
+		c.nameOf(id), voters.faults(), kv.CutRemedy)
 }
 
 // leadershipMoved is the error of a request that this server's successor must execute. The caller retries it there.

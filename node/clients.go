@@ -36,6 +36,7 @@ func (n *Node) serveClients(ports listeners, conns int, memory *budget.Budget) {
 		Tracer: n.tracer(), MemoryBytes: nodeMemoryBytes(), Scratch: disk{n}.scratch(), Tops: n.cluster.Tops,
 	})
 	n.cluster.TopWith(shared.OwnTop)
+	n.cluster.ChecksWith(store.Ready)
 	n.cluster.ReportWith(func() cluster.Report {
 		return cluster.Report{Status: store.Status(), Checks: store.Ready(), Activity: shared.Activity(), Backups: n.backupStatus()}
 	})

@@ -106,8 +106,14 @@ func (n *Node) registerState() {
 		}
 		return 0
 	})
-	gauge("sett_voters", "Voters of the cluster, including those that are down.",
-		func() float64 { return float64(n.cluster.Margin().Voters) })
+	gauge("sett_voters", "Voters of the cluster, including those that are down.", func() (voters float64) {
+		for _, s := range n.consensus.Configuration() {
+			if s.Voter {
+				voters++
+			}
+		}
+		return voters
+	})
 	gauge("sett_voters_may_fail",
 		"Voters that may still fail without a loss of the quorum. The leader has the most reliable value.",
 		func() float64 { return float64(n.cluster.Margin().MayFail) })

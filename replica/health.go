@@ -113,8 +113,6 @@ func (r *Replica) majorityHas(index uint64, since time.Time) bool {
 // its heartbeats are a majority, but too few get its big packets. A leader that only waits for a slow follower stays,
 // because its successor would begin that follower's snapshot again.
 func (r *Replica) resignIfCutOff() {
-	ctx, cancel := context.WithTimeout(r.life, cluster.ReportTimeout)
-	defer cancel()
 	term, since := r.consensus.Term(), time.Now().Add(-freshPeriod)
 	voters, hearing := r.voters(), 0
 	for _, s := range r.consensus.Configuration() {
@@ -122,14 +120,9 @@ func (r *Replica) resignIfCutOff() {
 			hearing++
 		}
 	}
-	if hearing <= voters/2 {
-		return
-	}
-	for _, n := range r.cluster.ReportsWithLinks(ctx) {
-		if n.ServerID == r.cfg.ServerID && voters-len(n.Unreached) <= voters/2 && r.life.Err() == nil {
-			r.log.Warn("this leader's heartbeats reach the voters, but its entries don't; resigning: "+
-				"check the MTU of this node's network", "term", term)
-			r.consensus.Resign(term)
-		}
+	if hearing > voters/2 && !r.cluster.ReachesQuorum(r.life) && r.life.Err() == nil {
+		r.log.Warn("this leader's heartbeats reach the voters, but its entries don't; resigning: "+
+			"check the MTU of this node's network", "term", term)
+		r.consensus.Resign(term)
 	}
 }

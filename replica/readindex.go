@@ -113,6 +113,7 @@ func (r *Replica) serveIndex(ctx context.Context, kind byte, body []byte) (respo
 	var w consensus.Witness
 	if term, n := binary.Uvarint(body); n > 0 {
 		w = consensus.Witness{ServerID: string(body[n:]), Term: term}
+		r.cluster.NoteCall(w.ServerID)
 	}
 	var index uint64
 	if kind == askRecentIndex {

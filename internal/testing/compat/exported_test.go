@@ -19,6 +19,11 @@ import (
 var newNames = map[string]string{
 	"cluster.Cluster.ReportsWithLinks": "replica needs the links for the margin, and the signature of Reports is frozen",
 	"consensus.Consensus.Resign":       "replica detects a leader that can't commit, and only consensus reaches raft",
+	"cluster.Cluster.ChecksWith":       "the margin needs a node's readiness without its costly report",
+	"cluster.Cluster.HandOver":         "a leader that stops needs a successor whose links work",
+	"cluster.Cluster.NoteCall":         "replica gets the followers' requests, and cluster acts on their absence",
+	"cluster.Cluster.ReachesQuorum":    "a leader that can't commit tests its own links",
+	"replica.Replica.QuorumCheck":      "httpapi serves it as a probe",
 
 	"fsm.FSM.LevelNeeded":                     "the level of an edit depends on the stored roles",
 	"fsm.FSM.ReplacedBeyond":                  "maintenance holds the replaced data sets to the budget of history",

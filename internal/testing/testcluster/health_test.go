@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/cli/survey"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
@@ -85,6 +87,30 @@ func TestHealthFailsIfNothingCanCommit(t *testing.T) {
 	c.awaitPage(leader, "/v1/cluster?health", http.StatusOK, "can't commit")
 }
 
+func TestHealthWithoutATokenFailsIfNothingCanCommit(t *testing.T) {
+	t.Parallel()
+	c := startSteady(t, 3, seedOf(t), func(n *Node) { n.cfg.ProbeAddr = n.ID + ":81" })
+	leader := c.Leader()
+	stuck, other := c.except(leader)[0], c.except(leader)[1]
+	c.Net.DropBig(leader.ID, stuck.ID, smallPacketBytes)
+	put(t, c, leader, "big", bigValue)
+	admin := fmt.Sprintf(`{"sha256":%q}`, hashOf("admin"))
+	c.must(leader, Request{Method: http.MethodPost, Path: "/v1/auth/enable", Body: admin})
+	endpoints := []string{leader.url(), "http://" + leader.cfg.ProbeAddr}
+	cl, err := client.New(client.Config{Endpoints: endpoints, HTTPClient: c.http})
+	must(t, err)
+	defer cl.Close()
+	health := func() error {
+		_, _, err := (&survey.Surveyor{Client: cl, Timeout: time.Minute}).Health(t.Context())
+		return err
+	}
+	c.Await(time.Minute, "a healthy cluster", health)
+	must(t, other.Stop())
+	if err := health(); err == nil || !strings.Contains(err.Error(), "can't commit") {
+		t.Errorf("only the leader has the log, and health returns %v", err)
+	}
+}
+
 func TestHealthWritesNothing(t *testing.T) {
 	t.Parallel()
 	c := startSteady(t, 3, seedOf(t))
@@ -93,6 +119,7 @@ func TestHealthWritesNothing(t *testing.T) {
 		last := log.LastIndex()
 		for _, n := range c.Nodes {
 			c.awaitPage(n, "/v1/cluster?health", http.StatusOK, `"may_fail":1`)
+			c.awaitPage(n, "/readyz?quorum&verbose", http.StatusOK, "[+]quorum ok")
 		}
 		return log.LastIndex() == last
 	})
@@ -156,4 +183,19 @@ func TestLeaderWhoseEntriesReachNobodyResigns(t *testing.T) {
 	c.Await(time.Minute, "the healthy majority to commit", func() error {
 		return c.attempt(c.except(old)[0], Request{Method: http.MethodPut, Path: "/v1/kv/big", Body: bigValue})
 	})
+}
+
+func TestLeaderThatNoFollowerCanCallYields(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	c := startSteady(t, 3, seedOf(t))
+	old := c.Leader()
+	for _, n := range c.except(old) {
+		c.Net.RejectFrom(n.ID, old.ID)
+	}
+	for _, n := range c.except(old) {
+		c.Await(time.Minute, "the healthy majority to serve", func() error {
+			return c.attempt(n, Request{Method: http.MethodPut, Path: "/v1/kv/k", Body: "v"})
+		})
+	}
 }

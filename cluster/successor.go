@@ -1,0 +1,70 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/kv"
+)
+
+// HandOver transfers leadership to a voter that can serve a majority; leader only. It fails with kv.ErrConflict if
+// there is none. Unlike Admin.Transfer, it does not wait for a change of the members, so a node that stops can use it.
+func (c *Cluster) HandOver(ctx context.Context) error {
+	began := time.Now()
+	c.consensus.Probe()
+	for tries := 1; c.IsLeader(); tries++ {
+		voters := c.askVoters(ctx, c.inContact)
+		if next := c.successors(voters); len(next) > 0 {
+			return c.transferToFirst(ctx, next)
+		}
+		// A busy voter may respond late, and one that has just started becomes ready meanwhile.
+		waited := tries > 1 && time.Since(began) > c.cfg.Timing.LiveWithin/3
+		if waited || !sleep.For(ctx, c.cfg.Timing.Reconcile/10) {
+			return kv.NotApplied(kv.CodeConflict, "no voter that could take over serves and reaches a majority (%s)",
+				voters.faults())
+		}
+	}
+	return c.noLeader()
+}
+
+// successors returns the server ids of the voters that could lead in this node's place, the best first. If all are
+// equally fit, it returns the id "", for which consensus picks the most complete log.
+func (c *Cluster) successors(voters voterReports) (ids []string) {
+	partners, match := map[string]int{}, map[string]uint64{}
+	flawless := true
+	for _, v := range voters {
+		id := v.ServerID
+		// A voter that can't call this leader is not ready for that reason alone.
+		fit := serves(v) || slices.Contains(v.Unreached, c.cfg.ServerID) && !fails(v, "running")
+		partners[id] = len(voters.linkedWith(id))
+		match[id], _ = c.cfg.Consensus.Match(id)
+		if id != c.cfg.ServerID && fit && voters.canLead(id) {
+			ids = append(ids, id)
+		}
+		flawless = flawless && partners[id] == len(voters)
+	}
+	if flawless && len(ids) == len(voters)-1 {
+		return []string{""}
+	}
+	commit := c.cfg.Consensus.CommitIndex()
+	progress := func(id string) uint64 { return min(match[id]+catchUpEntries, commit) } // equal if they have caught up
+	slices.SortFunc(ids, func(a, b string) int {
+		return cmp.Or(cmp.Compare(progress(b), progress(a)), partners[b]-partners[a], cmp.Compare(match[b], match[a]))
+	})
+	return ids
+}
+
+// transferToFirst transfers leadership to the first of the servers that consensus accepts.
+func (c *Cluster) transferToFirst(ctx context.Context, ids []string) (err error) {
+	for _, id := range ids {
+		err = c.cfg.Consensus.Transfer(ctx, id)
+		if !errors.Is(err, kv.ErrConflict) || ctx.Err() != nil {
+			break
+		}
+	}
+	return err
+}

@@ -202,7 +202,7 @@ func (r *Replica) Drain(ctx context.Context) {
 	}
 	tctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 	defer cancel()
-	if err := r.consensus.Transfer(tctx, ""); err != nil {
+	if err := r.cluster.HandOver(tctx); err != nil {
 		r.log.Warn("could not transfer leadership", "error", err)
 	}
 	sleep.For(ctx, handOverGrace)

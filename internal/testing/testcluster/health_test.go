@@ -199,3 +199,22 @@ func TestLeaderThatNoFollowerCanCallYields(t *testing.T) {
 		})
 	}
 }
+
+func TestStoppingLeaderAvoidsAVoterThatCantCallIt(t *testing.T) {
+	t.Parallel()
+	c := startSteady(t, 3, seedOf(t))
+	old := c.Leader()
+	bad, good := c.except(old)[0], c.except(old)[1]
+	place := func(n *Node) int {
+		id := n.Running().ServerID()
+		return slices.IndexFunc(old.Running().Consensus().Configuration(), func(s kv.Server) bool { return s.ID == id })
+	}
+	if place(good) < place(bad) { // of two equal logs, consensus would pick the first
+		bad, good = good, bad
+	}
+	c.Net.RejectFrom(bad.ID, old.ID)
+	must(t, old.Stop())
+	if next := c.Leader(); next != good {
+		t.Errorf("%s leads, want %s", next.ID, good.ID)
+	}
+}

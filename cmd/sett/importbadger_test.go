@@ -113,7 +113,7 @@ func TestRestoreTakesBackupsOfBadger(t *testing.T) {
 	o.do("put own 1")
 	o.run("restore DIR/full DIR/cut", exitOther, "cut: .*truncated")
 	o.run("restore DIR/full --keep-revisions", exitUsage, "no revisions")
-	o.run("snapshot verify DIR/full", exitOther, "Badger's format; sett import")
+	o.run("snapshot verify DIR/full", exitDone, "4 entries in the format of Badger")
 	o.run("restore DIR/full --dry-run", exitDone, "would add 4, change 0 and delete 1")
 	o.run("restore DIR/full --prefix b", exitDone, "added 1, changed 0 and deleted 0")
 	revision := o.run("restore DIR/full DIR/increment", exitDone, `restored 2 keys at revision (\d+)`)[1]

@@ -103,7 +103,7 @@ func TestImportRejectsABrokenDirectoryOfBadger(t *testing.T) {
 		o.importUnchanged(dir, "", c.code, c.want)
 	}
 	o.run("ls", exitDone, "^$")
-	o.run("restore "+good, exitOther, "sett import")
+	o.run("restore "+good, exitDone, "restored 1000 keys")
 	o.importUnchanged(good, "", exitDone, "loaded 1000 keys")
 
 	own := t.TempDir()

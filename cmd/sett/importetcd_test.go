@@ -73,7 +73,7 @@ func TestImportFromEtcdSnapshot(t *testing.T) {
 		{line: "export " + saved + ".json", out: "1 keys"},
 		{line: "import " + saved + ".json", out: "loaded 0 lines", stderr: "skipped 1 of 1 lines"},
 		{line: "get /a -o table", out: "lease 0000000000000007"},
-		{line: "restore " + etcdFile(t, "/a", 40), code: exitOther, stderr: "use sett import --from-etcd-snapshot"},
+		{line: "restore --dry-run " + etcdFile(t, "/b", 40), out: "add 1, change 0 and delete 1", stderr: "be open"},
 		{line: "snapshot save " + saved, out: "revision 40"},
 		{line: "snapshot inspect " + saved, out: "leased     1\n"},
 		{line: "export --format etcd " + saved + ".db", out: "exported revision 40 for etcd"},
@@ -113,7 +113,6 @@ func TestImportFromEtcdClosesTheClusterBeforeTheKeysArrive(t *testing.T) {
 		{line: from("/a", 50) + " --replace", out: "imported 1 keys", stderr: "imported 1 users and 0 roles; clients must log in"},
 		closed,
 	})
-	runWriteSteps(t, []writeStep{{line: from(strings.Repeat("k", 5000), 40), code: exitOther, stderr: "SETT_TOKEN="}, closed})
 }
 
 // withToken starts a node. The result runs a command there with a token, and checks that it prints want and exits with code.
@@ -133,15 +132,21 @@ func withToken(t *testing.T) func(token, line string, code int, want string) (ou
 
 var printedToken = regexp.MustCompile(`sett_[\w-]+`)
 
-func TestFailedImportFromEtcdCanBeRepeated(t *testing.T) {
+func TestFailedImportFromEtcdLocksNobodyOut(t *testing.T) {
 	t.Parallel()
 	run := withToken(t)
+	rev := int64(40)
 	from := func(key, granted string, roles ...string) string {
 		shop := &authpb.Role{Name: []byte("shop"), KeyPermission: []*authpb.Permission{{Key: []byte(granted)}, {Key: []byte{0xff}, RangeEnd: []byte{0}}}}
-		return "import --from-etcd-snapshot " + etcdFile(t, key, 40, etcdUser("root", "root"), etcdUser("app", roles...), etcdUser("idle"),
+		return "import --from-etcd-snapshot " + etcdFile(t, key, rev,
+			etcdUser("root", "root"), etcdUser("app", roles...), etcdUser("idle"),
 			shop, &authpb.Role{Name: []byte("root")}, &authpb.Role{Name: []byte("empty")})
 	}
-	token := printedToken.FindString(run("", from(strings.Repeat("k", 5000), "a", "shop", "empty"), exitOther, "no key was imported"))
+	run("", from(strings.Repeat("k", 5000), "other", "shop"), exitOther, "no key was imported")
+	run("", "get /a", exitNotFound, "no such key")
+	token := printedToken.FindString(run("", from("/a", "a", "shop", "empty"), 0, "imported 1 keys"))
+	run(token, "del /a", 0, "")
+	rev = 50
 	run(token, from("/a", "b", "shop", "empty"), exitOther, `"shop", which etcd's user or role would replace`)
 	run(token, from("/a", "a", "shop"), exitOther, `"app", which etcd's user or role would replace`)
 	run(token, from("/a", "a", "shop", "empty"), 0, "imported 1 keys")

@@ -165,7 +165,7 @@ func TestMistakesWithBackupFilesAreNamed(t *testing.T) {
 	for want, args := range map[string][]string{
 		"gzip":             {"restore", writeBackupFile(t, dir, "packed", []byte("\x1f\x8b\x08"))},
 		"PowerShell":       {"restore", writeBackupFile(t, dir, "redirected", []byte("\xff\xfe(\x00"))},
-		"sett import":      {"restore", export},
+		"in place of":      {"backup", "--since", export, filepath.Join(dir, "next")},
 		"snapshot inspect": {"snapshot", "list", export},
 		"create or mount":  {"backup", filepath.Join(dir, "missing", "all")},
 	} {

@@ -138,7 +138,7 @@ func (p *Plan) decideRevision() error {
 
 // Asks reports whether the user must see the changes first. A merge then asks only if it replaces a value.
 func (p *Plan) Asks() bool {
-	return p.Confirm && !p.DryRun && !p.OnlyIfEmpty && (p.Mode != Merge || p.To.used())
+	return p.Confirm && !p.DryRun && !p.OnlyIfEmpty && (p.Mode != Merge || p.To.Status.Revision != newRevision)
 }
 
 func (m *Messages) note(text string) { *m = append(*m, Message{Text: text}) }

@@ -69,7 +69,7 @@ func TestNoLeaseRunsDownDuringTheCopy(t *testing.T) {
 	over, n := openWaiting(t)
 	over.state.Leases = map[kv.LeaseID]int64{leaseID: 1, longLease: 3600}
 	ctx, own := t.Context(), n.Replica().Own()
-	check.Must(t, over.copyKeys(ctx, own, n.FSM().Info()))
+	check.Must(t, over.transfer(ctx, n, kv.AccessState{}))
 	sleep.For(ctx, 3*time.Second) // the rest of the copy is slow
 	resumed := time.Now()
 	check.Must(t, over.copy(ctx, n))

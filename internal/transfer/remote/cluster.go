@@ -4,6 +4,7 @@ package remote
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/settkv/sett/client"
@@ -37,10 +38,11 @@ type loader interface {
 func (c Cluster) Describe(ctx context.Context, o transfer.Options) (s transfer.State, err error) {
 	if o.OnlyIfEmpty {
 		s.Keys, _, err = c.Count(ctx, o.Keys(), kv.ReadOptions{})
+		if err != nil {
+			return s, err
+		}
 	}
-	if err == nil {
-		err = c.describeAccess(ctx, &s, o)
-	}
+	err = c.describeAccess(ctx, &s, o)
 	if err == nil {
 		s.Cluster, err = c.Cluster(ctx)
 	}
@@ -50,13 +52,22 @@ func (c Cluster) Describe(ctx context.Context, o transfer.Options) (s transfer.S
 	if err == nil && o.Switches() && !o.DryRun && s.Status.Keys > 0 {
 		s.Nodes = c.nodeReports(ctx)
 	}
+	if o.Setup == transfer.KeysOnly && withheld(err) { // the facts serve only the warnings
+		err = nil
+	}
 	return s, err
+}
+
+// withheld reports whether an old node, or a proxy that passes only some routes, may have caused err.
+func withheld(err error) bool {
+	codes := []kv.Code{kv.CodeInternal, kv.CodeNotFound, kv.CodeForbidden, kv.CodeInvalidArgument}
+	return err != nil && slices.Contains(codes, kv.AsError(err).Code)
 }
 
 func (c Cluster) describeAccess(ctx context.Context, s *transfer.State, o transfer.Options) error {
 	id, err := c.WhoAmI(ctx)
 	s.RequiresTokens, s.Caller = id.Name != "", kv.HashToken(c.Token)
-	if err != nil && !errors.Is(err, kv.ErrInternal) { // an old node lacks the route; a needless warning beats none
+	if err != nil && !withheld(err) { // a needless warning is better than none
 		return err
 	}
 	if o.Setup == transfer.KeysOnly {

@@ -11,6 +11,7 @@ import (
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/transfer"
+	"github.com/settkv/sett/internal/transfer/format"
 	"github.com/settkv/sett/kv"
 )
 
@@ -57,6 +58,9 @@ func (u upload) send(ctx context.Context) (res kv.Restored, err error) {
 	switch local := u.await(written, err, cancel); {
 	case err == nil || local == nil || ctx.Err() != nil:
 	case transfer.IsUnreadable(local) && (errors.Is(err, local) || errors.Is(err, kv.ErrInvalidArgument)):
+		if u.plan.From.Format == format.Etcd {
+			return res, fmt.Errorf("%w; no key was imported, and no user", local)
+		}
 		return res, fmt.Errorf("nothing was restored, because the backup cannot be read: %w", local)
 	case errors.Is(err, local): // the client has blamed the backup
 		return res, local

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -14,6 +15,7 @@ import (
 type joinResult struct {
 	ip         string // "" if the name did not resolve
 	gossipAddr string // of the node that an address in Config.Join has led to, or ""
+	lastMet    string // the last gossipAddr, which a failure while that node restarts does not erase
 	err        error
 }
 
@@ -46,6 +48,7 @@ func (j *joinResults) resolved(addr string, hosts []signpost.Address, err error)
 func (j *joinResults) note(addr string, r joinResult) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	r.lastMet = cmp.Or(r.gossipAddr, j.byAddr[addr][r.ip].lastMet)
 	j.byAddr[addr][r.ip] = r
 }
 
@@ -65,6 +68,20 @@ func (j *joinResults) reached(addr string) bool {
 		}
 	}
 	return false
+}
+
+// met returns the gossip addresses of the nodes to which addrs have last led.
+func (j *joinResults) met(addrs []string) (found []string) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for _, addr := range addrs {
+		for _, r := range j.byAddr[addr] {
+			if r.lastMet != "" {
+				found = append(found, r.lastMet)
+			}
+		}
+	}
+	return found
 }
 
 // failures returns a sentence about those of addrs at which the last attempt has failed, or "" if there are none.

@@ -143,6 +143,7 @@ func (b *batch) settle(t *txn) (changed bool, err error) {
 		return false, nil
 	}
 	b.f.state.Rev = t.rev
+	b.noteUndo()
 	if b.f.state.Level >= feature.Authors {
 		b.blocks.Author = &b.author
 	}

@@ -38,6 +38,7 @@ var appliers = [...]func(*batch, *codec.Decoder) (Result, error){
 	command.KindEndLeases:   deciding(command.DecodeEndLeases, (*batch).expireLeases),
 	command.KindErase:       applying(command.NoBody, (*batch).erase),
 	command.KindStandby:     (*batch).applyStandby,
+	command.KindRolling:     applying(codec.FromJSON[kv.RollingRecord], (*batch).recordRolling),
 }
 
 // applying returns an applier that calls apply only if the whole body can be decoded.

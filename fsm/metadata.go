@@ -55,6 +55,9 @@ type metadata struct {
 	erased      kv.Revision           // revision of the last command.KindErase that no pin has held back
 	terms       []integrity.TermStart // the last ones, in their order; replaced, never changed
 
+	rolling  kv.RollingRecord // replaced, never changed
+	lastUndo kv.Revision
+
 	role     *role
 	own      map[string]bool // see metaOwn; replaced, never changed
 	replayed uint64          // see metaReplayed
@@ -109,6 +112,10 @@ func loadMetadata(r *engine.Reader) (*metadata, *integrity.Checkpoint, error) {
 			s.restore, d.Err = decodeRestoring(v)
 		case name == metaRestored:
 			s.restored = codec.FromJSON[[]restored](d)
+		case name == metaRolling:
+			s.rolling = codec.FromJSON[kv.RollingRecord](d)
+		case name == metaLastUndo:
+			s.lastUndo = codec.FromJSON[kv.Revision](d)
 		case name == metaReplaced:
 			s.replaced = codec.FromJSON[[]replaced](d)
 		case strings.HasPrefix(name, metaQuotas):

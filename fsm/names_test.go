@@ -29,6 +29,10 @@ func loggedAsJSON() []any {
 	edit := kv.AccessEdit{Kind: kv.EditGrantRange, Token: "till", Policy: "shop", Rule: rule, Password: "hash", Hash: [32]byte{4}}
 	checked := CheckedChain{Full: "full", Revision: 1, Time: codec.TimeOf(2)}
 	end := command.EtcdEntry{Term: 9, Index: 10}
+	rolling := kv.RollingRestore{
+		Runner: "r", Backup: "b", Began: checked.Time.UTC(), Base: 1, Undo: 2, Restored: true, Done: []string{"n1"},
+		Left: []kv.RollingServer{{ID: "n2", ServerID: "s-2", Voter: true}}, Step: kv.RollingRemoving,
+	}
 	return append([]any{
 		settings, policy, token, edit,
 		command.Init{ClusterID: "c-1", ClusterName: "sett", Settings: settings, EtcdID: 8, EtcdEnd: end},
@@ -54,6 +58,7 @@ func loggedAsJSON() []any {
 		},
 		daytime.Correction{From: 1, Offset: -2, Stopped: 3},
 		checked, BackupRecord{Version: 1, Target: "/backups", Keys: "age1", Weakened: checked.Time, Checked: checked},
+		rolling.Left[0], rolling, kv.RollingRecord{Version: 1, Rolling: &rolling},
 	}, standbyJSON()...)
 }
 

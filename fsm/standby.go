@@ -76,7 +76,7 @@ func (b *batch) applyStandby(d *codec.Decoder) (Result, error) {
 func (r *role) allows(c *command.Parsed) bool {
 	switch c.Kind {
 	case command.KindStandby, command.KindInit, command.KindMember, command.KindLevel, command.KindRecover,
-		command.KindLead, command.KindClock, command.KindBackups,
+		command.KindLead, command.KindClock, command.KindBackups, command.KindRolling,
 		command.KindCompact, command.KindCompactOnce, command.KindPin, command.KindUnpin:
 		return true
 	case command.KindExpire: // it removes only stored results; see expiryTime

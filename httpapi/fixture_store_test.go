@@ -357,6 +357,12 @@ func (s *store) Backup(ctx context.Context, q kv.BackupQuery, w *kv.Trace) (kv.B
 	return b, err
 }
 
+func (s *store) Restores(context.Context, *kv.Trace) (kv.Restores, error) {
+	return kv.Restores{Last: kv.LastRestore{Revision: 1}}, s.fail
+}
+
+func (s *store) RecordRolling(context.Context, kv.RollingRecord, *kv.Trace) error { return s.fail }
+
 func (s *store) BackupNow(context.Context, time.Time, *kv.Trace) (kv.SavedBackup, error) {
 	if s.fail != nil {
 		return kv.SavedBackup{}, s.fail

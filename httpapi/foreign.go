@@ -183,6 +183,14 @@ func (unsupported) BackupNow(context.Context, time.Time, *kv.Trace) (kv.SavedBac
 	return kv.SavedBackup{}, errUnsupported()
 }
 
+func (unsupported) Restores(context.Context, *kv.Trace) (kv.Restores, error) {
+	return kv.Restores{}, errUnsupported()
+}
+
+func (unsupported) RecordRolling(context.Context, kv.RollingRecord, *kv.Trace) error {
+	return errUnsupported()
+}
+
 func (unsupported) Supply(context.Context, pair.Query, *kv.Trace) (pair.Feed, error) {
 	return nil, errUnsupported()
 }

@@ -2001,6 +2001,50 @@ paths:
         "500": {$ref: "#/components/responses/Internal"}
         "503": {$ref: "#/components/responses/Unavailable"}
 
+  /v1/cluster/restores:
+    parameters: *common
+    get:
+      tags: [cluster]
+      operationId: getRestores
+      summary: The last restore, and any unfinished one
+      description: It needs the permission snapshots. The read is linearizable.
+      responses:
+        "200":
+          description: The restores
+          content: {application/json: {schema: {$ref: "#/components/schemas/Restores"}}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/Timeout"}
+    put:
+      tags: [cluster]
+      operationId: recordRolling
+      summary: Record the progress of a rolling restore
+      description: >-
+        sett snapshot rolling-restore calls it. It needs the permissions snapshots and members, and feature level 5.
+      parameters:
+        - {$ref: "#/components/parameters/ignored-key"}
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/RollingRecord"}}}
+      responses:
+        "200":
+          description: The stored record
+          content: {application/json: {schema: {$ref: "#/components/schemas/RollingRecord"}}}
+        "307": {$ref: "#/components/responses/Redirect"}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+
   /v1/backup:
     parameters: *common
     post:
@@ -3298,6 +3342,51 @@ components:
         undo_window: {type: [string, number], description: "a duration or seconds; 0 turns it off", example: 3d}
         undo_window_bytes: {type: [integer, string], minimum: 1048576, example: 8GiB}
     StandbyPhase: {enum: [following, draining, drained, promoting, aborting, fenced]}
+    Restores:
+      type: object
+      required: [in_flight, last_undo, version]
+      additionalProperties: false
+      properties:
+        last:
+          type: object
+          description: the newest restore of all data; absent if there was none
+          required: [revision, keys, sha256]
+          additionalProperties: false
+          properties:
+            revision: {type: integer, minimum: 1}
+            keys: {type: integer, minimum: 0}
+            sha256: {type: string}
+        in_flight: {type: boolean, description: "the cluster loads a backup, to which it may still switch"}
+        last_undo: {type: integer, minimum: 0, description: the newest revision of an undo at feature level 5 or above}
+        version: {type: integer, minimum: 0, description: counts the changes of rolling}
+        rolling: {$ref: "#/components/schemas/RollingRestore"}
+    RollingRecord:
+      type: object
+      required: [version]
+      additionalProperties: false
+      properties:
+        version: {type: integer, minimum: 1, description: "one above the cluster's"}
+        rolling: {$ref: "#/components/schemas/RollingRestore"}
+    RollingRestore:
+      type: object
+      description: absent unless a rolling restore is unfinished
+      additionalProperties: false
+      properties:
+        runner: {type: string, description: changes when another machine takes the work over}
+        backup: {type: string}
+        began: {type: string, format: date-time}
+        base: {type: integer, minimum: 0, description: the revision of the last restore that the run has seen}
+        undo: {type: integer, minimum: 0, description: last_undo before the restore}
+        restored: {type: boolean}
+        done: {type: array, items: {type: string}}
+        left:
+          type: array
+          items:
+            type: object
+            required: [id]
+            additionalProperties: false
+            properties: {id: {type: string}, server_id: {type: string}, voter: {type: boolean}}
+        step: {enum: ["", removing, replaced], description: the progress of the first node in left}
     StandbySource:
       type: object
       required: [kind, endpoints]
@@ -3388,6 +3477,15 @@ components:
         uptime_s: {type: integer, minimum: 0}
         oldest_time: {type: string, format: date-time, description: "the time of oldest_revision, back to which an undo reaches"}
         needs_certificate: {type: boolean, description: the node serves no client without a certificate}
+        discovery:
+          type: object
+          description: decides which cluster the node finds if it starts with an empty data directory
+          required: [bootstrap_expect, has_join]
+          additionalProperties: false
+          properties:
+            bootstrap_expect: {type: integer, minimum: 0}
+            has_join: {type: boolean}
+            join_leads_to: {type: array, items: {type: string}, description: the other running nodes that join names}
         standby:
           type: object
           description: absent if the cluster takes writes, unless its source has returned after a forced switch

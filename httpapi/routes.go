@@ -162,6 +162,9 @@ func (s *Server) routeTable() []route {
 		{name: "whoami", path: "/v1/auth/whoami", methods: only(http.MethodGet, s.getWhoami)},
 		{name: "auth_enable", path: "/v1/auth/enable", audited: true, methods: onLeader(http.MethodPost, s.postEnable)},
 		{name: "status", path: "/v1/status", reserved: true, methods: only(http.MethodGet, s.getStatus)},
+		{name: "restores", path: "/v1/cluster/restores", reserved: true, methods: map[string]endpoint{
+			http.MethodGet: {handle: s.getRestores}, http.MethodPut: {handle: s.putRestores, leader: true},
+		}},
 		{name: "backup", path: "/v1/backup", methods: onLeader(http.MethodPost, s.postBackup)},
 		{
 			name: "etcd_snapshot", path: "/v1/snapshot/etcd", audited: true,

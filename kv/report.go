@@ -57,6 +57,8 @@ type Status struct {
 	Standby StandbyState `json:"standby,omitzero"`
 	// NeedsCertificate is set if the node serves no client without a certificate.
 	NeedsCertificate bool `json:"needs_certificate,omitzero"`
+	// Discovery is nil from older versions.
+	Discovery *Discovery `json:"discovery,omitempty"`
 }
 
 // DatabaseStats has the sizes of a database's files in bytes, and its counters since it was opened. The data store is

@@ -45,6 +45,9 @@ type Extensions interface {
 	WholeBackupAt(ctx context.Context, level kv.Consistency, w *kv.Trace) (kv.Backup, kv.AccessState, error)
 	// BackupNow saves a full backup at the backup target. It waits for a leader until begin.
 	BackupNow(ctx context.Context, begin time.Time, w *kv.Trace) (kv.SavedBackup, error)
+	// Restores describes the cluster's restores, and RecordRolling replaces the record of a rolling one.
+	Restores(ctx context.Context, w *kv.Trace) (kv.Restores, error)
+	RecordRolling(ctx context.Context, r kv.RollingRecord, w *kv.Trace) error
 
 	// Standby describes the role of the cluster. Follow makes it a standby, and Switch takes a step of its switch.
 	Standby(ctx context.Context, w *kv.Trace) (kv.StandbyStatus, error)

@@ -61,4 +61,6 @@ const (
 
 	CommitCheck = Level5 // every leader confirms a quorum only if it can commit (ADR 0070)
 	BigMetadata = Level5 // policies, tokens and other records that exceed one value of the data store
+
+	RollingRecord = Level5 // the cluster records the progress of a rolling restore, and its last undo
 )

@@ -53,6 +53,7 @@ const (
 	KindQuotaIf  = 30 // a KindQuota with a condition
 
 	KindStandby = 31 // a step of a standby or of its source; see standby.go
+	KindRolling = 32 // the record of a rolling restore
 )
 
 // MaxBytes bounds one command, staged or not. Invariant (bounded apply): it is a constant of the format, equal
@@ -140,6 +141,8 @@ var kinds = [...]kindInfo{
 
 	KindPolicyIf: conditionalKind("policy if", checkAccess, describeAccess),
 	KindQuotaIf:  conditionalKind("quota if", checkQuota, describeQuota),
+
+	KindRolling: {Name: "rolling", level: feature.RollingRecord, check: checkRolling, describe: codec.DescribeJSON},
 
 	KindStandby: {
 		Name: "standby", level: feature.Standby, check: checkStandby, describe: describeStandby, keyless: true,

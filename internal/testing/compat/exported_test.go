@@ -17,6 +17,11 @@ import (
 // newNames has the reason for each name that a package of the server has exported since the last release. A key has the
 // form fsm.Open or fsm.Config.Logger. A release freezes these names, and empties the list.
 var newNames = map[string]string{
+	"cluster.Cluster.Discovery":     "the status says whether a node would come back with an empty disk",
+	"fsm.FSM.Restores":              "replica serves GET /v1/cluster/restores",
+	"replica.Session.Restores":      "it serves GET /v1/cluster/restores",
+	"replica.Session.RecordRolling": "it serves PUT /v1/cluster/restores",
+
 	"cluster.Cluster.ReportsWithLinks": "replica needs the links for the margin, and the signature of Reports is frozen",
 	"consensus.Consensus.Resign":       "replica detects a leader that can't commit, and only consensus reaches raft",
 	"cluster.Cluster.ChecksWith":       "the margin needs a node's readiness without its costly report",

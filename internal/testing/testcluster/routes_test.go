@@ -106,6 +106,8 @@ func routeCases(backup, source string) map[string]routeCase {
 		"GET /v1/standby":                       {},
 		"PUT /v1/standby":                       {need: auth, body: `{"kind":"sett","endpoints":["` + source + `"]}`},
 		"POST /v1/standby/switch":               {need: auth, body: `{"step":"check"}`},
+		"GET /v1/cluster/restores":              {need: need(kv.PermissionSnapshots)},
+		"PUT /v1/cluster/restores":              {need: append(members, kv.PermissionSnapshots), body: `{"version":1}`},
 		"GET /v1/status":                        {},
 		"GET /v1/snapshot":                      {need: need(kv.PermissionSnapshots)},
 		"GET /v1/snapshot/etcd":                 {need: need(kv.PermissionSnapshots)},

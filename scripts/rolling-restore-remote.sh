@@ -21,7 +21,17 @@ members() { "${sett[@]}" members | awk 'NR > 1 { print $1, $2, $3, $4 }'; }
 
 votes() { members | grep -q "^$1 [a-z]* yes alive$"; }
 
-"${sett[@]}" snapshot restore "$@"
+restore=(snapshot restore) check=true
+for arg; do
+  if [ "$arg" = --new-settings ]; then check=false; else restore+=("$arg"); fi
+done
+if $check && grep -Eq '"bootstrap_expect": ?1,' <<<"$("${sett[@]}" status --output json </dev/null)"; then
+  echo "Nothing was changed: a node has bootstrap-expect 1, so with an empty disk it would form a second cluster." \
+    "Restart it with join instead, or give --new-settings if REPLACE does that." >&2
+  exit 1
+fi
+
+"${sett[@]}" "${restore[@]}"
 before=$(members)
 if grep -qv ' yes alive$' <<<"$before"; then
   printf 'The data is restored. No disk was replaced, because not all members are alive voters:\n%s\n' "$before" >&2

@@ -10,11 +10,12 @@ set -euo pipefail
 [ $# -gt 0 ] || { sed -n '2,8s/^# \{0,1\}//p' "$0" >&2; exit 2; }
 read -r -a sett <<<"${SETT:-sett}"
 
-# runs_here reports whether SETT is of this version, and sees the files of this shell.
+# runs_here reports whether SETT has the command, and sees the files of this shell.
 runs_here() (
   probe=$(mktemp -d) || exit
   trap 'rm -rf "$probe"' EXIT
-  [[ $("${sett[@]}" import "$probe" 2>&1) == *"Badger's MANIFEST"* ]] # it rejects the empty directory, offline
+  chmod 755 "$probe" # SETT may run as another user
+  "${sett[@]}" snapshot rolling-restore --continue --help && "${sett[@]}" snapshot list "$probe"
 ) </dev/null >/dev/null 2>&1
 
 if ! runs_here; then

@@ -14,19 +14,20 @@ import (
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/contexts"
 	"github.com/settkv/sett/internal/cli/rolling"
+	"github.com/settkv/sett/kv"
 )
 
 // rollingRestore is sett snapshot rolling-restore. It extends sett restore, and so has all of its flags.
 type rollingRestore struct {
-	conn                     *connection
-	restore                  func(*cobra.Command, []string) error
+	*restoreCommand
 	compose, resume          bool
+	restart, newSettings     bool
 	replace, limit, stateDir string
 }
 
 func (a *app) snapshotRollingRestoreCommand() *cobra.Command {
-	cmd := a.snapshotRestoreCommand()
-	r := &rollingRestore{conn: a.connections[len(a.connections)-1], restore: cmd.RunE}
+	r := &rollingRestore{restoreCommand: a.newRestoreCommand()}
+	cmd := r.conn.cmd
 	cmd.Use = "rolling-restore {DIR | FILE [INCREMENT...] | TARGET | --continue}"
 	cmd.Short = "Restore a backup, and give every node an empty disk in turn"
 	cmd.Long = `Restore a backup as sett restore does, and then give every node an empty disk, one at a
@@ -39,16 +40,19 @@ names a command that stops a node, empties its data directory and starts it agai
 the node's id as its last argument. If it fails, its exit code is that of this command.
 
 The cluster needs three voters, and the token the permissions snapshots and members. The
-command stops before a node would leave while another is not ready.
+command stops before a node would leave while another is not ready. It refuses a node whose
+settings would not lead it back with an empty disk, such as bootstrap-expect 1.
 
-After an interruption, run it again as the same user on the same machine. It repeats neither
-the restore nor a finished node, so the writes since the restore stay. After an hour or an
-undo, only --continue goes on.`
+After an interruption, run it again. It repeats neither the restore nor a finished node, so
+the writes since the restore stay. On another machine, with another backup, or after an undo
+or another restore, it refuses: --continue then keeps the data, and --restart restores again.`
 	cmd.Args, cmd.RunE = cobra.ArbitraryArgs, r.run
 	fs := cmd.Flags()
 	fs.BoolVar(&r.compose, "compose", false, composeUsage)
 	fs.Var((*nonEmpty)(&r.replace), "replace", "command that gives a node an empty disk")
 	fs.BoolVar(&r.resume, "continue", false, "finish an interrupted rolling restore, without its backup")
+	fs.BoolVar(&r.restart, "restart", false, "give an interrupted rolling restore up, and restore again")
+	fs.BoolVar(&r.newSettings, "new-settings", false, "don't check the nodes' settings, which change with their disks")
 	fs.StringVar(&r.limit, "limit", "10m", "how long each node may take to come back")
 	fs.Var((*nonEmpty)(&r.stateDir), "state-dir", "directory that records the progress (default that of the contexts)")
 	return cmd
@@ -61,6 +65,14 @@ func (r *rollingRestore) run(cmd *cobra.Command, args []string) error {
 	}
 	if !r.resume {
 		config.Source = rolling.NewSource(args, selectingFlags(cmd))
+	}
+	config.SHA256 = func(ctx context.Context) (string, error) {
+		t, err := r.open(args)
+		if err != nil {
+			return "", err
+		}
+		defer t.close()
+		return rolling.SHA256(ctx, &t.Job)
 	}
 	var run *rolling.Restore
 	err = r.conn.stream(func(ctx context.Context, cl *client.Client) (err error) {
@@ -78,26 +90,43 @@ func (r *rollingRestore) run(cmd *cobra.Command, args []string) error {
 	return r.execute(run, args)
 }
 
-func (r *rollingRestore) execute(run *rolling.Restore, args []string) error {
-	cmd, log, order := r.conn.cmd, r.conn.app.err, input.Printable(strings.Join(run.Left(), ", "))
-	if dry, _ := cmd.Flags().GetBool("dry-run"); dry {
-		fmt.Fprintln(log, "sett: these nodes would get an empty disk in turn: "+order)
-		if run.Restored() {
-			return nil
-		}
-		return r.restore(cmd, args)
+// restore does the work of sett restore, unless an earlier run has done it.
+func (r *rollingRestore) restore(run *rolling.Restore, args []string) error {
+	if run.Restored() {
+		return nil
 	}
-	fmt.Fprintln(log, "sett: these nodes will get an empty disk in turn: "+order)
-	err := run.RestoreOnce(cmd.Context(), func(beforeSwitch func(context.Context) error) error {
-		if err := beforeSwitch(cmd.Context()); err != nil {
-			return err
-		}
-		return r.restore(cmd, args)
-	})
+	t, err := r.open(args)
 	if err != nil {
 		return err
 	}
-	err = r.conn.stream(func(ctx context.Context, _ *client.Client) error { return run.ReplaceDisks(ctx) })
+	defer t.close()
+	if r.dryRun {
+		return t.run()
+	}
+	plan, err := t.agree()
+	if err != nil {
+		return err
+	}
+	return r.conn.stream(func(ctx context.Context, _ *client.Client) error {
+		return run.RestoreOnce(ctx, func() (kv.Revision, error) {
+			res, err := t.carryOut(plan)
+			return res.Restored.Revision, err
+		})
+	})
+}
+
+func (r *rollingRestore) execute(run *rolling.Restore, args []string) error {
+	verb := "will"
+	if r.dryRun {
+		verb = "would"
+	}
+	if order := strings.Join(run.Left(), ", "); order != "" {
+		fmt.Fprintf(run.Log, "sett: these nodes %s get an empty disk in turn: %s\n", verb, input.Printable(order))
+	}
+	if err := r.restore(run, args); err != nil || r.dryRun {
+		return err
+	}
+	err := r.conn.stream(func(ctx context.Context, _ *client.Client) error { return run.ReplaceDisks(ctx) })
 	if failed, ok := errors.AsType[*exec.ExitError](err); ok && failed.ExitCode() > 0 {
 		return &codedError{failed.ExitCode(), err}
 	}
@@ -108,6 +137,7 @@ func (r *rollingRestore) execute(run *rolling.Restore, args []string) error {
 func (r *rollingRestore) config(args []string) (c rolling.Config, err error) {
 	a := r.conn.app
 	c.Log, c.Dir = a.err, filepath.Dir(contexts.Path(a.getenv)) // without a home, that is the current directory
+	c.Restart, c.NewSettings = r.restart, r.newSettings
 	c.Limit, err = positiveDuration("--limit", r.limit)
 	if err == nil && r.stateDir != "" {
 		c.Dir, err = input.Path(r.stateDir)
@@ -116,6 +146,8 @@ func (r *rollingRestore) config(args []string) (c rolling.Config, err error) {
 	case err != nil:
 	case r.resume == (len(args) > 0):
 		err = usagef("name a backup, or give --continue alone to finish an interrupted rolling restore")
+	case r.resume && r.restart:
+		err = usagef("give --continue or --restart, not both")
 	case r.compose && r.replace != "":
 		err = usagef("give --compose or --replace, not both")
 	case r.compose:
@@ -130,7 +162,8 @@ func (r *rollingRestore) config(args []string) (c rolling.Config, err error) {
 
 // selectingFlags returns the given flags of a restore that decide which data the cluster gets.
 func selectingFlags(cmd *cobra.Command) (given []string) {
-	for name := range strings.FieldsSeq("at revision from-cluster prefix missing-only keep-revisions with-setup") {
+	const names = "at revision from-cluster prefix missing-only keep-revisions with-setup format"
+	for name := range strings.FieldsSeq(names) {
 		if f := cmd.Flags().Lookup(name); f.Changed {
 			given = append(given, "--"+name+"="+f.Value.String())
 		}

@@ -98,6 +98,10 @@ func TestRollingRestoreContinuesAfterInterruptions(t *testing.T) {
 	release.Close()
 	ends(failing, "the replacement of its disk failed", 42)
 
+	elsewhere := start("--state-dir", t.TempDir(), "--endpoints", strings.Join(urls, ","))
+	ends(elsewhere, "another machine.*--continue", exitOther)
+
+	must(t, os.Chtimes(dir, time.Time{}, time.Unix(1, 0))) // from here on, only the cluster's hash identifies the backup
 	interrupted := start()
 	interrupted.until(`\[2/3\] node\d has left`)
 	must(t, interrupted.cmd.Process.Signal(os.Interrupt))

@@ -113,9 +113,17 @@ func (c *connection) dialWith(token string) (*client.Client, error) {
 
 // run plans the transfer, asks on a terminal, runs it, and prints the result.
 func (t *openTransfer) run() error {
-	var plan *transfer.Plan
+	plan, err := t.agree()
+	if err == nil {
+		_, err = t.carryOut(plan)
+	}
+	return err
+}
+
+// agree plans the transfer, and asks on a terminal.
+func (t *openTransfer) agree() (plan *transfer.Plan, err error) {
 	var ask bool
-	err := t.conn.untilSignal(t.client, func(ctx context.Context, _ *client.Client) (err error) {
+	err = t.conn.untilSignal(t.client, func(ctx context.Context, _ *client.Client) (err error) {
 		plan, err = t.Plan(ctx)
 		if err == nil && plan.Asks() {
 			ask, err = t.showPreview(ctx, plan)
@@ -125,16 +133,19 @@ func (t *openTransfer) run() error {
 	if err == nil && ask {
 		err = t.conn.app.confirm() // here Ctrl-C ends the command
 	}
-	if err != nil {
-		return err
-	}
-	return t.conn.untilSignal(t.client, func(ctx context.Context, _ *client.Client) error {
-		res, err := t.Run(ctx, plan)
+	return plan, err
+}
+
+// carryOut runs a plan, and prints the result.
+func (t *openTransfer) carryOut(plan *transfer.Plan) (res transfer.Result, err error) {
+	err = t.conn.untilSignal(t.client, func(ctx context.Context, _ *client.Client) (err error) {
+		res, err = t.Run(ctx, plan)
 		if err != nil {
 			return err
 		}
 		return t.printResult(plan, res)
 	})
+	return res, err
 }
 
 // lastOnly is a prefix that warns if it is repeated, because sett undo takes several.

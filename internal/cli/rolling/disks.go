@@ -5,41 +5,43 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/cli/advice"
+	"github.com/settkv/sett/kv"
 )
 
 // joinGrace is the time in which a node that an interrupted run has started is expected to join.
 const joinGrace = 3 * time.Second
 
-// ReplaceDisks gives each node that is left an empty disk, and waits for its return. At the end it deletes the journal.
+// ReplaceDisks gives each node that is left an empty disk, and waits for its return. At the end it deletes the records.
 func (r *Restore) ReplaceDisks(ctx context.Context) error {
 	j := &r.journal
 	for len(j.Left) > 0 {
 		err := r.replaceNext(ctx)
 		if err == nil {
 			j.Done, j.Left = append(j.Done, j.Left[0].ID), j.Left[1:]
-			err = r.record(untouched)
-		} else if ctx.Err() != nil {
+			err = r.record(ctx, kv.RollingUntouched)
+		}
+		if err != nil && ctx.Err() != nil {
 			err = errors.New("interrupted")
 		}
+		if errors.Is(err, errTakenOver) {
+			return err
+		}
 		if err != nil {
-			return fmt.Errorf("%w. The data is restored; run the command again to continue with %s",
-				err, strings.Join(r.Left(), ", "))
+			return fmt.Errorf("%w. The data is restored; %s to continue with %s",
+				err, r.howToContinue(), cmp.Or(strings.Join(r.Left(), ", "), "the last step"))
 		}
 	}
+	if err := r.forget(ctx); err != nil {
+		return fmt.Errorf("%w. All disks are replaced; finish with --continue and no backup", err)
+	}
 	r.say("the rolling restore is complete")
-	return os.Remove(r.path())
-}
-
-func (r *Restore) record(s step) error {
-	r.journal.Step = s
-	return r.journal.write(r.Dir)
+	return nil
 }
 
 // progress prints a sentence whose subject is the present node.
@@ -60,7 +62,7 @@ func leaderLast(servers []Server, leader string) {
 
 func (r *Restore) replaceNext(ctx context.Context) error {
 	j, began := &r.journal, time.Now()
-	if j.Step == removing {
+	if j.Step == kv.RollingRemoving {
 		_ = r.await(ctx, joinGrace, func(v view) error { // after an error, its disk is replaced below
 			if _, member := v.member(j.Left[0].ID); member {
 				return nil
@@ -86,7 +88,7 @@ func (r *Restore) replaceNext(ctx context.Context) error {
 			return fmt.Errorf("%s is out of the cluster, and the replacement of its disk failed: %w", s.ID, err)
 		}
 	}
-	if err := r.record(replaced); err != nil {
+	if err := r.record(ctx, kv.RollingReplaced); err != nil {
 		return err
 	}
 	err = r.await(ctx, r.Limit, func(v view) error { return r.returned(ctx, v) })
@@ -96,7 +98,7 @@ func (r *Restore) replaceNext(ctx context.Context) error {
 	if err != nil { // the Replacer may be at fault, so the next run calls it again unless the node has joined
 		late := fmt.Errorf("%s is not back after %v (%s); see its log, and check that it starts with an empty "+
 			"data directory and the setting join", s.ID, r.Limit, advice.Line(err))
-		return errors.Join(late, r.record(removing))
+		return errors.Join(late, r.record(ctx, kv.RollingRemoving))
 	}
 	r.progress(fmt.Sprintf("is back with all data, after %v", time.Since(began).Round(time.Second)))
 	return nil
@@ -114,23 +116,23 @@ const (
 // remove chooses the next node, unless one is begun, and removes its old server.
 func (r *Restore) remove(ctx context.Context, v view) (fate, error) {
 	j := &r.journal
-	if j.Step == untouched {
+	if j.Step == kv.RollingUntouched {
 		leaderLast(j.Left, v.Leader)
 	}
 	s := j.Left[0]
 	m, member := v.member(s.ID)
 	switch {
-	case member && m.ServerID != s.ServerID, !member && j.Step == replaced:
+	case member && m.ServerID != s.ServerID, !member && j.Step == kv.RollingReplaced:
 		return renewed, nil
-	case !member && j.Step == untouched:
+	case !member && j.Step == kv.RollingUntouched:
 		return dropped, nil
 	case member:
-		if err := v.canSpare(s.ID); err != nil {
+		if err := cmp.Or(v.canSpare(s.ID), r.checkSettings(v, m)); err != nil {
 			return 0, err
 		}
 		j.Left[0].Voter = m.Voter
 	}
-	if err := r.record(removing); err != nil {
+	if err := r.record(ctx, kv.RollingRemoving); err != nil {
 		return 0, err
 	}
 	// The list also lacks a server whose removal is not committed, so the leader is asked in any case. If that is the

@@ -26,6 +26,7 @@ func TestNoServerLeavesWhileTheQuorumMayNeedIt(t *testing.T) {
 		"b receives a snapshot": func(v *view) { v.Members[1].Install = &kv.Install{} },
 		"the cluster has 2":     func(v *view) { v.Members[1].Voter = false },
 		"b can't reach c":       func(v *view) { v.cuts = []kv.Cut{{From: "b", To: "c"}} },
+		"a second cluster":      func(v *view) { v.nodes[0].Discovery = &kv.Discovery{BootstrapExpect: 1} },
 		"two clusters":          func(v *view) { v.conflicts = []string{"two clusters"} },
 	} {
 		r, err := g.open("backup")
@@ -43,10 +44,14 @@ func TestNodeThatWasRenewedOrRemovedMeanwhileKeepsItsDisk(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		id   string
-		step step
+		step kv.RollingStep
 		want fate
-	}{{"a", untouched, renewed}, {"a", removing, renewed}, {"d", replaced, renewed}, {"d", untouched, dropped}} {
-		r := Restore{journal: journal{Left: []Server{{ID: c.id, ServerID: "old"}}, Step: c.step}}
+	}{
+		{"a", kv.RollingUntouched, renewed}, {"a", kv.RollingRemoving, renewed},
+		{"d", kv.RollingReplaced, renewed}, {"d", kv.RollingUntouched, dropped},
+	} {
+		var r Restore
+		r.journal.Left, r.journal.Step = []Server{{ID: c.id, ServerID: "old"}}, c.step
 		if got, err := r.remove(t.Context(), healthyView()); err != nil || got != c.want {
 			t.Errorf("%+v: got %v, %v", c, got, err)
 		}

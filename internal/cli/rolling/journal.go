@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/settkv/sett/internal/base/files"
 	"github.com/settkv/sett/kv"
@@ -21,37 +20,20 @@ const (
 	journalPrefix = "rolling-restore-"
 )
 
-// Server is a member as it was before the rolling restore. With an empty disk, the node gets another ServerID.
-type Server struct {
-	ID       string `json:"id"`
-	ServerID string `json:"server_id"`
-	Voter    bool   `json:"voter"`
-}
+// Server is a member as it was before the rolling restore.
+type Server = kv.RollingServer
 
-// journal records the progress of the rolling restore of one cluster.
+// journal is this machine's file about the rolling restore of one cluster. It shows that the run was here, and has the
+// addresses of the other nodes.
 type journal struct {
-	Format    int       `json:"format"`
-	Cluster   string    `json:"cluster"`
-	Began     time.Time `json:"began"`
-	Written   time.Time `json:"written"`
-	Source    Source    `json:"source"`
-	Endpoints []string  `json:"endpoints"`
-	// Base is the revision of the cluster's last restore, or 0. Until Restored is set, that is the one before this run.
-	Base     kv.Revision `json:"base"`
-	Restored bool        `json:"restored"`
-	Done     []string    `json:"done"`
-	Left     []Server    `json:"left"`
-	// Step is the progress of Left[0].
-	Step step `json:"step"`
+	Format    int      `json:"format"`
+	Cluster   string   `json:"cluster"`
+	Source    Source   `json:"source"`
+	Endpoints []string `json:"endpoints"`
+	// Shared is set if the cluster records the progress. For a run that began below feature level 5, only the file does.
+	Shared bool `json:"shared"`
+	kv.RollingRestore
 }
-
-type step string
-
-const (
-	untouched step = ""
-	removing  step = "removing" // the server may be removed, and its disk erased
-	replaced  step = "replaced" // the Replacer has succeeded
-)
 
 func journalPath(dir, cluster string) string {
 	return filepath.Join(dir, journalPrefix+url.QueryEscape(cluster)+".json")
@@ -68,13 +50,12 @@ func readJournal(path string) (j journal, err error) {
 	}
 	if json.Unmarshal(data, &j) != nil || j.Format != journalFormat {
 		return j, fmt.Errorf("%s is corrupt, or from a newer version of sett; "+
-			"if you delete it, the command restores the backup again", path)
+			"delete it, and give --continue", path)
 	}
 	return j, nil
 }
 
 func (j journal) write(dir string) error {
-	j.Written = time.Now()
 	data, err := json.MarshalIndent(j, "", "  ")
 	if err == nil {
 		err = files.Replace(journalPath(dir, j.Cluster), append(data, '\n'))

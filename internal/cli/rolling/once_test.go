@@ -3,10 +3,9 @@ package rolling
 import (
 	"bytes"
 	"context"
-	"encoding/json"
+	"encoding/hex"
 	"errors"
 	"io"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -19,7 +18,9 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// rig has one node, and the journals of its rolling restores.
+var errLost = kv.Unknown(io.EOF, "the response was lost")
+
+// rig has one node, and the files of one machine that runs rolling restores.
 type rig struct {
 	*testing.T
 	cl  *client.Client
@@ -38,55 +39,90 @@ func newRig(t *testing.T) rig {
 	return rig{t, cl, t.TempDir()}
 }
 
-// open is Open without the checks of the members.
-func (g rig) open(source string) (*Restore, error) {
+func (g rig) otherMachine() rig { return rig{g.T, g.cl, g.TempDir()} }
+
+// noKeys is a backup of an empty store.
+type noKeys struct {
+	kv.Backup
+	name string
+}
+
+func (b noKeys) Header() kv.BackupHeader { return kv.BackupHeader{Node: b.name, Revision: 1} }
+func (noKeys) Next() bool                { return false }
+func (noKeys) Err() error                { return nil }
+
+func (g rig) backup(name string) (file *bytes.Buffer, sha256 string) {
+	file = new(bytes.Buffer)
+	sum, err := backup.Write(file, noKeys{name: name})
+	check.Must(g, err)
+	return file, hex.EncodeToString(sum.SHA256[:])
+}
+
+func (g rig) content(name string) func(*Config) {
+	_, sum := g.backup(name)
+	return func(c *Config) { c.SHA256 = func(context.Context) (string, error) { return sum, nil } }
+}
+
+func restart(c *Config) { c.Restart = true }
+
+// open is Open without the checks of the members. The source "" stands for --continue.
+func (g rig) open(source string, changes ...func(*Config)) (*Restore, error) {
 	r := &Restore{endpoints: g.cl.Endpoints(), Config: Config{
 		Cluster: &survey.Surveyor{Timeout: time.Minute, Dial: dial},
-		Source:  Source{Name: source}, Dir: g.dir, Log: io.Discard,
+		Source:  Source{Name: source}, Dir: g.dir, Limit: time.Minute, Log: io.Discard,
 	}}
-	r.journal = journal{Format: journalFormat, Source: r.Source}
+	g.content(source)(&r.Config)
+	for _, change := range changes {
+		change(&r.Config)
+	}
 	check.Must(g, r.findCluster(g.Context()))
-	return r, r.resume(g.Context())
+	return r, r.chooseJournal(g.Context())
 }
 
-// restore restores an empty store, and then writes a key.
-func (g rig) restore() {
-	var file bytes.Buffer
-	_, err := backup.Write(&file, noKeys{})
+// restore restores a backup, and then writes a key.
+func (g rig) restore(name string) kv.Revision {
+	file, _ := g.backup(name)
+	res, err := g.cl.Restore(g.Context(), file)
 	check.Must(g, err)
-	_, err = g.cl.Restore(g.Context(), &file)
+	_, err = g.cl.Put(g.Context(), "after-"+name, nil, client.WriteOptions{})
 	check.Must(g, err)
-	_, err = g.cl.Put(g.Context(), "later", nil, client.WriteOptions{})
-	check.Must(g, err)
+	return res.Revision
 }
 
-// begin runs the restore of a new run, in which the cluster does upload, and the command gets result.
-func (g rig) begin(upload func(), result error) {
-	r, err := g.open("a")
+// begin begins a run of the backup a. The cluster restores the backup uploaded, if any, and the command gets result.
+func (g rig) begin(uploaded string, result error, changes ...func(*Config)) *Restore {
+	r, err := g.open("a", changes...)
 	check.Must(g, err)
-	err = r.RestoreOnce(g.Context(), func(beforeSwitch func(context.Context) error) error {
-		check.Must(g, beforeSwitch(g.Context()))
-		upload()
-		return result
+	err = r.RestoreOnce(g.Context(), func() (kv.Revision, error) {
+		if uploaded == "" {
+			return 0, result
+		}
+		return g.restore(uploaded), result
 	})
 	if !errors.Is(err, result) {
 		g.Fatal(err)
 	}
+	return r
 }
 
-func (g rig) wantRestored(source string, want bool) {
+func (g rig) wantRestored(source string, want bool, changes ...func(*Config)) *Restore {
 	g.Helper()
-	r, err := g.open(source)
+	r, err := g.open(source, changes...)
 	if err != nil || r.Restored() != want {
 		g.Fatalf("restored: %v, want %v; error: %v", r.Restored(), want, err)
 	}
-	_, _, err = g.cl.Get(g.Context(), "later", kv.ReadOptions{})
-	check.Must(g, err)
+	return r
+}
+
+func (g rig) wantRefusal(source, text string, changes ...func(*Config)) {
+	g.Helper()
+	_, err := g.open(source, changes...)
+	wantError(g.T, err, text)
 }
 
 func TestRestoreWithALostResponseIsNotRepeated(t *testing.T) {
 	g := newRig(t)
-	g.begin(g.restore, context.Canceled)
+	g.begin("a", errLost)
 	_, err := g.cl.CompactAll(t.Context())
 	check.Must(t, err)
 	g.wantRestored("a", true)
@@ -94,48 +130,98 @@ func TestRestoreWithALostResponseIsNotRepeated(t *testing.T) {
 
 func TestRestoreThatNeverSwitchedIsRepeated(t *testing.T) {
 	g := newRig(t)
-	g.restore()
-	g.begin(func() {}, context.Canceled)
+	g.restore("a")
+	g.begin("", errLost)
 	g.wantRestored("a", false)
+	g.wantRefusal("", "no rolling restore to continue")
+	g.restore("b")
+	g.wantRefusal("a", "may be another")
 }
 
-func TestLaterRestoreDoesNotPassForARejectedOne(t *testing.T) {
+func TestRerunWaitsForARestoreInFlight(t *testing.T) {
 	g := newRig(t)
-	g.begin(func() {}, kv.NotApplied(kv.CodeConflict, "rejected"))
-	g.restore()
+	r := g.begin("", errLost)
+	file, _ := g.backup("a")
+	rest, end := io.Pipe()
+	defer end.Close()
+	done := make(chan error, 1)
+	go func() {
+		_, err := g.cl.Restore(t.Context(), io.MultiReader(file, rest))
+		done <- err
+	}()
+	check.Must(t, r.await(t.Context(), r.Limit, func(v view) error {
+		if s, err := v.at.Restores(t.Context()); err != nil || s.InFlight {
+			return err
+		}
+		return kv.ErrNotReady
+	}))
+	g.wantRefusal("a", "in flight", func(c *Config) { c.Limit = 0 })
+	check.Must(t, end.Close(), <-done)
+	g.wantRestored("a", true)
+}
+
+func TestRejectedRestoreLeavesTheRecordsAsTheyWere(t *testing.T) {
+	g := newRig(t)
+	g.begin("", kv.NotApplied(kv.CodeConflict, "rejected"))
+	g.restore("a")
 	g.wantRestored("a", false)
+	g.begin("a", nil)
+	g.begin("", errors.New("declined"), restart)
+	g.wantRestored("a", true)
 }
 
 func TestOtherDataDoesNotPassForTheBackup(t *testing.T) {
 	g := newRig(t)
-	g.begin(g.restore, nil)
-	_, err := g.open("b")
-	wantError(t, err, "this backup may be another")
-	g.restore()
-	_, err = g.open("a")
-	wantError(t, err, "its data was replaced")
+	g.begin("a", nil)
+	rewritten := func(c *Config) { c.Source.Stamp = "later" }
+	g.wantRestored("a", true, rewritten)
+	g.wantRefusal("a", "may be another", rewritten, g.content("b"))
+	g.wantRefusal("b", "may be another")
+	g.restore("b")
+	g.wantRefusal("a", "its data was replaced")
 	g.wantRestored("", true)
 }
 
-func TestUndoneOrOldRestoreDoesNotPassForTheBackup(t *testing.T) {
+func TestUndoneRestoreDoesNotPassForTheBackup(t *testing.T) {
 	g := newRig(t)
-	g.restore()
-	g.begin(g.restore, nil)
-	r, err := g.open("a")
+	g.restore("b")
+	r := g.begin("a", nil)
+	_, err := g.cl.Undo(t.Context(), kv.Undo{Selection: kv.Selection{From: r.journal.Base}}, nil)
 	check.Must(t, err)
-	r.journal.Written = time.Now().Add(-2 * resumeWithin)
-	old, err := json.Marshal(r.journal)
-	check.Must(t, err, os.WriteFile(r.path(), old, 0o600))
-	_, err = g.open("a")
-	wantError(t, err, "long ago")
+	_, err = g.cl.CompactAll(t.Context())
+	check.Must(t, err)
+	g.wantRefusal("a", "may have taken it back")
+	g.wantRestored("", true)
+	g.wantRestored("a", false, restart)
+	g.begin("", nil, restart) // a restore of single keys
+	g.wantRestored("a", true)
+}
 
-	check.Must(t, r.record(untouched))
-	_, err = g.cl.Put(t.Context(), "new", nil, client.WriteOptions{})
-	check.Must(t, err)
-	_, err = g.cl.Undo(t.Context(), kv.Undo{Selection: kv.Selection{From: r.journal.Base}}, nil)
-	check.Must(t, err)
-	_, err = g.open("a")
-	wantError(t, err, "may have taken it back")
+func TestAnotherMachineTakesOverOnlyWithContinue(t *testing.T) {
+	g := newRig(t)
+	first, other := g.begin("a", nil), g.otherMachine()
+	other.wantRefusal("a", "another machine")
+	second := other.wantRestored("", true)
+	check.Must(t, second.record(t.Context(), kv.RollingRemoving))
+	wantError(t, first.record(t.Context(), kv.RollingRemoving), errTakenOver.Error())
+	g.wantRefusal("a", "another machine")
+
+	check.Must(t, second.ReplaceDisks(t.Context()))
+	other.wantRestored("a", false)
+	g.wantRefusal("a", "has ended meanwhile")
+	g.wantRestored("b", false)
+	check.Must(t, g.wantRestored("", true).ReplaceDisks(t.Context()))
+	g.wantRestored("a", false)
+}
+
+func TestRunThatOnlyAFileRecordsNeedsContinue(t *testing.T) {
+	g := newRig(t)
+	j := g.wantRestored("a", false).journal
+	j.Shared = false
+	check.Must(t, j.write(g.dir))
+	g.wantRefusal("a", "may be in flight")
+	g.restore("a")
+	g.wantRefusal("a", "feature level 5")
 	g.wantRestored("", true)
 }
 

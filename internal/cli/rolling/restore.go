@@ -1,6 +1,7 @@
 package rolling
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -11,17 +12,12 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/internal/cli/survey"
 	"github.com/settkv/sett/kv"
 )
-
-// resumeWithin is how long after an interruption the same command line means to continue. Later it may mean to restore
-// the backup again.
-const resumeWithin = time.Hour
 
 // Config configures a rolling restore.
 type Config struct {
@@ -31,12 +27,20 @@ type Config struct {
 	Dir      string        // for the journal
 	Limit    time.Duration // for the return of each node
 	Log      io.Writer
+	// SHA256 reads the source, and returns the hash by which a cluster names a restore of it, or "" if it has none.
+	SHA256 func(context.Context) (string, error)
+	// Restart gives an unfinished run up.
+	Restart bool
+	// NewSettings says that the Replacer starts the nodes with other settings than they have.
+	NewSettings bool
 }
 
 // Restore is one rolling restore. Call Open, RestoreOnce, ReplaceDisks and Close in that order.
 type Restore struct {
 	Config
 	journal   journal
+	found     findings
+	version   uint64 // of the cluster's record
 	endpoints []string
 	lock      *Lock
 }
@@ -70,6 +74,9 @@ func (r *Restore) Left() (ids []string) {
 // Restored reports whether the data is restored already.
 func (r *Restore) Restored() bool { return r.journal.Restored }
 
+// continues reports whether the command line has --continue.
+func (r *Restore) continues() bool { return r.Source == Source{} }
+
 func (r *Restore) say(line string) { fmt.Fprintln(r.Log, "sett: "+advice.OneLine(line)) }
 
 func (r *Restore) path() string { return journalPath(r.Dir, r.journal.Cluster) }
@@ -88,7 +95,7 @@ func (r *Restore) findCluster(ctx context.Context) error {
 		r.journal.Cluster = v.ID
 		return nil
 	}
-	if j := journalAt(r.Dir, r.endpoints[0]); j.Step != untouched && r.look(ctx, identify) != nil {
+	if j := journalAt(r.Dir, r.endpoints[0]); j.Step != kv.RollingUntouched && r.look(ctx, identify) != nil {
 		r.journal.Cluster = j.Cluster
 		r.addEndpoints(j.Endpoints...)
 	}
@@ -116,16 +123,16 @@ func (r *Restore) takeLock(ctx context.Context) error {
 }
 
 func (r *Restore) prepare(ctx context.Context) error {
-	if err := r.resume(ctx); err != nil {
+	if err := r.chooseJournal(ctx); err != nil {
 		return err
 	}
 	if !r.Restored() {
-		if r.Source == (Source{}) {
-			return fmt.Errorf("%s has no rolling restore of this cluster to continue; name a backup", r.Dir)
-		}
 		if err := r.plan(ctx); err != nil {
 			return fmt.Errorf("nothing was changed: %w", err)
 		}
+	}
+	if err := r.findEndpoints(ctx); err != nil {
+		return err
 	}
 	var intact []Server
 	err := r.await(ctx, r.Cluster.Timeout, func(v view) error {
@@ -141,70 +148,60 @@ func (r *Restore) prepare(ctx context.Context) error {
 	return r.Replacer.Check(ctx, r.journal.Cluster, intact)
 }
 
-// resume adopts the journal of an interrupted run, if that run has restored the data.
-func (r *Restore) resume(ctx context.Context) error {
-	j, err := readJournal(r.path())
-	if err != nil || j.Format == 0 {
+// chooseJournal continues the journal of an earlier run, or begins one without nodes.
+func (r *Restore) chooseJournal(ctx context.Context) error {
+	f, err := r.find(ctx)
+	if err != nil {
 		return err
 	}
-	r.addEndpoints(j.Endpoints...)
-	var base, undo kv.Revision
-	err = r.await(ctx, r.Cluster.Timeout, func(v view) (err error) {
-		if !j.Restored {
-			if err := awaitRestores(ctx, v.at); err != nil {
-				return err
-			}
-		}
-		base, err = lastRestore(ctx, v.at)
-		if err == nil && r.Source == j.Source && v.FeatureLevel >= feature.Authors {
-			undo, err = undoAfter(ctx, v.at, base)
-		}
+	r.found, r.version = f, f.Version
+	if err := r.resume(ctx); err != nil || r.Restored() {
 		return err
-	})
-	earlier := fmt.Sprintf("the rolling restore of %s from %s",
-		input.Printable(j.Source.Name), input.FormatTime(j.Began.Local()))
-	choices := "finish it with --continue and no backup, or give it up by deleting " + r.path()
+	}
 	switch {
-	case err != nil:
-		return err
-	case !j.Restored && base == j.Base:
-		return os.Remove(r.path())
-	case r.Source == Source{}:
-	case r.Source != j.Source:
-		return fmt.Errorf("%s is unfinished, and this backup may be another; %s", earlier, choices)
-	case j.Restored && base != j.Base:
-		return fmt.Errorf("%s is unfinished, and its data was replaced at revision %d; %s", earlier, base, choices)
-	case undo != 0:
-		return fmt.Errorf("%s is unfinished, and the undo at revision %d may have taken it back; %s", earlier, undo, choices)
-	case time.Since(j.Written) > r.Limit+resumeWithin:
-		return fmt.Errorf("%s is unfinished, and has restored this backup long ago; %s", earlier, choices)
+	case r.continues() && f.records:
+		return errors.New("the cluster has no rolling restore to continue; name a backup")
+	case r.continues():
+		return fmt.Errorf("%s has no rolling restore of this cluster to continue; name a backup", r.Dir)
+	case !f.records && f.Last.Revision != 0:
+		r.say(fmt.Sprintf("warning: this discards the writes since the restore at revision %d. Below feature level 5, "+
+			"only the machine that began a rolling restore can continue it", f.Last.Revision))
 	}
-	if !j.Restored {
-		j.Restored, j.Base = true, base
+	j := &r.journal
+	j.Format, j.Source = journalFormat, r.Source
+	j.Shared = f.records
+	j.RollingRestore = kv.RollingRestore{
+		Runner: rand.Text(), Backup: fmt.Sprintf("%.1000s", r.Source.Name), Began: time.Now().UTC(),
+		Base: f.Last.Revision, Undo: f.LastUndo,
 	}
-	r.journal = j
-	r.say("continuing " + earlier + ": the data is restored already, and later writes stay")
 	return nil
 }
 
-// plan checks that a new run can finish, and fills its journal.
+// plan checks that a new run can finish, and orders its nodes.
 func (r *Restore) plan(ctx context.Context) error {
 	j := &r.journal
-	err := r.await(ctx, r.Cluster.Timeout, func(v view) error {
+	return r.await(ctx, r.Cluster.Timeout, func(v view) error {
 		// No member has this id, so the request only tests the permission.
 		err := v.at.RemoveMember(ctx, "nobody-"+rand.Text(), client.MemberOptions{})
 		if err != nil && !errors.Is(err, kv.ErrNotFound) {
 			return err
 		}
-		j.Left = nil
+		if err := cmp.Or(v.canSpare(""), r.checkSettings(v, v.Members...)); err != nil {
+			return err
+		}
+		r.warnOfUnknownSettings(v)
 		for _, m := range v.Members {
-			j.Left = append(j.Left, Server{m.ID, m.ServerID, m.Voter})
+			j.Left = append(j.Left, Server{ID: m.ID, ServerID: m.ServerID, Voter: m.Voter})
 		}
 		leaderLast(j.Left, v.Leader)
-		return v.canSpare("")
+		return nil
 	})
-	if err != nil {
-		return err
+}
+
+// findEndpoints gives a journal that is new on this machine the addresses of all reachable members.
+func (r *Restore) findEndpoints(ctx context.Context) error {
+	if r.journal.Endpoints != nil {
+		return nil
 	}
 	nodes, err := r.Cluster.Members(ctx)
 	for _, n := range nodes {
@@ -212,6 +209,6 @@ func (r *Restore) plan(ctx context.Context) error {
 			r.addEndpoints(n.Endpoint)
 		}
 	}
-	j.Format, j.Began, j.Source, j.Endpoints = journalFormat, time.Now(), r.Source, r.endpoints
+	r.journal.Endpoints = r.endpoints
 	return err
 }

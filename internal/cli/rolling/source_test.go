@@ -27,7 +27,7 @@ func save(t *testing.T, path, cluster string, rev kv.Revision) {
 func TestRewrittenFileAndPipeAreOtherSources(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "all.backup")
-	for _, address := range []string{path, "-"} {
+	for _, address := range []string{path, filepath.Dir(path), "-", "s3://bucket/all.backup"} {
 		save(t, path, "one", 1)
 		before := NewSource([]string{address}, nil)
 		save(t, path, "another", 1)

@@ -116,7 +116,10 @@ func (r *Restore) await(ctx context.Context, limit time.Duration, use func(view)
 			return nil
 		}
 		denied := errors.Is(err, kv.ErrForbidden) || kv.AsError(err).Code == kv.CodeUnauthenticated
-		if denied && r.journal.Step != replaced { // a node with an empty disk knows no tokens yet
+		if denied && r.journal.Step != kv.RollingReplaced { // a node with an empty disk knows no tokens yet
+			return err
+		}
+		if errors.Is(err, errTakenOver) {
 			return err
 		}
 		if time.Since(began) >= limit || !sleep.For(ctx, pollPause) {

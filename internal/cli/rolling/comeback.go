@@ -1,0 +1,69 @@
+package rolling
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/settkv/sett/kv"
+)
+
+// discovery returns the report of a member, or nil if it has sent none.
+func (v view) discovery(m kv.Member) *kv.Discovery {
+	for _, n := range v.nodes {
+		if n.ServerID == m.ServerID && n.Discovery != nil {
+			return n.Discovery
+		}
+	}
+	return nil
+}
+
+// comesBack returns an error if a member would not join the cluster with an empty disk and its present settings.
+func (v view) comesBack(m kv.Member) error {
+	d := v.discovery(m)
+	if d == nil {
+		return nil
+	}
+	finds := func(other kv.Member) bool { return slices.Contains(d.JoinLeadsTo, other.ID) }
+	isFoundBy := func(other kv.Member) bool {
+		theirs := v.discovery(other)
+		return theirs == nil || slices.Contains(theirs.JoinLeadsTo, m.ID)
+	}
+	switch {
+	case d.BootstrapExpect == 1:
+		return fmt.Errorf("%s has bootstrap-expect 1, so with an empty disk it would form a second cluster", m.ID)
+	case d.BootstrapExpect == 0 && !d.HasJoin:
+		return fmt.Errorf("%s lacks the setting join, so with an empty disk it would wait for sett join", m.ID)
+	case !slices.ContainsFunc(v.Members, finds) && !slices.ContainsFunc(v.Members, isFoundBy):
+		return fmt.Errorf("the setting join of %s leads to no other member, so with an empty disk it would stay alone", m.ID)
+	}
+	return nil
+}
+
+// checkSettings returns an error unless all members come back, as far as they have reported their settings.
+func (r *Restore) checkSettings(v view, members ...kv.Member) error {
+	if r.NewSettings {
+		return nil
+	}
+	for _, m := range members {
+		if err := v.comesBack(m); err != nil {
+			return fmt.Errorf("%w; restart it with the other nodes in join and without bootstrap-expect 1, "+
+				"or give --new-settings if it gets such settings with its new disk", err)
+		}
+	}
+	return nil
+}
+
+// warnOfUnknownSettings names the members that checkSettings can't judge.
+func (r *Restore) warnOfUnknownSettings(v view) {
+	var ids []string
+	for _, m := range v.Members {
+		if v.discovery(m) == nil {
+			ids = append(ids, m.ID)
+		}
+	}
+	if len(ids) > 0 && !r.NewSettings {
+		r.say("warning: these nodes are too old to report their settings, and come back only with join and without " +
+			"bootstrap-expect 1: " + strings.Join(ids, ", "))
+	}
+}

@@ -1,0 +1,59 @@
+package rolling
+
+import (
+	"testing"
+
+	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/testing/testnode"
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/node"
+)
+
+func TestSettingsMustLeadBackToTheCluster(t *testing.T) {
+	t.Parallel()
+	joins := func(ids ...string) *kv.Discovery { return &kv.Discovery{HasJoin: true, JoinLeadsTo: ids} }
+	for _, c := range []struct {
+		a, b *kv.Discovery
+		want string
+	}{
+		{joins("b"), joins("c"), ""},
+		{joins(), joins("a"), ""},
+		{&kv.Discovery{BootstrapExpect: 3}, joins("a"), ""},
+		{nil, joins("c"), ""},
+		{&kv.Discovery{BootstrapExpect: 1, HasJoin: true, JoinLeadsTo: []string{"b"}}, joins("a"), "a second cluster"},
+		{&kv.Discovery{}, joins("a"), "a lacks the setting join"},
+		{joins("removed"), joins("c"), "join of a leads to no other member"},
+	} {
+		v := healthyView()
+		v.nodes[0].Discovery, v.nodes[1].Discovery = c.a, c.b
+		v.nodes[2].Discovery = joins("b")
+		var r Restore
+		if err := r.checkSettings(v, v.Members...); c.want == "" {
+			check.Must(t, err)
+		} else {
+			wantError(t, err, c.want)
+		}
+		r.NewSettings = true
+		check.Must(t, r.checkSettings(v, v.Members...))
+	}
+}
+
+func TestGrownClusterReportsWhichNodesComeBack(t *testing.T) {
+	g := newRig(t)
+	testnode.Start(t, func(c *config.Config, _ *node.Options) {
+		c.ID, c.Nonvoter = "n2", true
+		c.BootstrapExpect, c.Join = 0, g.cl.Endpoints()
+	})
+	r, err := g.open("a")
+	check.Must(t, err)
+	check.Must(t, r.await(t.Context(), r.Limit, func(v view) error {
+		first, _ := v.member("n1")
+		second, _ := v.member("n2")
+		wantError(t, v.comesBack(first), "a second cluster")
+		if v.discovery(second) == nil {
+			return kv.ErrNotReady
+		}
+		return v.comesBack(second)
+	}))
+}

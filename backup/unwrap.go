@@ -3,6 +3,7 @@ package backup
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -28,7 +29,17 @@ func Unwrap(r io.Reader, secret *Secret) (io.ReadCloser, error) {
 // UnwrapManifests is like [Unwrap], for this module. Unless found is nil, it calls found with the manifest of each scheduled backup,
 // before it returns the first byte of that backup.
 func UnwrapManifests(r io.Reader, secret *Secret, found func(*manifest.Manifest)) (io.ReadCloser, error) {
-	u := &unwrapper{in: bufio.NewReaderSize(&source{r: r}, bufferBytes), secret: secret, found: found}
+	return (&unwrapper{secret: secret, found: found}).open(r)
+}
+
+// UnwrapProtection is like [Unwrap] without a secret, for this module. It keeps in p whether the newest setup so far
+// required tokens. Unlike [UnwrapManifests], it needs constant memory, and accepts a manifest that it can't parse.
+func UnwrapProtection(r io.Reader, p *manifest.Protection) (io.ReadCloser, error) {
+	return (&unwrapper{protected: p}).open(r)
+}
+
+func (u *unwrapper) open(r io.Reader) (io.ReadCloser, error) {
+	u.in = bufio.NewReaderSize(&source{r: r}, bufferBytes)
 	if u.err = u.next(); u.err != nil && u.err != io.EOF { //nolint:errorlint // next returns it bare
 		return nil, u.err
 	}
@@ -56,6 +67,7 @@ type unwrapper struct {
 	in        *bufio.Reader
 	secret    *Secret
 	found     func(*manifest.Manifest)
+	protected *manifest.Protection
 	decrypted bool // in is the content of an encrypted file
 	decoder   *zstd.Decoder
 	file      io.Reader
@@ -113,7 +125,8 @@ func (u *unwrapper) next() error {
 func (u *unwrapper) readManifest() (err error) {
 	var m *manifest.Manifest
 	if u.found == nil {
-		err = manifest.Skip(u.in)
+		p := cmp.Or(u.protected, new(manifest.Protection))
+		*p, err = manifest.Skip(u.in, *p)
 	} else if m, err = manifest.Read(u.in); err == nil {
 		err = m.ReadAuthors(u.in)
 		u.found(m)

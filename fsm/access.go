@@ -14,7 +14,7 @@ import (
 )
 
 // access has the policies and tokens. It is replaced, never changed. Policies and tokens are metadata: a restore into
-// a running cluster leaves them as they are.
+// a running cluster leaves them as they are, unless its switch has changes for them.
 type access struct {
 	accessJSON
 	policies map[string]kv.Policy
@@ -51,15 +51,7 @@ func (b *batch) changeAccess(c kv.AccessChange) Result {
 		return rejected(kv.CodeConflict, "tokens are in use already; the first administrator's token was printed when they were enabled")
 	}
 	d := b.beginAccess()
-	d.Enabled = old.Enabled || c.Enable
-	if b.f.state.Level >= feature.EndedLogins {
-		d.since = d.bringSince(c)
-		d.NeverRevoked = old.NeverRevoked || len(old.tokens) == 0
-	}
-	r := d.apply(c)
-	if r.Err == nil && c.Edit != nil {
-		r = d.edit(c.Edit)
-	}
+	r := d.change(c, b.f.state.Level)
 	if r.Err == nil {
 		r.Err = b.checkSizes(d)
 	}
@@ -84,7 +76,7 @@ func (b *batch) beginAccess() draft {
 	if b.f.state.Level >= feature.Users {
 		next.Changes++
 	}
-	return draft{access: next, writes: map[string][]byte{}}
+	return draft{access: next, writes: map[string][]byte{}, rules: new(old.memory())}
 }
 
 func (a *access) locksOut() bool {
@@ -107,6 +99,21 @@ type draft struct {
 	*access
 	writes map[string][]byte
 	since  uint64 // for a new user, if it is not 0
+	rules  *int   // the result of memory, kept up to date
+}
+
+// change applies all of c. The caller checks that an administrator remains.
+func (d draft) change(c kv.AccessChange, level uint64) Result {
+	d.Enabled = d.Enabled || c.Enable
+	if level >= feature.EndedLogins {
+		d.since = d.bringSince(c)
+		d.NeverRevoked = d.NeverRevoked || len(d.tokens) == 0
+	}
+	r := d.apply(c)
+	if r.Err == nil && c.Edit != nil {
+		r = d.edit(c.Edit)
+	}
+	return r
 }
 
 func (d draft) edit(e *kv.AccessEdit) (r Result) {
@@ -129,7 +136,7 @@ func (d draft) apply(c kv.AccessChange) Result {
 			return rejected(kv.CodeConflict, "there are %d policies already; delete some", kv.MaxAccessEntries)
 		}
 		d.setPolicy(p)
-		if d.memory() > maxRuleBytes {
+		if *d.rules > maxRuleBytes {
 			return rejected(kv.CodeConflict, "the policies have too many prefixes together; delete policies, or give them fewer prefixes")
 		}
 	}
@@ -151,6 +158,7 @@ func (d draft) apply(c kv.AccessChange) Result {
 }
 
 func (d draft) setPolicy(p *kv.Policy) {
+	*d.rules += memoryOf(*p) - memoryOf(d.policies[p.Name])
 	d.policies[p.Name] = *p
 	d.writes[metaPolicies+p.Name] = codec.EncodeJSON(p)
 	d.sums[p.Name] = policySum(d.writes[metaPolicies+p.Name])
@@ -158,6 +166,7 @@ func (d draft) setPolicy(p *kv.Policy) {
 
 func (d draft) dropPolicy(name string) {
 	if _, ok := d.policies[name]; ok { // a name that no policy has may be too long for the database
+		*d.rules -= memoryOf(d.policies[name])
 		delete(d.policies, name)
 		delete(d.sums, name)
 		d.writes[metaPolicies+name] = nil
@@ -226,12 +235,17 @@ func (a *access) sumOf(t kv.Token) string {
 // memory estimates the size of the rules of all policies.
 func (a *access) memory() (n int) {
 	for _, p := range a.policies {
-		for _, r := range p.Rules {
-			n += ruleBytes + len(r.Prefix)
-		}
-		for _, r := range p.Ranges {
-			n += ruleBytes + len(r.Range.Start) + len(r.Range.End)
-		}
+		n += memoryOf(p)
+	}
+	return n
+}
+
+func memoryOf(p kv.Policy) (n int) {
+	for _, r := range p.Rules {
+		n += ruleBytes + len(r.Prefix)
+	}
+	for _, r := range p.Ranges {
+		n += ruleBytes + len(r.Range.Start) + len(r.Range.End)
 	}
 	return n
 }

@@ -114,7 +114,8 @@ func (b *batch) applyRestore(d *codec.Decoder) (res Result, err error) {
 	case c.Step == command.RestoreLoad:
 		res.Err, err = b.load(r, d)
 	default:
-		res.Restored, res.Err = b.switchTo(r, c)
+		res.Restored, res.Err = b.switchWithAccess(r, c, d)
+		err = d.Err
 		if res.Err == nil && c.Step != command.RestoreExact {
 			b.skipAccessRevisions(0)
 		}

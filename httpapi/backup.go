@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/backup"
+	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -112,11 +113,25 @@ func (s *Server) putBackup(_ context.Context, x *exchange) error {
 	if x.onceKey != "" {
 		return kv.Errorf(kv.CodeInvalidArgument, "a restore takes no Idempotency-Key: retry it if its response was lost; if nothing was written since, that changes nothing")
 	}
+	accessBytes, err := x.params.number("access_bytes", 0, gate.MaxAccessBytes, 0)
+	if err != nil {
+		return err
+	}
 	// A deadline ends a Read that waits for the client. It does no harm to later requests, because the connection closes.
 	defer context.AfterFunc(s.gate.Draining, func() { _ = x.ctl.SetReadDeadline(time.Now()) })()
-	res, err := x.session.Restore(&x.body, x.params.flag("keep_revisions"))
+	res, err := x.session.Restore(gate.RestoreRequest{
+		Body: &x.body, Exact: x.params.flag("keep_revisions"), AccessBytes: accessBytes, ParseAccess: parseAccess,
+	})
 	if err != nil && errors.Is(x.body.err, os.ErrDeadlineExceeded) {
 		return cmp.Or(s.gate.Stopping(), errSlowBody(err))
 	}
-	return x.writeResult(wire.NewRestored(res), err)
+	return x.writeResult(wire.RestoreResponse{Restored: wire.NewRestored(res.Restored), Warnings: res.Warnings}, err)
+}
+
+func parseAccess(line []byte) (kv.AccessChange, error) {
+	var f wire.AccessChange
+	if err := wire.Parse(line, &f); err != nil {
+		return kv.AccessChange{}, err
+	}
+	return f.Change()
 }

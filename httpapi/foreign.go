@@ -122,6 +122,13 @@ func (s *foreignSession) SetQuotaIf(
 	return false, s.SetQuota(ctx, q, w)
 }
 
+// RestoreWithAccess is rejected, because it would bypass the session's rules for Restore and ChangeAccess.
+func (*foreignSession) RestoreWithAccess(
+	context.Context, kv.BackupFiles, bool, []kv.AccessChange, *kv.Trace,
+) (kv.Restored, error) {
+	return kv.Restored{}, errUnsupported()
+}
+
 type foreignStore struct {
 	Store
 	backend.Collector

@@ -2242,6 +2242,13 @@ paths:
         at once. Until then the old data is served, and it stays if the restore fails. An immediate retry of a restore changes nothing.
         An Idempotency-Key is rejected.
       parameters:
+        - name: access_bytes
+          in: query
+          description: >-
+            This many bytes precede the backup in the body. They are lines of JSON, each one of `{"policy":POLICY}`,
+            `{"token":TOKEN}` and `{"enable":true}`, where the policy or token has its `name`. They take effect in their
+            order together with the keys, or nothing changes. This needs the permission auth and feature level 5.
+          schema: {type: integer, minimum: 0, maximum: 50331648}
         - name: keep_revisions
           in: query
           description: >-
@@ -2265,6 +2272,10 @@ paths:
                   keys: {type: integer, minimum: 0}
                   sha256: {type: string, description: "the file's hash; for several files, the hash of their hashes in order"}
                   repeated: {type: boolean, description: "this backup was already restored"}
+                  warnings:
+                    type: array
+                    items: {type: string}
+                    description: sentences for people, such as that protected data has become open; omitted if empty
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}

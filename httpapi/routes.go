@@ -173,7 +173,7 @@ func (s *Server) routeTable() []route {
 		{name: "snapshot", path: "/v1/snapshot", audited: true, methods: map[string]endpoint{
 			http.MethodGet:  {handle: s.getSnapshot, params: append(read, "since", "format")},
 			http.MethodPost: {handle: s.postSnapshot},
-			http.MethodPut:  {handle: s.putBackup, leader: true, params: []string{"keep_revisions"}},
+			http.MethodPut:  {handle: s.putBackup, leader: true, params: []string{"keep_revisions", "access_bytes"}},
 		}},
 		{name: "source_data", path: pair.DataPath, methods: follow(s.getSourceData, "part", "revision", "known")},
 		{name: "source_fence", path: pair.FencePath, reserved: true, methods: only(http.MethodPost, s.postSourceFence)},

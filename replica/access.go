@@ -34,6 +34,8 @@ type Session struct {
 	certified string
 	// copying, if not nil, makes the commands of a restore those of a standby's copy.
 	copying *format.Standby
+	// switchAccess has the encoded changes of tokens and policies that end the last command of a restore.
+	switchAccess []byte
 }
 
 // everything is the policy while requests need no token, that of the recovery token, and that of this node.
@@ -398,6 +400,15 @@ func (g *guard) holds() bool {
 	}
 	g.denied = err
 	return err == nil
+}
+
+// recheck is guard.holds for a short read. A restore can bring new keys and new rules between prepare and the read.
+func (s *Session) recheck(allowed func(*Session) error) error {
+	now, err := s.now()
+	if err == nil && now != s {
+		err = allowed(now)
+	}
+	return err
 }
 
 type guardedScanner struct {

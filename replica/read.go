@@ -12,11 +12,15 @@ import (
 // Get reads a key. It returns the revision of the response, which is also valid with kv.ErrNotFound. admit is called before
 // the value is read.
 func (s *Session) Get(ctx context.Context, key string, o kv.ReadOptions, admit kv.Admit, w *kv.Trace) (kv.Item, kv.Revision, error) {
-	if err := s.prepare(ctx, func(s *Session) error { return s.on(kv.PermissionRead, key) }, o, w); err != nil {
+	allowed := func(s *Session) error { return s.on(kv.PermissionRead, key) }
+	if err := s.prepare(ctx, allowed, o, w); err != nil {
 		return kv.Item{}, 0, err
 	}
 	defer record(&w.Read, time.Now())
 	it, rev, err := s.r.fsm.Get(key, o.Revision, admit)
+	if denied := s.recheck(allowed); denied != nil {
+		return kv.Item{}, 0, denied
+	}
 	s.r.skew().show(&it.ExpiresAt)
 	return it, rev, err
 }
@@ -75,22 +79,30 @@ func (s *Session) Backup(ctx context.Context, q kv.BackupQuery, w *kv.Trace) (kv
 
 // View evaluates the read-only transaction t at one revision. admit is called before each item is read.
 func (s *Session) View(ctx context.Context, t kv.Txn, o kv.ReadOptions, admit kv.Admit, w *kv.Trace) (kv.TxnResult, error) {
-	if err := s.prepare(ctx, func(s *Session) error { return s.txn(&t) }, o, w); err != nil {
+	allowed := func(s *Session) error { return s.txn(&t) }
+	if err := s.prepare(ctx, allowed, o, w); err != nil {
 		return kv.TxnResult{}, err
 	}
 	defer record(&w.Read, time.Now())
 	res, err := s.r.fsm.ViewContext(ctx, t, o.Revision, admit)
+	if denied := s.recheck(allowed); denied != nil {
+		return kv.TxnResult{}, denied
+	}
 	s.r.skew().showResult(&res)
 	return res, err
 }
 
 // History returns a page of the changes of a key. admit is called before each change is read.
 func (s *Session) History(ctx context.Context, q kv.HistoryQuery, admit kv.Admit, w *kv.Trace) (kv.History, error) {
-	if err := s.prepare(ctx, func(s *Session) error { return s.on(kv.PermissionRead, q.Key) }, q.ReadOptions, w); err != nil {
+	allowed := func(s *Session) error { return s.on(kv.PermissionRead, q.Key) }
+	if err := s.prepare(ctx, allowed, q.ReadOptions, w); err != nil {
 		return kv.History{}, err
 	}
 	defer record(&w.Read, time.Now())
 	h, err := s.r.fsm.History(q, admit)
+	if denied := s.recheck(allowed); denied != nil {
+		return kv.History{}, denied
+	}
 	if err == nil {
 		s.r.skew().showEvents(h.Changes)
 		err = s.attribute(h.Changes)
@@ -116,7 +128,11 @@ func (s *Session) Usage(ctx context.Context, q kv.UsageQuery, w *kv.Trace) (list
 	if err := s.prepare(ctx, allowed, q.ReadOptions, w); err != nil {
 		return nil, "", 0, err
 	}
-	return s.r.fsm.Usage(q)
+	list, next, rev, err = s.r.fsm.Usage(q)
+	if denied := s.recheck(allowed); denied != nil {
+		return nil, "", 0, denied
+	}
+	return list, next, rev, err
 }
 
 // Quotas returns all quotas in the order of the directories.

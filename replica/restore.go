@@ -76,7 +76,8 @@ func (s *Session) restore(ctx context.Context, b kv.BackupFiles, exact bool, w *
 	s.r.saveChanges(ctx)
 	defer s.r.saveChanges(ctx)
 	by := s.author(backend.CallOf(ctx))
-	res, err := s.restoreStep(ctx, fsm.EncodeBy(by, encodeSwitch(id, loads, rev, b.SHA256())), w)
+	last := fsm.EncodeBy(by, encodeSwitch(id, loads, rev, b.SHA256()))
+	res, err := s.restoreStep(ctx, append(last, s.switchAccess...), w)
 	if err != nil {
 		// After the abort, the restore is either complete or will never be.
 		var aborted error
@@ -162,7 +163,7 @@ func (s *Session) restoreStep(ctx context.Context, cmd []byte, w *kv.Trace) (fsm
 	if s.copying != nil {
 		cmd = s.copying.Encode(format.BodyOf(cmd))
 	}
-	return s.command(ctx, has(kv.PermissionSnapshots), command{body: cmd}, patient, w)
+	return s.command(ctx, has(s.restorePermission()), command{body: cmd}, patient, w)
 }
 
 // restoreAbort ends a restore without an effect. If the restore is complete already, it returns its result.

@@ -21,6 +21,9 @@ type Session interface {
 		replayed bool, err error)
 	SetQuotaIf(ctx context.Context, cond expect.Condition, q kv.DirectoryQuota, once kv.Idempotency, w *kv.Trace) (
 		replayed bool, err error)
+	// RestoreWithAccess is Restore or RestoreExactly, in one step with changes of the tokens and policies.
+	RestoreWithAccess(ctx context.Context, b kv.BackupFiles, exact bool, access []kv.AccessChange, w *kv.Trace) (
+		kv.Restored, error)
 
 	ReleasedSession
 	HistoryReader

@@ -40,6 +40,8 @@ type record struct {
 	written bool
 	waits   bool    // the operation takes its time on purpose, so the call is not slow
 	sent    top.Use // the range that the response is from, with the bytes that Top has not counted yet
+
+	access []kv.AccessChange // of a restore
 }
 
 // ListOps makes the audit record list the operations of t, or those that were executed once the Session has executed it. It is
@@ -98,6 +100,10 @@ func (c *Call) audit() {
 		outcome = "refused"
 	case e.Outcome == kv.OutcomeNotApplied:
 		outcome = string(e.Outcome)
+	}
+	if len(r.access) > 0 && (r.failure == nil || e.Outcome == kv.OutcomeUnknown) {
+		c.auditAccess(outcome)
+		return
 	}
 	c.writeRecord(outcome, c.Revision, omitted)
 }

@@ -17,12 +17,30 @@ const (
 	entryCopies = 3
 )
 
-// Restore replaces all data by the content of a backup file, with its revisions if exact is set. It lasts as long as its client
-// wants; the backend bounds each step. The call must be Metered.
-func (s Session) Restore(file io.Reader, exact bool) (res kv.Restored, err error) {
+// RestoreRequest is the upload of a backup.
+type RestoreRequest struct {
+	Body io.Reader
+	// Exact keeps the backup's revisions.
+	Exact bool
+	// The first AccessBytes of Body are changes of tokens and policies, one a line, which ParseAccess parses. They take
+	// effect together with the keys.
+	AccessBytes int
+	ParseAccess func(line []byte) (kv.AccessChange, error)
+}
+
+// Restored is the result of a restore, with the warnings of its plan.
+type Restored struct {
+	kv.Restored
+	Warnings []string
+}
+
+// Restore replaces all data by the content of a backup. It lasts as long as its client wants; the backend bounds each
+// step. The call must be Metered.
+func (s Session) Restore(q RestoreRequest) (res Restored, err error) {
 	c := s.c
 	err = s.write("", nil, func() error {
-		if res, err = c.restore(file, exact); err == nil || errors.As(err, new(*kv.Error)) {
+		res, err = c.restore(q)
+		if err == nil || errors.As(err, new(*kv.Error)) {
 			c.Revision = res.Revision
 			return err
 		}
@@ -33,16 +51,22 @@ func (s Session) Restore(file io.Reader, exact bool) (res kv.Restored, err error
 	return res, err
 }
 
-func (c *Call) restore(file io.Reader, exact bool) (res kv.Restored, err error) {
-	restore := c.backend.Restore
-	if exact {
-		restore = c.backend.RestoreExactly
+func (c *Call) restore(q RestoreRequest) (res Restored, err error) {
+	if q.AccessBytes > 0 {
+		if err := c.mayRestoreAccess(); err != nil {
+			return res, err
+		}
 	}
-	if err := c.Grow(restoreBytes); err != nil {
+	if err := c.Grow(restoreBytes + int64(q.AccessBytes)); err != nil {
 		return res, err
 	}
 	c.stream(&c.in)
-	plain, err := backup.Unwrap(upload{file, c}, nil)
+	job := restoreJob{c: c}
+	job.access, err = c.readAccess(q)
+	if err != nil {
+		return res, err
+	}
+	plain, err := backup.UnwrapProtection(upload{q.Body, c}, &job.protection)
 	if err != nil {
 		return res, err
 	}
@@ -51,7 +75,8 @@ func (c *Call) restore(file io.Reader, exact bool) (res kv.Restored, err error) 
 	if meter.BackupFiles, err = backup.NewReader(meter); err != nil {
 		return res, err
 	}
-	return restore(c.attach(c.ctx), meter, &c.Trace)
+	job.files = meter
+	return job.run(q.Exact)
 }
 
 // upload reads a file until the gate drains.

@@ -16,6 +16,7 @@ import (
 // node removes the old data set at its own pace: after a RestoreForget, or at once below the fourth feature level.
 //
 // The commands have a restore's id and a sequence number, so that they can be retried after a lost response.
+// Changes of tokens and policies may follow the body of each kind of switch; see EncodeSwitchAccess.
 const (
 	RestoreBegin  = 1 // the command's second byte; body: id, expected size
 	RestoreLoad   = 2 // body: id, sequence number, entries up to the end of the command
@@ -52,7 +53,7 @@ func (c Restore) Encode() []byte {
 	return e.Buf
 }
 
-// DecodeRestore decodes a command of a restore. It leaves the entries of a load in d.
+// DecodeRestore decodes a command of a restore. It leaves the entries of a load, or the changes of a switch, in d.
 func DecodeRestore(d *codec.Decoder) Restore {
 	c := Restore{Step: d.Byte(), ID: d.Uint64()}
 	switch c.Step {
@@ -67,6 +68,7 @@ func DecodeRestore(d *codec.Decoder) Restore {
 	case RestoreSwitch, RestoreExact, RestoreAbove:
 		c.Seq, c.Rev = d.Uvarint(), d.Revision()
 		d.Hash(c.SHA256[:])
+		return c
 	default:
 		d.Fail()
 	}
@@ -94,11 +96,16 @@ func GrowingRestore(cmd []byte) (c Restore, entries []byte, ok bool) {
 // checkRestore validates a command of a restore, and returns the feature level that it needs.
 func checkRestore(d *codec.Decoder) (level uint64) {
 	level = feature.Base
-	switch DecodeRestore(d).Step {
+	c := DecodeRestore(d)
+	switch c.Step {
 	case RestoreExact:
 		level = feature.ExactRestores
 	case RestoreAbove, RestoreForget:
 		level = feature.UndoOfRestore
+	}
+	for c.Switches() && len(d.Buf) > 0 {
+		level = feature.UsersWithSwitch
+		DecodeSwitchAccess(d)
 	}
 	for len(d.Buf) > 0 {
 		if d.Buf[0]&^restoredDeleted != 0 {

@@ -60,7 +60,7 @@ type Tick struct {
 // Setup is the state of a cluster that its administrators have made.
 type Setup struct {
 	Settings kv.ClusterSettings `json:"settings"`
-	// Closed is set if requests need a token.
+	// Closed is set if requests need a token. It must precede the lists, for Skip.
 	Closed   bool        `json:"closed"`
 	Policies []kv.Policy `json:"policies"`
 	Tokens   []kv.Token  `json:"tokens"`
@@ -118,22 +118,27 @@ func (m *Manifest) Write(w io.Writer) error {
 	return m.Authors.write(w)
 }
 
-// copyFrame copies the content of a frame that begins with Magic, and reads no byte beyond it.
-func copyFrame(w io.Writer, r io.Reader) error {
+// frameSize reads the head of a skippable frame, and returns the size of its content.
+func frameSize(r io.Reader) (int64, error) {
 	var head [len(Magic) + 4]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
-		return err
+		return 0, err
 	}
 	size := int64(binary.LittleEndian.Uint32(head[len(Magic):]))
 	if size > maxBytes {
-		return kv.Errorf(kv.CodeInvalidArgument, "backup is corrupt: a manifest of %d bytes is out of bounds", size)
+		return 0, kv.Errorf(kv.CodeInvalidArgument, "backup is corrupt: a manifest of %d bytes is out of bounds", size)
 	}
-	_, err := io.CopyN(w, r, size)
-	return err
+	return size, nil
 }
 
-// Skip passes over a manifest in constant memory.
-func Skip(r io.Reader) error { return copyFrame(io.Discard, r) }
+// copyFrame copies the content of a frame that begins with Magic, and reads no byte beyond it.
+func copyFrame(w io.Writer, r io.Reader) error {
+	size, err := frameSize(r)
+	if err == nil {
+		_, err = io.CopyN(w, r, size)
+	}
+	return err
+}
 
 // Read reads a manifest. For a truncated one, it may return io.EOF.
 func Read(r io.Reader) (*Manifest, error) {

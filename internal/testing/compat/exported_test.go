@@ -34,6 +34,8 @@ var newNames = map[string]string{
 	"fsm.FSM.ReplacedBeyond":                  "maintenance holds the replaced data sets to the budget of history",
 	"snapshot.Store.InstallFailure":           "a node that is not ready names the cause of its failed install",
 	"snapshot.StoreConfig.IgnoreCorruptLabel": "node recovers intact data beside a corrupt label",
+
+	"replica.Session.RestoreWithAccess": "the gate passes the users of a restore, and Restore is frozen",
 }
 
 // userPackages may grow, because programs are meant to use them. That does not include the packages below them.

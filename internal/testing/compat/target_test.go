@@ -39,6 +39,7 @@ type goldenContent struct {
 	AdminToken, ShopToken string
 	Unfinished            *unfinished // nil before version 0.2.0
 	BigRole               bool
+	SwitchToken           string // came with the switch of a restore
 }
 
 func targetFlags(dir string) []string {
@@ -102,7 +103,11 @@ func writeClusterGolden(t *testing.T, path, bin string, level int) {
 	c.sett("put", "data/later", "v")
 	c.awaitSaved(m, target)
 
-	c.sett("restore", file)
+	if level >= 5 {
+		want.SwitchToken = c.restoreWithToken(m, file)
+	} else {
+		c.sett("restore", file)
+	}
 	if level >= 4 {
 		c.sett("undo", fmt.Sprint(c.status(m).Revision), "--yes")
 		want.Unfinished = &unfinished{Restore: c.replaceData()}
@@ -148,6 +153,9 @@ func (c *cluster) hasSetup(m *member, want goldenContent) {
 		if got.Status != r.status {
 			c.t.Errorf("PUT %s: %+v, want %d", r.key, got, r.status)
 		}
+	}
+	if want.SwitchToken != "" {
+		c.hasToken(m, want.SwitchToken)
 	}
 	if want.BigRole {
 		c.hasBigRole(m)

@@ -1,0 +1,108 @@
+package fsm
+
+import (
+	"cmp"
+
+	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/kv"
+)
+
+// switchWithAccess is switchTo together with the changes of tokens and policies that remain in body. They also apply if
+// the keys are a repetition. A rejection ends the restore.
+//
+// Invariant (all or nothing): keys and users change in one commit, or neither does.
+func (b *batch) switchWithAccess(r *restoring, c command.Restore, body *codec.Decoder) (kv.Restored, *kv.Error) {
+	if len(body.Buf) == 0 {
+		return b.switchTo(r, c)
+	}
+	d := b.beginAccess()
+	if err := b.draftAll(d, body); err != nil {
+		b.endRestore()
+		return kv.Restored{}, err
+	}
+	res, err := b.switchTo(r, c)
+	if err == nil {
+		b.storeAccess(d)
+		b.publishAccess()
+	}
+	return res, err
+}
+
+// publishAccess puts the tokens and policies in force ahead of their commit, which the log has made certain.
+//
+// Invariant (closed before readable): readers see the keys of a commit at once, but its metadata only at the end of the
+// batch. In between, the old rules must not give access to the restored keys.
+func (b *batch) publishAccess() {
+	if last := b.f.pub.Load(); last != nil {
+		p := *last
+		p.access = b.f.metadata.access
+		b.f.pub.Store(&p)
+	}
+}
+
+// draftAll applies the changes in body to d, with the results that changeAccess would give one by one. The cost of a
+// change does not depend on the number of tokens and policies.
+func (b *batch) draftAll(d draft, body *codec.Decoder) *kv.Error {
+	if b.f.metadata.role.IsStandby() {
+		return kv.NotApplied(kv.CodeConflict, "the copy of a standby takes no tokens and policies")
+	}
+	admins := administrators{access: d.access, holders: map[string]int{}}
+	for name := range d.tokens {
+		admins.countToken(name, 1)
+	}
+	for n := 1; len(body.Buf) > 0; n++ {
+		c := command.DecodeSwitchAccess(body)
+		if body.Err != nil {
+			return kv.AsError(body.Err)
+		}
+		if n > 1 { // beginAccess has counted the first
+			d.Changes++
+		}
+		admins.count(c, -1)
+		r := d.change(c, b.f.state.Level)
+		admins.count(c, 1)
+		if r.Err == nil && d.Enabled && admins.grants == 0 {
+			r = rejected(kv.CodeConflict, command.MsgLastAdministrator)
+		}
+		if r.Err != nil {
+			return r.Err.Restate("nothing was restored: change %d of the tokens and policies (%s): %s",
+				n, cmp.Or(c.Subject(), "enable"), r.Err.Msg)
+		}
+	}
+	return nil
+}
+
+// administrators follows accessedit.State.Administered through many changes, without a search of all tokens for each.
+type administrators struct {
+	access  *access
+	holders map[string]int // for each policy, the number of its tokens without an expiry
+	grants  int            // the sum of holders over the policies with the permission auth
+}
+
+// count adds the share of the token or policy that c sets. sign is -1 before the change, and 1 after it.
+func (a *administrators) count(c kv.AccessChange, sign int) {
+	if c.SetToken != nil {
+		a.countToken(c.SetToken.Name, sign)
+	} else if p := c.SetPolicy; p != nil && a.administers(p.Name) {
+		a.grants += sign * a.holders[p.Name]
+	}
+}
+
+func (a *administrators) countToken(name string, sign int) {
+	t, exists := a.access.tokens[name]
+	if !exists || !t.ExpiresAt.IsZero() {
+		return
+	}
+	for _, policy := range t.Policies() {
+		a.holders[policy] += sign
+		if a.administers(policy) {
+			a.grants += sign
+		}
+	}
+}
+
+func (a *administrators) administers(policy string) bool {
+	p, exists := a.access.policies[policy]
+	return p.Has(kv.PermissionAuth) || !exists && policy == kv.Root
+}

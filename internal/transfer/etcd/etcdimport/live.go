@@ -3,24 +3,13 @@ package etcdimport
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/settkv/sett/kv"
-)
-
-const (
-	// The number of keys in a page adapts, so that a page has about pageBytes. etcd counts all remaining keys for each page,
-	// so small pages are slow.
-	firstPageKeys = 100
-	maxPageKeys   = 10_000
-	pageBytes     = 8 << 20
 )
 
 // AllKeys is both etcd's smallest key and, as the end of a range, no end.
@@ -30,10 +19,8 @@ const AllKeys = "\x00"
 type live struct {
 	ctx    context.Context
 	client *Client
-	rev    int64
+	pager  pager
 	page   []*mvccpb.KeyValue
-	from   []byte // the start of the next page; nil after the last one
-	limit  int64
 }
 
 // Dial returns the data of a running etcd at its newest revision. Keys and values must fit limits. ctx bounds the whole
@@ -83,8 +70,11 @@ func (c *Client) Read(ctx context.Context, rev kv.Revision, start string) (*Sour
 	if err != nil {
 		return nil, err
 	}
-	from := []byte(cmp.Or(start, AllKeys))
-	s := newSource(&live{ctx: ctx, client: c, rev: int64(rev), from: from, limit: firstPageKeys}, bounds)
+	l := &live{ctx: ctx, client: c}
+	l.pager = pager{
+		get: l.get, rev: int64(rev), from: []byte(cmp.Or(start, AllKeys)), limit: firstPageKeys, maxKeys: maxPageKeys(keys),
+	}
+	s := newSource(l, bounds)
 	s.header.Revision, s.header.Keys = rev, keys
 	for _, l := range leases {
 		s.leases[l.ID] = lease{seconds: int64(l.TTL / time.Second)}
@@ -98,40 +88,18 @@ func (l *live) get(r *pb.RangeRequest) (*pb.RangeResponse, error) {
 
 func (l *live) next() (*mvccpb.KeyValue, error) {
 	for len(l.page) == 0 {
-		if l.from == nil {
+		if l.pager.from == nil {
 			return nil, nil
 		}
-		if err := l.readPage(); err != nil {
+		page, err := l.pager.next()
+		if err != nil {
 			return nil, err
 		}
+		l.page = page
 	}
 	item := l.page[0]
 	l.page = l.page[1:]
 	return item, nil
-}
-
-// readPage reads the next page. If that is too big, it only lowers the limit.
-func (l *live) readPage() error {
-	res, err := l.get(&pb.RangeRequest{Key: l.from, RangeEnd: []byte(AllKeys), Revision: l.rev, Limit: l.limit})
-	switch {
-	case status.Code(err) == codes.ResourceExhausted && l.limit > 1:
-		l.limit = max(1, l.limit/8)
-		return nil
-	case err != nil:
-		return err
-	case res.More && len(res.Kvs) == 0:
-		return errors.New("etcd has returned an empty page that is not the last one")
-	}
-	l.page, l.from = res.Kvs, nil
-	if res.More {
-		bytes := 1
-		for _, item := range l.page {
-			bytes += len(item.Key) + len(item.Value)
-		}
-		l.from = []byte(string(l.page[len(l.page)-1].Key) + "\x00")
-		l.limit = max(1, min(int64(len(l.page))*pageBytes/int64(bytes), 4*l.limit, maxPageKeys))
-	}
-	return nil
 }
 
 // ttl tells a lease that has just ended from a lost one: the end deletes its keys.

@@ -67,7 +67,8 @@ func (s *Source) puts(
 	}
 }
 
-// deleteGone uses transactions, because a bulk load does not tell how many keys existed.
+// deleteGone deletes the keys of the cluster that are deleted or expired in Badger. It uses transactions, because a
+// bulk load does not tell how many keys existed.
 func (s *Source) deleteGone(ctx context.Context, cl *client.Client, now uint64, res *transfer.Changes) error {
 	const batchBytes, opBytes = 128 << 10, 16 // escaped, a batch still fits the lowest max-request-bytes
 	var ops []kv.Op
@@ -81,10 +82,15 @@ func (s *Source) deleteGone(ctx context.Context, cl *client.Client, now uint64, 
 		ops, size = nil, 0
 		return err
 	}
+	existing := clusterKeys{cl: cl, end: s.o.Keys.End}
 	err := s.walk(ctx, "delete", func(m *badgerfile.Merge) error {
 		key := m.Newest.Key
 		if !m.Newest.Gone(now) || uint64(len(key)) > s.limits.MaxKeyBytes {
 			return nil
+		}
+		has, err := existing.mayHave(ctx, key)
+		if !has {
+			return err
 		}
 		ops = append(ops, kv.Op{Kind: kv.OpDelete, Key: string(key)})
 		size += len(key) + opBytes

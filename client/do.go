@@ -313,7 +313,7 @@ func (c *Client) roundTrip(ctx context.Context, i int, r *request, token string)
 	}
 	if u := r.upload; u != nil {
 		req.Body = u.lend()
-		defer c.supervise(i, u.progress.Load, func() {
+		defer c.supervise(i, u.progress, func() {
 			abort(errStalled)
 			u.stop()
 		})()

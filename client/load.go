@@ -41,7 +41,7 @@ type LoadResult struct {
 // kv.OutcomeUnknown. kv.Error.Line is the number of the invalid line. ctx bounds the whole load,
 // and Config.Timeout bounds each batch. A load goes to a node that is ready, and fails if that node
 // stops responding for about Config.Timeout. If Load returns early, one Read of r may still be in
-// progress.
+// progress. r may pause for up to 10 minutes at a time, unless the node is overloaded.
 func (c *Client) Load(ctx context.Context, r io.Reader) (LoadResult, error) {
 	return c.load(ctx, newUpload(copyOf(r)))
 }
@@ -144,8 +144,10 @@ type upload struct {
 	ended chan struct{}
 	// failed is the error of the input with which write ended.
 	failed atomic.Pointer[error]
-	// progress counts the bytes that the transport has read.
-	progress atomic.Int64
+	// sent counts the bytes that the transport has read, and awaitsInput is true while it waits for more.
+	sent        atomic.Int64
+	awaitsInput atomic.Bool
+	created     time.Time
 
 	mu sync.Mutex
 	// loan is the only body that may start to read, or nil.
@@ -174,7 +176,7 @@ func (u *upload) recall() {
 }
 
 func newUpload(write func(io.Writer) error) *upload {
-	u := &upload{write: write, ended: make(chan struct{})}
+	u := &upload{write: write, ended: make(chan struct{}), created: time.Now()}
 	u.pr, u.pw = io.Pipe()
 	return u
 }
@@ -191,9 +193,21 @@ func (b *uploadBody) Read(p []byte) (int, error) {
 	if !b.u.start(b) {
 		return 0, io.ErrClosedPipe
 	}
+	b.u.awaitsInput.Store(true)
+	defer b.u.awaitsInput.Store(false)
 	n, err := b.u.pr.Read(p)
-	b.u.progress.Add(int64(n))
+	b.u.sent.Add(int64(n))
 	return n, err
+}
+
+// progress returns the number for Client.supervise. A wait for the input is not the node's fault, so it changes the
+// number before longestStall.
+func (u *upload) progress() int64 {
+	n := u.sent.Load()
+	if u.awaitsInput.Load() {
+		n += int64(time.Since(u.created) / (longestStall / 2))
+	}
+	return n
 }
 
 // start reports whether b may read, and starts the goroutine for its first read.

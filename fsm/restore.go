@@ -54,6 +54,16 @@ func decodeRestoring(b []byte) (*restoring, error) {
 	return r, d.End()
 }
 
+// RestoreInProgress returns the id of a client's unfinished restore, the number of its applied parts, and the cluster
+// time of its last command. The id is 0 if there is no such restore.
+func (f *FSM) RestoreInProgress() (id, parts uint64, touched time.Time) {
+	p := f.pub.Load()
+	if p.restore == nil || p.role.IsStandby() {
+		return 0, 0, time.Time{}
+	}
+	return p.restore.id, p.restore.next, time.UnixMilli(int64(p.restore.touched))
+}
+
 // maxRestored is the number of complete restores that are remembered. A node that lost a response asks for the result again,
 // perhaps after others have restored too.
 const maxRestored = 10

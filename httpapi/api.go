@@ -68,6 +68,7 @@ type Config struct {
 	SlowRequest time.Duration
 	// ProgressTimeout is the time that a client has to send, or to receive, each ProgressBytes of a body. Default 10 s.
 	// It doesn't apply to the events of a watch. Over HTTP/2 it is multiplied by the number of open streams.
+	// It applies to a bulk load and a restore only while other requests wait for memory or a slot.
 	ProgressTimeout time.Duration
 }
 

@@ -123,7 +123,7 @@ func (s *Server) putBackup(_ context.Context, x *exchange) error {
 		Body: &x.body, Exact: x.params.flag("keep_revisions"), AccessBytes: accessBytes, ParseAccess: parseAccess,
 	})
 	if err != nil && errors.Is(x.body.err, os.ErrDeadlineExceeded) {
-		return cmp.Or(s.gate.Stopping(), errSlowBody(err))
+		return cmp.Or(s.gate.Stopping(), x.errSlowBody(err))
 	}
 	return x.writeResult(wire.RestoreResponse{Restored: wire.NewRestored(res.Restored), Warnings: res.Warnings}, err)
 }

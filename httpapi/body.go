@@ -19,16 +19,24 @@ import (
 // Content-Length. Memory grows with the bytes that arrive, not with the announced length.
 const firstReadBytes = 64 << 10
 
+// uploadPause is how long a bulk load or a restore may send nothing.
+const uploadPause = 10 * time.Minute
+
 // bodyState is the request's body with a minimum rate. The client has progressTimeout to send each ProgressBytes,
 // and must send the whole body before the request's deadline. The HTTP server removes the last read deadline at the end
 // of the body.
+//
+// An upload, which is a bulk load or a restore, is only as fast as its source: a pipe may pause, and a backup may have
+// millions of expired keys between two live ones. So an upload needs the minimum rate only while other calls wait for
+// memory or a slot. Otherwise it ends after uploadPause without a byte.
 type bodyState struct {
-	x    *exchange
-	src  io.ReadCloser
-	left int         // bytes until the read deadline moves
-	last time.Time   // end of the last Read of a body without a deadline
-	eof  atomic.Bool // the whole body has been read
-	err  error       // of the read from the client that failed
+	x       *exchange
+	src     io.ReadCloser
+	left    int         // bytes of the current piece of ProgressBytes
+	renewed time.Time   // when the read deadline of an upload last moved
+	last    time.Time   // end of the last Read of a body without a deadline
+	eof     atomic.Bool // the whole body has been read
+	err     error       // of the read from the client that failed
 	// client is nil until the first Read.
 	client *gate.Transfer
 	// begun is set by the first Read, which asks a client that sent Expect: 100-continue for the body.
@@ -84,10 +92,13 @@ func (b *bodyState) Read(p []byte) (int, error) {
 	if b.eof.Load() {
 		return 0, io.EOF
 	}
+	if b.err != nil { // a Peek discards the error, and a new deadline would undo an eviction
+		return 0, b.err
+	}
 	b.begun = true
 	upload := b.x.call.Uploading()
 	if upload && time.Since(b.last) > time.Second {
-		b.left = 0 // the handler did not read for a while, so the read deadline may have passed
+		b.left = 0 // the handler did not read for a while, so the piece may be overdue
 	}
 	if b.left <= 0 {
 		if err := b.x.call.TokenErr(); err != nil {
@@ -97,8 +108,16 @@ func (b *bodyState) Read(p []byte) (int, error) {
 		if end := b.x.call.Start.Add(b.x.call.Timeout); !upload && end.Before(d) {
 			d = end
 		}
-		_ = b.x.ctl.SetReadDeadline(d) // a recorder in a test has none
+		if upload {
+			b.transfer().SetDue(d)
+		} else {
+			_ = b.x.ctl.SetReadDeadline(d) // a recorder in a test has none
+		}
 		b.left = ProgressBytes
+	}
+	if upload && time.Since(b.renewed) > time.Second {
+		b.renewed = time.Now()
+		_ = b.x.ctl.SetReadDeadline(b.renewed.Add(uploadPause)) // a recorder in a test has none
 	}
 	// awaitReader sets its deadline after stop was closed. So either this check sees the closed stop, or the read ends at
 	// that deadline.
@@ -122,14 +141,18 @@ func (b *bodyState) Read(p []byte) (int, error) {
 
 // receive reads from the client. If that stalls while other calls wait for memory, the read fails as at its deadline.
 func (b *bodyState) receive(p []byte) (int, error) {
+	b.transfer().Wait()
+	defer b.client.Done()
+	return b.src.Read(p)
+}
+
+func (b *bodyState) transfer() *gate.Transfer {
 	x := b.x
 	if b.client == nil {
 		evict := func() { _ = x.ctl.SetReadDeadline(time.Unix(1, 0)) } // a recorder in a test has none
 		b.client = x.s.gate.NewTransfer(gate.TransferConfig{Evict: evict, Link: http2Conn(x.r).Requests()})
 	}
-	b.client.Wait()
-	defer b.client.Done()
-	return b.src.Read(p)
+	return b.client
 }
 
 // grow admits n more bytes between two reads. A wait for memory doesn't count for the client's rate.
@@ -149,7 +172,7 @@ func (x *exchange) admitBody(n int64) error {
 // pause removes the read deadline until the next Read. Over HTTP/2 it would end the stream while the handler waits.
 func (b *bodyState) pause() {
 	_ = b.x.ctl.SetReadDeadline(time.Time{}) // a recorder in a test has none
-	b.left = 0
+	b.left, b.renewed = 0, time.Time{}
 }
 
 // Close implements io.Closer. It does nothing, because the HTTP server closes the body.
@@ -286,15 +309,19 @@ func (x *exchange) bodyError(err error, what string, limit uint64) error {
 	case !errors.Is(err, x.body.err): // a decoder has rejected what it read
 		return errEncoding(err)
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return errSlowBody(err)
+		return x.errSlowBody(err)
 	}
 	e := kv.NotApplied(kv.CodeInvalidArgument, "the body could not be read: it ended early or is badly framed")
 	e.Err = err
 	return e
 }
 
-func errSlowBody(err error) error {
+func (x *exchange) errSlowBody(err error) error {
 	e := kv.NotApplied(kv.CodeTimeout, "the body arrived too slowly, or not within the request's timeout; send it faster, or give it a longer timeout")
+	if x.call.Uploading() {
+		e = kv.NotApplied(kv.CodeTimeout, "the body paused for %s, or arrived too slowly while the node was overloaded "+
+			"or stopping; save the input to a file, and send that", kv.FormatDuration(uploadPause))
+	}
 	e.Err = err
 	return e
 }

@@ -351,8 +351,9 @@ func TestBulkClientGoesAway(t *testing.T) {
 		send(t, c, "1b\r\n"+`{"key":"a","value":"12345"}`+"\r\n1\r\n\n\r\n8\r\n"+`{"key":"`+"\r\n")
 		eventually(t, "the complete line is applied", func() bool { return s.value("a") == "12345" })
 		_ = c.Close()
-		// A slow client gets a response.
+		// A silent client gets a response.
 		c = s.dial(t)
+		c.SetDeadline(time.Now().Add(time.Hour))
 		send(t, c, "POST /v1/kv HTTP/1.1\r\nHost: h\r\nContent-Type: application/x-ndjson\r\nContent-Length: 1000\r\n\r\n"+`{"key":"b","value":"1"}`+"\n{")
 		b, err := io.ReadAll(c)
 		if err != nil || !strings.Contains(string(b), `"code":"timeout"`) || !strings.Contains(string(b), `"applied":1`) || s.value("b") != "1" {

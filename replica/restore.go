@@ -92,13 +92,24 @@ func (s *Session) restore(ctx context.Context, b kv.BackupFiles, exact bool, w *
 	return res.Restored, nil
 }
 
-// restoreBegin executes the first command of a restore. If another restore is in progress, it waits a little, because
-// the node of that one may have died. It returns the cluster's revision.
+// restoreBegin executes the first command of a restore, and returns the cluster's revision.
+//
+// If another restore is in progress, it waits a little. The state machine ends that one if its node has died. If its
+// node keeps it alive without data for fsm.RestoreIdle, restoreBegin ends it, because its client may be dead.
 func (s *Session) restoreBegin(ctx context.Context, cmd []byte, w *kv.Trace) (kv.Revision, error) {
-	for end := time.Now().Add(fsm.RestoreIdle + time.Second); ; {
+	var otherID, otherParts uint64
+	var since time.Time // cluster time, so that a lagging node does not take its lag for a pause
+	for end := time.Now().Add(fsm.RestoreIdle * 3 / 2); ; {
 		res, err := s.restoreStep(ctx, cmd, w)
 		if s.copying != nil || !errors.Is(err, kv.ErrConflict) || time.Now().After(end) || !sleep.For(ctx, time.Second) {
 			return res.Txn.Revision, err
+		}
+		id, parts, touched := s.r.fsm.RestoreInProgress()
+		if id != otherID || parts != otherParts {
+			otherID, otherParts = id, parts
+			since = touched
+		} else if touched.Sub(since) >= fsm.RestoreIdle {
+			_, _ = s.restoreStep(ctx, fsm.EncodeRestoreAbort(id), &kv.Trace{}) // the next round shows the result
 		}
 	}
 }

@@ -98,6 +98,7 @@ type Transfer struct {
 	timer *time.Timer
 	since time.Time // of the last progress; zero unless a wait is in progress
 	began time.Time // of the wait
+	due   time.Time // see SetDue
 	share float64   // of the link when the wait began
 	place *list.Element
 	piece int64 // the bytes of the wait, if big is set
@@ -130,11 +131,23 @@ func (t *Transfer) WaitToSend(n int, memoryBytes int64) {
 	}
 	t.began = time.Now()
 	t.since = t.began
-	if t.timer == nil {
-		t.timer = time.AfterFunc(slowTime, t.review)
-	} else {
-		t.timer.Reset(slowTime - t.lag.behind)
+	left := slowTime - t.lag.behind
+	if !t.due.IsZero() {
+		left = min(left, t.due.Sub(t.began))
 	}
+	if t.timer == nil {
+		t.timer = time.AfterFunc(left, t.review)
+	} else {
+		t.timer.Reset(left)
+	}
+}
+
+// SetDue makes every wait count as stalled from the given time on, however short it is. A front end enforces a minimum
+// rate by moving that time after each piece.
+func (t *Transfer) SetDue(due time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.due = due
 }
 
 // Done ends the wait.
@@ -170,6 +183,9 @@ func (t *Transfer) leaveLocked() {
 func (t *Transfer) stalledLocked() bool {
 	if t.since.IsZero() {
 		return false
+	}
+	if !t.due.IsZero() && !time.Now().Before(t.due) {
+		return true
 	}
 	if t.cfg.Link != nil && (!t.cfg.Watch || time.Since(t.began) < watchTurnTime) {
 		if moved, _, share := t.cfg.Link.Progress(); moved.After(t.since) && share-t.share < missedBytes {

@@ -18,7 +18,8 @@ func TestOnlyAbandonedTempDirsAreRemoved(t *testing.T) {
 		t.Cleanup(func() { check.Must(t, d.Close()) })
 		return d
 	}
-	used, killed, starting := open(), open(), open()
+	used, killed := open(), open()
+	starting := open()
 	check.Must(t, killed.lock.Close())
 	check.Must(t, starting.lock.Close())
 	check.Must(t, os.Remove(starting.Path))

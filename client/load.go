@@ -163,7 +163,7 @@ func (u *upload) lend() io.ReadCloser {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.loan = &uploadBody{u}
-	return io.NopCloser(u.loan) // another attempt may need the upload
+	return u.loan
 }
 
 // recall makes reads of the lent body fail, unless they have begun. Afterwards begun is final for the attempt.
@@ -198,6 +198,17 @@ func (b *uploadBody) Read(p []byte) (int, error) {
 	n, err := b.u.pr.Read(p)
 	b.u.sent.Add(int64(n))
 	return n, err
+}
+
+// Close ends a Read that waits for the input. Over HTTP/2, an early response would otherwise wait for it too. An unread
+// upload stays open for another attempt.
+func (b *uploadBody) Close() error {
+	b.u.mu.Lock()
+	defer b.u.mu.Unlock()
+	if b.u.loan == b && b.u.begun.Load() {
+		b.u.stop()
+	}
+	return nil
 }
 
 // progress returns the number for Client.supervise. A wait for the input is not the node's fault, so it changes the

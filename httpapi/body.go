@@ -92,7 +92,7 @@ func (b *bodyState) Read(p []byte) (int, error) {
 	if b.eof.Load() {
 		return 0, io.EOF
 	}
-	if b.err != nil { // a Peek discards the error, and a new deadline would undo an eviction
+	if b.err != nil { // a new deadline would undo an eviction
 		return 0, b.err
 	}
 	b.begun = true

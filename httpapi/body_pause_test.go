@@ -68,12 +68,13 @@ func TestSlowUploadLastsUntilItsMemoryIsNeeded(t *testing.T) {
 						other.Release()
 					})
 				}
+				began := time.Now()
 				_, err = cl.Load(t.Context(), &slowLines{t, c.pause, c.lines})
-				if !errors.Is(err, c.want) {
-					t.Errorf("%s, HTTP/2 %t: got %v, want %v", c.name, http2, err, c.want)
+				if !errors.Is(err, c.want) || time.Since(began) >= time.Hour {
+					t.Errorf("%s, HTTP/2 %t: got %v after %v, want %v", c.name, http2, err, time.Since(began), c.want)
 				}
 				eventually(t, "the memory is free", func() bool { return s.budget.Requests.Used() == 0 })
-			})
+			}, func(c *Config) { c.MaxInflightBytes = 2 << 20 })
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"math"
 	"net/http"
+	"os"
 	"strconv"
 	"strings"
 
@@ -39,6 +40,7 @@ func (x *exchange) advice(e *kv.Error) (hint kv.Hint, text, name string) {
 		return kv.HintReadiness, wire.AdviceReadiness, "/readyz"
 	case c == kv.CodeOutcomeUnknown && x.onceKey != "":
 		return kv.HintSameKey, wire.AdviceSameKey, "Idempotency-Key"
+	case c == kv.CodeTimeout && x.call.Uploading() && errors.Is(e, os.ErrDeadlineExceeded): // no timeout would help
 	case c == kv.CodeTimeout:
 		return kv.HintTimeout, wire.AdviceTimeout, "parameter"
 	case (c == kv.CodeTooLarge || c == kv.CodeDiskFull) && x.deletesRange:

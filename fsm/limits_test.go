@@ -112,9 +112,12 @@ func TestKillAtEachLimit(t *testing.T) {
 	long.Test(t)
 	for _, l := range limits {
 		for _, synced := range []bool{false, true} {
-			if !l.costly || os.Getenv("SETT_LIMITS") != "" {
-				t.Run(fmt.Sprintf("%s,sync=%t", l.name, synced), func(t *testing.T) { killAtLimit(t, l, synced) })
-			}
+			t.Run(fmt.Sprintf("%s,sync=%t", l.name, synced), func(t *testing.T) {
+				if l.costly && os.Getenv("SETT_LIMITS") == "" {
+					t.Skip("the costly rows take an hour; set SETT_LIMITS=1 to run them")
+				}
+				killAtLimit(t, l, synced)
+			})
 		}
 	}
 }

@@ -8,11 +8,11 @@ import (
 	"time"
 
 	badger "github.com/dgraph-io/badger/v2"
-	"github.com/dgraph-io/badger/v2/options"
 
 	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/internal/storage/recovery"
 	"github.com/settkv/sett/internal/storage/supervisor"
+	"github.com/settkv/sett/internal/storage/table"
 	"github.com/settkv/sett/internal/storage/tree"
 )
 
@@ -199,13 +199,8 @@ func (c Config) options() badger.Options {
 		WithValueLogFileSize(c.ValueLogFileBytes).
 		WithValueLogMaxEntries(c.ValueLogMaxEntries).
 		WithValueThreshold(int(c.ValueThreshold)).
-		WithSyncWrites(c.SyncWrites)
-	switch c.Compression {
-	case "auto", "snappy":
-		o = o.WithCompression(options.Snappy)
-	case "zstd":
-		o = o.WithCompression(options.ZSTD)
-	}
+		WithSyncWrites(c.SyncWrites).
+		WithCompression(table.CompressionOf(c.Compression))
 	if len(c.EncryptionKeys) > 0 {
 		o = o.WithEncryptionKey(c.EncryptionKeys[0])
 	}

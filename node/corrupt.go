@@ -103,9 +103,10 @@ func (n *Node) rebuild(ctx context.Context, found error, clusterID string) (err 
 }
 
 // confirmQuorum asks the cluster of this data whether a quorum of its voters is healthy. missing is nil if so, and the
-// reason if not.
-func (n *Node) confirmQuorum(ctx context.Context) (clusterID string, missing error) {
+// reason if not. seeds are further gossip addresses of the cluster.
+func (n *Node) confirmQuorum(ctx context.Context, seeds ...string) (clusterID string, missing error) {
 	cfg := n.clusterConfig()
+	cfg.Join = slices.Concat(cfg.Join, seeds)
 	cfg.ServerID, clusterID = n.corruptServerID(), n.identity.Rejoin
 	if st, err := cluster.OpenState(n.dir.root); err == nil {
 		if st.Removed() {

@@ -33,6 +33,8 @@ type identity struct {
 	// Reseeding is set while the data of the lost identity is being moved aside. That data must not be used under this
 	// identity.
 	Reseeding bool `json:"reseeding,omitempty"`
+	// Deleting is like Reseeding, for data that is being deleted.
+	Deleting bool `json:"deleting,omitempty"`
 	// Checksum is the CRC-32C of the JSON with this field set to 0.
 	Checksum uint32 `json:"checksum"`
 }
@@ -54,6 +56,8 @@ func (f *dataDir) identify(name string) (identity, error) {
 		return identity{}, err
 	case id.ID != name:
 		return identity{}, fmt.Errorf("data directory %s belongs to node %q, not %q: start it with id %q, or choose another data-dir", f.root, id.ID, name, id.ID)
+	case id.Deleting:
+		return f.deleteStores(id)
 	case id.Reseeding:
 		return f.moveAside(id)
 	case f.has(raftName) || f.has(stateName) || f.has(clusterName):
@@ -177,13 +181,19 @@ func (n *Node) isUnused() bool {
 }
 
 // Restart returns a channel that is closed if the node lost its data, formed a new, empty cluster, and then learned
-// that it was a member of another one. The caller should then call Shutdown and Open, and the node rejoins its earlier
-// cluster.
+// that it was a member of another one. It is also closed if the leader's snapshot fits the disk only in place of the
+// node's outdated data. The caller should then call Shutdown and Open, and the node rejoins its cluster.
 func (n *Node) Restart() <-chan struct{} { return n.restart }
 
 // askForRestart implements cluster.Config.Rejoin.
 func (n *Node) askForRestart(clusterID string) {
 	if n.isUnused() && n.rejoin.CompareAndSwap(nil, &clusterID) {
+		n.requestRestart()
+	}
+}
+
+func (n *Node) requestRestart() {
+	if n.restarting.CompareAndSwap(false, true) {
 		close(n.restart)
 	}
 }

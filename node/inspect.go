@@ -65,6 +65,9 @@ func lockStopped(dir string) (*dataDir, error) {
 	if err := checkFormat(dir); err != nil {
 		return nil, err
 	}
+	if err := (&dataDir{root: dir}).checkGivenUp(); err != nil {
+		return nil, err
+	}
 	return lockExisting(dir)
 }
 

@@ -22,14 +22,14 @@ func (n *Node) served() served { return served{n.replica.Load(), n} }
 // Ready gives a failed install as the cause of a node that is behind, in place of the advice to wait.
 func (s served) Ready() []kv.Check {
 	checks := s.Replica.Ready()
-	index, err := s.n.store.InstallFailure()
+	index, needBytes, err := s.n.store.InstallFailure()
 	applied, _ := s.n.fsm.Applied()
 	if err == nil || applied >= index {
 		return checks
 	}
 	cause := fmt.Sprint("this node could not install the leader's snapshot: ", err)
 	if errors.Is(err, kv.ErrDiskFull) {
-		cause += s.n.adviseSpace()
+		cause += s.n.adviseSpace(needBytes)
 	}
 	for i, c := range checks {
 		switch {
@@ -44,14 +44,19 @@ func (s served) Ready() []kv.Check {
 }
 
 // adviseSpace returns the end of a sentence that names the data that this node no longer needs.
-func (n *Node) adviseSpace() (advice string) {
+func (n *Node) adviseSpace(needBytes uint64) (advice string) {
 	entries, _ := os.ReadDir(n.dir.root) // an error only shortens the advice
 	if slices.ContainsFunc(entries, func(e os.DirEntry) bool { return strings.HasPrefix(e.Name(), lostPrefix) }) {
 		advice = ", or move the directories " + lostPrefix + "TIME to another disk"
 	}
-	if lsm, _ := n.store.Engine().Sizes(); lsm>>20 > 0 {
-		advice += fmt.Sprintf(". Its old data takes %d MiB until the install is complete: if a quorum of other voters "+
-			"is healthy, it can start with an empty data directory instead", lsm>>20)
+	switch missing := n.keptBecause.Load(); {
+	case needBytes == 0:
+	case !n.needsOwnSpace():
+		advice += fmt.Sprintf(". It needs %d MiB, including the space of this node's old data", needBytes>>20+1)
+	case missing != nil && *missing != nil:
+		advice += fmt.Sprint(". It fits in place of this node's old data, which stays until a quorum is healthy: ", *missing)
+	default:
+		advice += ". It fits in place of this node's old data, so the node restarts and deletes that"
 	}
 	return advice
 }

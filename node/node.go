@@ -140,8 +140,11 @@ type Node struct {
 	fatalErr  atomic.Pointer[error]
 	done      chan struct{}
 
-	rejoin  atomic.Pointer[string] // the id of the cluster for which the node gives up its own
-	restart chan struct{}
+	rejoin     atomic.Pointer[string] // the id of the cluster for which the node gives up its own
+	restart    chan struct{}
+	restarting atomic.Bool // restart is closed
+
+	keptBecause atomic.Pointer[error] // the result of the last check that a quorum can replace outdated data
 
 	stopOnce sync.Once
 	stopErr  error
@@ -297,7 +300,7 @@ func (n *Node) shutdown(ctx context.Context) error {
 		if n.cfg.Badger.MemoryMode {
 			n.leaveMemory()
 		}
-		err = errors.Join(err, n.giveUpUnusedCluster())
+		err = errors.Join(err, n.giveUpUnusedCluster(), n.deleteOutdated(ctx))
 	}
 	return errors.Join(err, n.dir.close())
 }

@@ -67,11 +67,13 @@ func (f *dataDir) stamp() error {
 }
 
 // watchStamps ends the node if an older copy overwrites its open files. Further writes would not survive a restart.
+// The check for outdated data shares its timer, so that an idle node wakes only once.
 func (n *Node) watchStamps(ctx context.Context) {
 	for sleep.For(ctx, sleep.UntilTick(stampPoll)) {
 		if _, err := n.dir.checkStamps(); err != nil {
 			n.fatal(err)
 			return
 		}
+		n.restartIfOutdated(ctx)
 	}
 }

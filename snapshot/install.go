@@ -34,6 +34,8 @@ type install struct {
 
 	header  Header
 	reserve uint64 // the disk space that must stay free
+	// needBytes is the free space that the stream needs without any old data. It is 0 unless measure has succeeded.
+	needBytes uint64
 
 	// err is set before done is closed.
 	err error
@@ -134,6 +136,9 @@ func (in *install) receive(r io.Reader) (*generation, error) {
 	}
 	in.header = d.header
 	if err := in.admit(d.header); err != nil {
+		if lacksSpace(err) {
+			in.measure(d)
+		}
 		return nil, err
 	}
 	in.size.Store(d.header.Size)

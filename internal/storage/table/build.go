@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/dgraph-io/badger/v2/options"
 	"github.com/dgraph-io/badger/v2/pb"
 	sst "github.com/dgraph-io/badger/v2/table"
 	"github.com/dgraph-io/badger/v2/y"
@@ -47,6 +48,14 @@ type Builder struct {
 	hashes  []uint64 // of the keys, for the bloom filter
 
 	block, offsets, firstKey []byte // of the open block
+}
+
+// Compress sets the compression of the next table, and the MinEntries that suit it.
+func (b *Builder) Compress(compression options.CompressionType) {
+	b.Options.Compression, b.MinEntries = compression, 0
+	if compression != options.None {
+		b.MinEntries = 4
+	}
 }
 
 // Begin creates the file of the next table.

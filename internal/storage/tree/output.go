@@ -95,10 +95,7 @@ func (o *output) divides(last, key []byte, size int64) bool {
 // prepare sets the options of the next tables of b.
 func (o *output) prepare(b *table.Builder, compression options.CompressionType) (err error) {
 	b.Options, err = o.in.db.TableOptions()
-	b.Options.Compression, b.MinEntries = compression, 0
-	if compression != options.None {
-		b.MinEntries = 4
-	}
+	b.Compress(compression)
 	return err
 }
 

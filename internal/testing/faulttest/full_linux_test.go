@@ -317,3 +317,45 @@ func TestFaultLeaderWithAFullDiskHandsOver(t *testing.T) {
 	ask(http.MethodGet, "/v1/kv/k?revision=2")
 	c.mustRun()
 }
+
+// A follower's disk has space for the data once, but not beside its outdated copy.
+func TestFaultFollowerReplacesOutdatedData(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	disk, c := smallDisk(t, "2g"), emptyCluster(t)
+	for _, id := range threeIDs {
+		c.add(mustBinary(t), id)
+	}
+	late := &fullNode{cluster: c, node: c.Nodes[2], disk: disk}
+	late.Dir = filepath.Join(disk, late.ID)
+	c.start("--trailing-logs", "1", "--replace-after", "2s", "--badger-compression", "none")
+	before := c.serverIDs()[late.ID]
+	c.must(blackbox.Fill(c.within(3*time.Minute), c.URLs(), "old", 3200, 64<<10))
+	c.awaitEqual(time.Minute)
+	c.insist(time.Minute, http.MethodPost, late.URL+"/v1/snapshot", "")
+	late.Kill()
+	for _, n := range c.others(late.node) {
+		for range 5 {
+			c.insist(time.Minute, http.MethodPut, n.URL+"/v1/kv/new", "v")
+		}
+		c.insist(time.Minute, http.MethodPost, n.URL+"/v1/snapshot", "")
+	}
+	c.must(unix.Mount("tmpfs", disk, "tmpfs", unix.MS_REMOUNT, "size=510m")) // two copies and the reserve take 530
+	c.startAgain(late.node)
+	c.await(3*time.Minute, "the follower to return", func(context.Context) error {
+		status, response := late.ask(http.MethodGet, "/v1/kv/old/0000000?consistency=stale&timeout=1s", nil)
+		if status == http.StatusNotFound {
+			t.Fatalf("the follower serves an empty store: %s", response)
+		}
+		status, response = late.ask(http.MethodGet, "/readyz", nil)
+		if status != http.StatusOK {
+			return fmt.Errorf("%d %s", status, response)
+		}
+		return nil
+	})
+	c.awaitEqual(time.Minute)
+	if c.serverIDs()[late.ID] == before {
+		t.Error("the follower is still the same server, so the disk was too big for this test")
+	}
+	c.mustRun()
+}

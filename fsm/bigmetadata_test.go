@@ -6,7 +6,9 @@ import (
 	"testing"
 
 	"github.com/settkv/sett/internal/base/author"
+	"github.com/settkv/sett/internal/base/expect"
 	"github.com/settkv/sett/internal/base/feature"
+	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/kv"
@@ -82,6 +84,23 @@ func TestEditThatMakesARoleBigNeedsItsLevel(t *testing.T) {
 		rejected = err != nil
 		if rejected != (level == feature.BigMetadata) {
 			t.Fatalf("grant %d needs level %d, and level 4 says: %v", i, level, err)
+		}
+	}
+}
+
+// An older follower would stop at such a command, although this version rejects it.
+func TestEveryCommandWithABigPolicyNeedsItsLevel(t *testing.T) {
+	t.Parallel()
+	for want, p := range map[uint64]*kv.Policy{feature.Level4: {Name: "small"}, feature.BigMetadata: biggestPolicy()} {
+		mirror := command.Mirror{Policies: []command.Mirrored[kv.Policy]{{Entry: *p}}}
+		set := EncodeAccess(kv.AccessChange{SetPolicy: p})
+		for name, cmd := range map[string][]byte{
+			"conditional": command.EncodeIf(command.KindPolicyIf, expect.Condition{Kind: expect.Tagged, Tag: 300}, set),
+			"standby":     command.Standby{Step: command.StandbyAccess, Version: 1}.Encode(codec.EncodeJSON(mirror)),
+		} {
+			if got := CommandLevel(cmd); got != want {
+				t.Errorf("the %s command for the policy %s has level %d, want %d", name, p.Name, got, want)
+			}
 		}
 	}
 }

@@ -28,6 +28,10 @@ func (s *Server) getSourceData(ctx context.Context, x *exchange) error {
 		return err
 	}
 	defer feed.Close()
+	level, _ := strconv.ParseUint(x.r.Header.Get(pair.LevelHeader), 10, 64) // 0 is the cautious assumption
+	if err := feed.CheckLevel(level); err != nil {
+		return err
+	}
 	x.Header().Set("Content-Type", backupType)
 	x.Header().Set("X-Accel-Buffering", "no")
 	x.WriteHeader(http.StatusOK)

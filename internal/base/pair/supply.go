@@ -45,12 +45,18 @@ type Query struct {
 	Known    uint64
 }
 
+// LevelHeader is the request header with the highest feature level that the standby's version knows. Versions of
+// level 4 don't send it. It is no query parameter, because such a source would reject one.
+const LevelHeader = "Sett-Feature-Level"
+
 // Feed is the response to a Query. Only one goroutine may use it.
 type Feed interface {
 	// Write waits for the next file, and writes it to w. more reports whether another one follows.
 	Write(ctx context.Context, w io.Writer) (more bool, err error)
 	// HasSetup reports whether the first file has the hashes of tokens.
 	HasSetup() bool
+	// CheckLevel returns an error if the first file would stop a standby whose version knows only this feature level.
+	CheckLevel(known uint64) error
 	Close()
 }
 

@@ -9,10 +9,12 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/internal/base/sourcetls"
@@ -179,6 +181,7 @@ func (l *link) try(ctx context.Context, at int64, r request) (_ *response, e *kv
 	if err != nil {
 		return nil, kv.Errorf(kv.CodeInvalidArgument, "%v", err), true
 	}
+	req.Header.Set(pair.LevelHeader, strconv.Itoa(feature.Highest))
 	if r.body != nil {
 		req.Header.Set("Content-Type", "application/json")
 		req.Header["Idempotency-Key"] = nil // it is not sent, and lets the transport replace a stale connection

@@ -139,13 +139,14 @@ var kinds = [...]kindInfo{
 		contentLevel: backupsLevel,
 	},
 
-	KindPolicyIf: conditionalKind("policy if", checkAccess, describeAccess),
-	KindQuotaIf:  conditionalKind("quota if", checkQuota, describeQuota),
+	KindPolicyIf: conditionalKind("policy if", checkAccess, describeAccess, accessLevel),
+	KindQuotaIf:  conditionalKind("quota if", checkQuota, describeQuota, quotaLevel),
 
 	KindRolling: {Name: "rolling", level: feature.RollingRecord, check: checkRolling, describe: codec.DescribeJSON},
 
 	KindStandby: {
 		Name: "standby", level: feature.Standby, check: checkStandby, describe: describeStandby, keyless: true,
+		contentLevel: standbyLevel,
 	},
 }
 

@@ -27,9 +27,14 @@ func DecodeIf[T any](decode func(*codec.Decoder) T) func(*codec.Decoder) Conditi
 }
 
 // conditionalKind returns the row of kinds for a conditional command.
-func conditionalKind[T any](name string, check func(*codec.Decoder) T, describe func(*codec.Decoder) string) kindInfo {
+func conditionalKind[T any](
+	name string, check func(*codec.Decoder) T, describe func(*codec.Decoder) string, level func([]byte) uint64,
+) kindInfo {
 	return kindInfo{
 		Name: name, level: feature.ConditionalAccess, check: checking(DecodeIf(check)),
+		contentLevel: func(body []byte) uint64 {
+			return DecodeIf(func(d *codec.Decoder) uint64 { return level(d.Buf) })(&codec.Decoder{Buf: body}).Change
+		},
 		describe: func(d *codec.Decoder) string {
 			c := DecodeIf(describe)(d)
 			return c.If.String() + ": " + c.Change

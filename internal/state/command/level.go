@@ -82,6 +82,27 @@ func txnLevel(body []byte) uint64 {
 // MaxMetadataBytes is the size of the biggest record that takes only one value of the data store.
 const MaxMetadataBytes = 256 << 10
 
+// IsBig reports whether a record, which may be nil, needs feature.BigMetadata.
+func IsBig[T kv.Policy | kv.Token](record *T) bool {
+	return len(codec.EncodeJSON(record)) > MaxMetadataBytes
+}
+
+func standbyLevel(body []byte) uint64 {
+	d := codec.Decoder{Buf: body}
+	if DecodeStandby(&d).Step != StandbyAccess {
+		return feature.Standby
+	}
+	m := codec.FromJSON[Mirror](&d)
+	if hasBig(m.Policies) || hasBig(m.Tokens) {
+		return feature.BigMetadata
+	}
+	return feature.Standby
+}
+
+func hasBig[T kv.Policy | kv.Token](list []Mirrored[T]) bool {
+	return slices.ContainsFunc(list, func(m Mirrored[T]) bool { return IsBig(&m.Entry) })
+}
+
 func backupsLevel(body []byte) uint64 {
 	if len(body) > MaxMetadataBytes {
 		return feature.BigMetadata
@@ -93,7 +114,7 @@ func accessLevel(body []byte) uint64 {
 	c := codec.FromJSON[kv.AccessChange](&codec.Decoder{Buf: body})
 	p, t := c.SetPolicy, c.SetToken
 	switch {
-	case max(len(codec.EncodeJSON(p)), len(codec.EncodeJSON(t))) > MaxMetadataBytes:
+	case IsBig(p) || IsBig(t):
 		return feature.BigMetadata
 	case c.Edit != nil || c.KeepSecret,
 		p != nil && (len(p.Ranges) > 0 || !kv.ValidName(p.Name) || slices.Contains(p.Cluster, kv.PermissionAudit)),

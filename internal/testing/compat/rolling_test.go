@@ -267,7 +267,7 @@ func upgradeFrom(t *testing.T, from release) {
 		standby := this
 		if from.level >= 4 { // a site that is not upgraded yet follows this version, and the other way round
 			standby = old
-			c.sett("policy", "delete", "big") // 0.2.0 can't store it
+			c.withholdsBigRole(old)
 		}
 		c.switchAwayAndBack(standby)
 		c.wasStandby(c.Nodes[0])

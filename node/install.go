@@ -34,7 +34,7 @@ func (s served) Ready() []kv.Check {
 	for i, c := range checks {
 		switch {
 		case c.OK:
-		case c.Name == "caught-up", c.Name == "serving":
+		case c.Name == "caught-up", c.Name == kv.CheckServing:
 			checks[i].Detail = cause
 		case c.Name == "membership" && applied == 0 && !s.n.Removed(): // only the snapshot names this node
 			checks[i].Detail = "this node is being added to the cluster"

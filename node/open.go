@@ -86,7 +86,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 func (n *Node) startLoops() {
 	var ctx context.Context
 	ctx, n.stopLoops = context.WithCancel(context.Background())
-	n.wg.Go(func() { n.watchStamps(ctx) })
+	n.wg.Go(func() { n.watchDisk(ctx) })
 	if n.clientTLS != nil {
 		n.wg.Go(func() { n.clientTLS.follow(ctx) })
 	}

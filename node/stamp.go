@@ -66,9 +66,9 @@ func (f *dataDir) stamp() error {
 	return errors.Join(err, files.Sync(f.path(raftName)))
 }
 
-// watchStamps ends the node if an older copy overwrites its open files. Further writes would not survive a restart.
+// watchDisk ends the node if an older copy overwrites its open files. Further writes would not survive a restart.
 // The check for outdated data shares its timer, so that an idle node wakes only once.
-func (n *Node) watchStamps(ctx context.Context) {
+func (n *Node) watchDisk(ctx context.Context) {
 	for sleep.For(ctx, sleep.UntilTick(stampPoll)) {
 		if _, err := n.dir.checkStamps(); err != nil {
 			n.fatal(err)

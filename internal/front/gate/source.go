@@ -18,9 +18,9 @@ var feedBuffers = map[pair.Part]int64{
 	pair.PartKeys: backupBytes, pair.PartCopy: backupBytes, pair.PartChanges: backupBytes,
 }
 
-// Supply reads a part of the state for a standby. The call must be Metered. ctx bounds only the start, and life is the
+// Feed reads a part of the state for a standby. The call must be Metered. ctx bounds only the start, and life is the
 // context for the feed, which the caller must close. A feed is audited if it has keys or tokens.
-func (s Session) Supply(ctx context.Context, q pair.Query) (f pair.Feed, life context.Context, err error) {
+func (s Session) Feed(ctx context.Context, q pair.Query) (f pair.Feed, life context.Context, err error) {
 	c := s.c
 	buffers, known := feedBuffers[q.Part]
 	invalid := cmp.Or(

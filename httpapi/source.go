@@ -23,7 +23,7 @@ func (s *Server) getSourceData(ctx context.Context, x *exchange) error {
 		return badParam("known", "%s is not a decimal number", quote(x.params.get("known")))
 	}
 	q := pair.Query{Part: pair.Part(x.params.get("part")), Revision: rev, Known: known}
-	feed, life, err := x.session.Supply(ctx, q)
+	feed, life, err := x.session.Feed(ctx, q)
 	if err != nil {
 		return err
 	}

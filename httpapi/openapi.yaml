@@ -2085,7 +2085,8 @@ paths:
       description: >-
         The nodes of a standby call it. The body has backup files with manifests, each in chunks of its own as in
         HTTP/1.1. With the parts keys, copy and changes, it is compressed with zstd. The part changes never ends, and
-        has a journal at least every second. It needs the permission auth and feature level 4.
+        has a journal at least every second. It needs the permission auth and feature level 4. The header
+        Sett-Feature-Level names the highest level that the standby knows; without it, that is 4.
       parameters:
         - name: part
           in: query
@@ -2248,7 +2249,7 @@ paths:
             This many bytes precede the backup in the body. They are lines of JSON, each one of `{"policy":POLICY}`,
             `{"token":TOKEN}` and `{"enable":true}`, where the policy or token has its `name`. They take effect in their
             order together with the keys, or nothing changes. This needs the permission auth and feature level 5.
-          schema: {type: integer, minimum: 0, maximum: 50331648}
+          schema: {type: integer, minimum: 0, maximum: 8388608}
         - name: keep_revisions
           in: query
           description: >-

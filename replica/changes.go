@@ -72,6 +72,9 @@ func (s *Session) Changes(ctx context.Context, q kv.ChangesQuery, admit kv.Admit
 	}
 	defer record(&w.Read, time.Now())
 	page, err := s.r.fsm.Changes(q, now.mayRead, admit)
+	if denied := s.recheck(anyCaller); denied != nil {
+		return kv.Changes{}, denied
+	}
 	if !now.policy.Has(kv.PermissionAudit) {
 		for i := range page.Revisions {
 			page.Revisions[i].Author = ""

@@ -118,6 +118,9 @@ func (s *Session) Lease(ctx context.Context, id kv.LeaseID, keys bool, admit kv.
 		l.Keys = append(l.Keys, key)
 		return admit.Ask(len(key))
 	})
+	if denied := s.recheck(anyCaller); denied != nil {
+		return kv.Lease{}, 0, denied
+	}
 	return l, rev, err
 }
 

@@ -99,3 +99,20 @@ func TestWrongRestoreOnATerminalCanBeUndone(t *testing.T) {
 	open.env = append(open.env, staging.env[len(staging.env)-1]) // the administrator's token
 	open.run(restoreOfLost+" --with-setup", exitOther, "has taken a setup already")
 }
+
+func TestImportAsksOnlyBeforeItReplacesAKey(t *testing.T) {
+	t.Parallel()
+	o := newOperator(t, t.TempDir())
+	o.do("put a old")
+	writeBackupFile(t, o.dir, "adds", []byte(`{"key":"b","value":"new"}`))
+	writeBackupFile(t, o.dir, "changes", []byte(`{"key":"a","value":"new"}`))
+	fromEtcd := "import --replace --from-etcd-snapshot " + etcdFile(t, "/a", 40)
+	o.onTerminal("import DIR/adds", "n", exitDone, `^[^?]*$`)
+	o.onTerminal("import DIR/changes", "n", exitOther, "change  a.*Go on.*nothing was changed")
+	o.onTerminal(fromEtcd, "n", exitOther, "from etcd: revision 40.*delete 2.*Go on.*nothing was changed")
+	o.run("get a", exitDone, "^old")
+	o.onTerminal("import DIR/changes", "y", exitDone, "Go on")
+	o.run("get a", exitDone, "^new")
+	o.onTerminal(fromEtcd, "y", exitDone, "Go on.*sett undo")
+	o.run("ls", exitDone, "^/a\n$")
+}

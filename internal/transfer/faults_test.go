@@ -25,11 +25,13 @@ const (
 )
 
 // causes has a part of the error of each failure.
-var causes = map[step]string{atLimits: "quota", atKeys: "planted", atUsers: "no policy planted", atSwitch: "planted"}
+var causes = map[step]string{
+	atLimits: "restore the settings", atKeys: "planted", atUsers: "no policy planted", atSwitch: "planted",
+}
 
 var errPlanted = &transfer.SourceError{Cause: "a planted fault"}
 
-// faulty is a source whose last quota or token the cluster rejects, or that breaks after its first or last key.
+// faulty is a source whose settings or last token the cluster rejects, or that breaks after its first or last key.
 type faulty struct {
 	transfer.Source
 	at    step
@@ -41,7 +43,7 @@ func failingAt(at step, src transfer.Source, o transfer.Options) transfer.Source
 	switch chain, isChain := src.(*sett.Chain); {
 	case at == never:
 		return src
-	case isChain && o.Switches() && !o.Offline:
+	case isChain && o.Switches() && !o.Offline && !o.DryRun:
 		return faultyChain{f, chain}
 	}
 	return f
@@ -52,7 +54,8 @@ func (f *faulty) Describe() transfer.Description {
 	if d.Setup != nil && f.setup == nil {
 		s := *d.Setup
 		if f.at == atLimits {
-			s.Quotas = append(slices.Clip(s.Quotas), kv.DirectoryQuota{Directory: "without a slash", Quota: kv.Quota{Keys: 1}})
+			s.Settings = new(*s.Settings)
+			s.Settings.MaxKeyBytes = kv.MaxKeyBytesBound + 1
 		}
 		if f.at == atUsers {
 			bad := kv.AccessChange{SetToken: &kv.Token{Name: "last", Policy: "planted", Hash: kv.RandomHash()}}

@@ -149,7 +149,7 @@ func (p *Plan) announceUndo() {
 	if p.To.Status.Disk.ReplacedBytes > 0 && p.Attended {
 		p.Before.warn("this restore can end the undo of the last one; if that was a mistake, run sett undo first")
 	}
-	const final = "this restore can't be undone, because %s; sett backup FILE saves the present data"
+	const final = "this restore can't be undone, because %s; only an earlier sett backup FILE has the old data"
 	kept, tight := p.To.Cluster.Settings.RestoreUndoWindow(), undoSpaceWarning(p.To.Nodes)
 	switch {
 	case p.To.Cluster.FeatureLevel < feature.UndoOfRestore:

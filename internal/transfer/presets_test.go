@@ -49,7 +49,7 @@ type state struct {
 
 var presets = []preset{
 	{"restore and rolling-restore", transfer.Restore(), nil, running, replaced},
-	{"restore --with-setup", transfer.Restore(), func(o *transfer.Options) { o.Setup = transfer.WithSetup }, running, replaced},
+	{"restore --with-setup", transfer.Restore(), withSetup, running, replaced},
 	{"restore --dry-run", transfer.Restore(), func(o *transfer.Options) { o.DryRun = true }, running, oldKeys},
 	{"restore --prefix", transfer.Restore(), inShop, running, "shop/a=new shop/b=new"},
 	{
@@ -65,7 +65,8 @@ var presets = []preset{
 	{"PUT", transfer.Restore(), nil, uploading, replaced},
 }
 
-func inShop(o *transfer.Options) { o.Prefix = "shop/" }
+func withSetup(o *transfer.Options) { o.Setup = transfer.WithSetup }
+func inShop(o *transfer.Options)    { o.Prefix = "shop/" }
 
 func TestEverySourceWithEveryPresetAndFailure(t *testing.T) {
 	for _, s := range makeSamples(t) {

@@ -9,12 +9,13 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/base/feature"
+	"github.com/settkv/sett/internal/transfer"
 	"github.com/settkv/sett/kv"
 )
 
 const (
 	// MaxAccessBytes bounds RestoreRequest.AccessBytes.
-	MaxAccessBytes = 48 << 20
+	MaxAccessBytes = transfer.MaxAccessBytes
 	// maxAccessChanges allows all policies and tokens, and a repeated policy before each token.
 	maxAccessChanges = 4 * kv.MaxAccessEntries
 

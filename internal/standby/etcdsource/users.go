@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/settkv/sett/internal/base/pair"
-	"github.com/settkv/sett/internal/transfer/etcd/etcdauth"
+	"github.com/settkv/sett/internal/transfer/etcd"
 	"github.com/settkv/sett/internal/transfer/etcd/etcdimport"
 	"github.com/settkv/sett/kv"
 )
@@ -43,8 +43,8 @@ func (s *Source) readUsers(ctx context.Context, trusted func(etcdimport.AuthMark
 		}
 		state, err := conn.Auth(ctx)
 		if err == nil {
-			u = users{known: true, mark: mark}
-			u.access, u.unfit = etcdauth.ToSett(state)
+			setup, unfit := etcd.SetupOf(state)
+			u = users{known: true, mark: mark, access: setup.Access, unfit: unfit}
 		}
 		return err
 	})

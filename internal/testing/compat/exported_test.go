@@ -17,6 +17,11 @@ import (
 // newNames has the reason for each name that a package of the server has exported since the last release. A key has the
 // form fsm.Open or fsm.Config.Logger. A release freezes these names, and empties the list.
 var newNames = map[string]string{
+	"fsm.FSM.Backups":            "replica and node open all backups through it; it replaces seven methods",
+	"fsm.FSM.RestoreInProgress":  "replica ends a paused restore that holds up another one",
+	"replica.Config.Backups":     "a replica gets all its parts in Open",
+	"replica.Config.NewFollower": "a replica gets all its parts in Open, and the follower needs its store",
+
 	"cluster.Cluster.Discovery":     "the status says whether a node would come back with an empty disk",
 	"fsm.FSM.Restores":              "replica serves GET /v1/cluster/restores",
 	"replica.Session.Restores":      "it serves GET /v1/cluster/restores",

@@ -23,20 +23,20 @@ var ours = map[string][]string{
 
 	// The command line. It needs kv for the codes that determine exit codes.
 	"cmd/sett": {
-		"backup", "backup/diff", "backup/target", "client", "config", "internal/base/files",
-		"internal/base/sleep", "internal/cli/advice", "internal/cli/backups", "internal/transfer/badger",
-		"internal/cli/bench", "internal/cli/certs", "internal/cli/cmdline", "internal/cli/contexts",
-		"internal/cli/daemon", "internal/cli/devcluster", "internal/transfer/etcd/etcdimport", "internal/cli/kubebench",
-		"internal/cli/manpage", "internal/cli/rolling", "internal/cli/supervise", "internal/cli/survey",
-		"internal/transfer/json/dump", "internal/transfer/etcd/etcdauth", "internal/standin", "internal/standin/etcdflags",
-		"internal/state/accessedit", "internal/state/setup", "internal/transfer/sett/archive",
-		"internal/transfer/badger/badgerdir", "internal/transfer/badger/badgerfile", "internal/storage/manifest", "kv", "node",
-		"wire", "internal/standin/handback", "internal/standin/takeover", "internal/cli/switchover",
+		"backup", "backup/target", "client", "config", "internal/base/files", "internal/base/sleep",
+		"internal/cli/advice", "internal/cli/backups", "internal/cli/bench", "internal/cli/certs",
+		"internal/cli/cmdline", "internal/cli/contexts", "internal/cli/daemon", "internal/cli/devcluster",
+		"internal/cli/kubebench", "internal/cli/manpage", "internal/cli/rolling", "internal/cli/supervise",
+		"internal/cli/survey", "internal/cli/switchover", "internal/standin", "internal/standin/etcdflags",
+		"internal/standin/handback", "internal/standin/takeover", "internal/transfer",
+		"internal/transfer/badger/badgerfile", "internal/transfer/etcd/etcdimport", "internal/transfer/format",
+		"internal/transfer/json/dump", "internal/transfer/remote", "internal/transfer/sett",
+		"internal/transfer/sett/archive", "internal/transfer/source", "kv", "node", "wire",
 	},
-	// Lists, verifies and restores chains of backup files.
+	// Saves backups.
 	"internal/cli/backups": {
-		"backup", "backup/diff", "backup/target", "client", "internal/base/files", "internal/cli/advice",
-		"internal/cli/survey", "internal/transfer/sett/archive", "internal/storage/manifest", "kv",
+		"backup", "backup/target", "client", "internal/base/files", "internal/cli/survey", "internal/transfer/sett",
+		"kv",
 	},
 	// Keeps the named contexts, and chooses that of a command.
 	"internal/cli/contexts": {"client", "kv", "internal/base/files", "internal/cli/advice"},
@@ -52,8 +52,8 @@ var ours = map[string][]string{
 	"internal/cli/devcluster": {"client", "cluster", "kv", "internal/base/files"},
 	// The rolling restore.
 	"internal/cli/rolling": {
-		"backup", "client", "kv", "internal/base/files", "internal/base/sleep",
-		"internal/cli/advice", "internal/cli/backups", "internal/cli/devcluster", "internal/cli/survey",
+		"client", "internal/base/files", "internal/base/sleep", "internal/cli/advice", "internal/cli/devcluster",
+		"internal/cli/survey", "internal/transfer", "kv",
 	},
 	// Words errors and suggestions for the command line.
 	"internal/cli/advice": {"kv", "wire"},
@@ -71,15 +71,16 @@ var ours = map[string][]string{
 	},
 	// Continues a cluster of etcd from its data directories.
 	"internal/standin/takeover": {
-		"cluster", "fsm", "internal/base/sleep", "internal/transfer/etcd/etcdimport",
-		"internal/transfer/etcd/etcdauth", "internal/standin/datadir", "internal/state/setup", "kv", "node", "replica",
-		"internal/standin/etcdreplay", "internal/state/command", "internal/state/mvcc",
+		"cluster", "fsm", "internal/base/sleep", "internal/standin/datadir", "internal/standin/etcdreplay",
+		"internal/state/command", "internal/state/mvcc", "internal/transfer", "internal/transfer/etcd",
+		"internal/transfer/etcd/etcdauth", "internal/transfer/etcd/etcdimport", "kv", "node", "replica",
 	},
 	// Passes a data directory between etcd and Sett.
 	"internal/standin/datadir": {"cluster", "internal/base/files", "internal/transfer/etcd/etcdfile", "kv"},
 	// Writes etcd's files from the data of a stopped member.
 	"internal/standin/handback": {
-		"config", "fsm", "internal/transfer/etcd/etcdauth", "internal/transfer/etcd/etcdfile", "internal/standin/datadir", "kv", "node",
+		"config", "fsm", "internal/standin/datadir", "internal/state/backupstream", "internal/transfer/etcd/etcdauth",
+		"internal/transfer/etcd/etcdfile", "kv", "node",
 	},
 	// Applies the end of etcd's log in memory.
 	"internal/standin/etcdreplay": {"internal/base/login", "internal/transfer/etcd/etcdimport", "kv"},
@@ -90,48 +91,46 @@ var ours = map[string][]string{
 	// Creates the certificates of sett cert.
 	"internal/cli/certs": {"internal/base/files"},
 	// Sorts keys in a temporary database.
-	"internal/storage/tempindex": {"engine"},
+	"internal/transfer/scratch/tempindex": {"engine", "internal/base/files", "internal/transfer/scratch"},
 	// Keeps a standby equal to its source, and switches their roles.
 	"internal/standby": {"kv", "internal/base/seldom", "internal/base/sleep", "internal/base/sourcetls"},
 	// Assembles a node from all other packages.
 	"node": {
-		"backup", "backup/schedule", "backup/target", "cluster", "config", "consensus", "engine", "fsm",
-		"httpapi", "internal/base/budget", "internal/base/files", "internal/base/login", "internal/base/seldom",
-		"internal/base/sleep", "internal/base/backend", "internal/front/etcdapi", "internal/transfer/etcd/etcdfile",
-		"internal/front/gate", "internal/front/listener", "internal/front/tracing", "internal/state/setup",
-		"internal/front/httprules", "internal/standby", "internal/standby/etcdsource", "internal/standby/settsource",
-		"internal/storage/format1", "internal/storage/manifest", "kv", "peer", "raftstore", "replica", "snapshot",
-		"internal/state/command", "internal/storage/dbdir", "internal/storage/raftlog",
+		"backup", "backup/schedule", "backup/target", "cluster", "config", "consensus", "engine", "fsm", "httpapi",
+		"internal/base/backend", "internal/base/budget", "internal/base/files", "internal/base/login",
+		"internal/base/seldom", "internal/base/sleep", "internal/front/etcdapi", "internal/front/gate",
+		"internal/front/httprules", "internal/front/listener", "internal/front/tracing", "internal/standby",
+		"internal/standby/etcdsource", "internal/standby/settsource", "internal/state/backupstream",
+		"internal/state/command", "internal/storage/dbdir", "internal/storage/format1", "internal/storage/manifest",
+		"internal/storage/raftlog", "internal/transfer", "internal/transfer/etcd/etcdfile",
+		"internal/transfer/format", "kv", "peer", "raftstore", "replica", "snapshot",
 	},
 
 	// Offers the whole store on every node.
 	"internal/state/maintenance": {"kv", "fsm", "cluster", "internal/base/sleep"},
 	"replica": {
-		"backup", "internal/storage/manifest",
-		"internal/base/expect",
-		"cluster", "consensus", "fsm", "internal/base/author", "internal/base/budget",
-		"internal/base/login", "internal/base/numbered", "internal/base/sleep", "internal/base/backend",
-		"internal/base/undo", "internal/state/maintenance", "kv", "peer",
-		"internal/state/codec", "internal/state/command", "internal/state/setup",
+		"backup", "cluster", "consensus", "fsm", "internal/base/author", "internal/base/backend",
+		"internal/base/budget", "internal/base/expect", "internal/base/login", "internal/base/numbered",
+		"internal/base/sleep", "internal/base/undo", "internal/state/backupstream", "internal/state/codec",
+		"internal/state/command", "internal/state/maintenance", "internal/state/setup", "kv", "peer",
 	},
 
 	// Reads another cluster of Sett for a standby.
 	"internal/standby/settsource": {
-		"backup", "internal/base/sourcetls", "internal/state/setup", "internal/storage/manifest", "kv", "wire",
+		"backup", "internal/base/sourcetls", "internal/storage/manifest", "internal/transfer", "kv", "wire",
 	},
 	"internal/base/sourcetls": {"kv"},
 
 	// The API, its client and the configuration. None of them imports another.
 	"httpapi": {
-		"internal/base/expect",
-		"backup", "internal/base/undo", "internal/base/budget", "internal/base/deadline",
-		"internal/base/backend", "internal/front/console", "internal/transfer/json/dump", "internal/front/gate",
-		"internal/front/httprules", "internal/front/listener", "internal/front/locks", "internal/front/queues",
-		"internal/transfer/badger/badgerfile", "kv", "wire",
+		"backup", "internal/base/backend", "internal/base/budget", "internal/base/deadline", "internal/base/expect",
+		"internal/base/undo", "internal/front/console", "internal/front/gate", "internal/front/httprules",
+		"internal/front/listener", "internal/front/locks", "internal/front/queues", "internal/transfer/format",
+		"internal/transfer/json/dump", "kv", "wire",
 	},
 	"client": {
-		"internal/base/deadline", "internal/base/numbered", "internal/base/sleep", "internal/transfer/badger/badgerfile",
-		"kv", "wire",
+		"internal/base/deadline", "internal/base/numbered", "internal/base/sleep",
+		"internal/transfer/badger/badgerfile", "kv", "wire",
 	},
 	"config": {"kv", "internal/base/files", "internal/base/yamlfile"},
 	// The files of the web console.
@@ -140,10 +139,10 @@ var ours = map[string][]string{
 	"internal/front/listener": {"kv", "internal/base/seldom"},
 	// The limits, the rules and the audit log of all front ends.
 	"internal/front/gate": {
-		"internal/base/expect",
-		"backup", "internal/base/budget", "internal/base/seldom", "internal/base/sleep",
-		"internal/base/backend", "internal/base/undo", "internal/transfer/etcd/etcdauth", "internal/transfer/etcd/etcdfile",
-		"internal/front/listener", "internal/front/top", "internal/transfer/badger/badgerfile", "kv",
+		"backup", "internal/base/backend", "internal/base/budget", "internal/base/expect", "internal/base/seldom",
+		"internal/base/undo", "internal/front/listener", "internal/front/top", "internal/storage/manifest",
+		"internal/transfer", "internal/transfer/badger/badgerfile", "internal/transfer/etcd/etcdauth",
+		"internal/transfer/etcd/etcdfile", "internal/transfer/format", "kv",
 	},
 	// Counts the busiest prefixes, keys and clients.
 	"internal/front/top": {"kv", "internal/base/sleep"},
@@ -153,30 +152,32 @@ var ours = map[string][]string{
 	"internal/front/tracing": {"kv", "wire", "internal/front/gate", "internal/base/seldom"},
 	// The front end for etcd's clients.
 	"internal/front/etcdapi": {
-		"internal/base/budget", "internal/base/sleep", "internal/transfer/etcd/etcdauth", "internal/transfer/etcd/etcdfile",
-		"internal/front/gate", "internal/front/httprules", "internal/front/listener", "internal/front/locks",
-		"internal/base/backend", "kv",
+		"internal/base/backend", "internal/base/budget", "internal/base/sleep", "internal/front/gate",
+		"internal/front/httprules", "internal/front/listener", "internal/front/locks",
+		"internal/transfer/etcd/etcdauth", "internal/transfer/etcd/etcdfile", "kv",
 	},
 	// Converts between etcd's users and roles, and tokens and policies.
 	"internal/transfer/etcd/etcdauth": {"kv"},
 	// Reads the data of etcd as a backup.
 	"internal/transfer/etcd/etcdimport": {
-		"engine", "internal/storage/tempindex", "internal/transfer/etcd/etcdauth",
-		"internal/transfer/etcd/etcdfile", "internal/base/sourcetls", "kv",
+		"engine", "internal/base/sourcetls", "internal/transfer/etcd/etcdauth", "internal/transfer/etcd/etcdfile",
+		"internal/transfer/format", "internal/transfer/scratch", "internal/transfer/scratch/tempindex", "kv",
 	},
 	// A running etcd as the source of a standby.
 	"internal/standby/etcdsource": {
-		"internal/base/sleep", "internal/transfer/etcd/etcdauth", "internal/transfer/etcd/etcdfile", "internal/transfer/etcd/etcdimport", "kv",
-		"internal/base/sourcetls",
+		"internal/base/sleep", "internal/base/sourcetls", "internal/transfer/etcd", "internal/transfer/etcd/etcdfile",
+		"internal/transfer/etcd/etcdimport", "kv",
 	},
 	// Reads the backups and the databases of programs that embed Badger.
 	"internal/transfer/badger": {
-		"backup", "client", "internal/base/files", "internal/transfer/badger/badgerdir", "internal/transfer/badger/badgerfile",
-		"kv", "wire",
+		"client", "internal/transfer", "internal/transfer/badger/badgerdir", "internal/transfer/badger/badgerfile",
+		"internal/transfer/format", "internal/transfer/scratch", "kv", "wire",
 	},
 	"internal/transfer/badger/badgerdir": {"internal/base/files", "internal/storage/dbdir", "internal/storage/table"},
 	// Writes snapshots in the format of etcd.
-	"internal/transfer/etcd/etcdfile": {"kv", "internal/base/files", "internal/transfer/etcd/etcdauth"},
+	"internal/transfer/etcd/etcdfile": {
+		"internal/transfer/etcd/etcdauth", "internal/transfer/scratch", "kv",
+	},
 	// Locks and elections, for all front ends.
 	"internal/front/locks": {"kv", "internal/front/gate", "internal/base/sleep"},
 	// Work queues.
@@ -184,7 +185,7 @@ var ours = map[string][]string{
 	// The types that httpapi and client exchange.
 	"wire": {"kv"},
 	// Converts the files of sett import to the lines of a bulk load.
-	"internal/transfer/json/dump": {"kv", "wire"},
+	"internal/transfer/json/dump": {"internal/transfer/format", "kv", "wire"},
 
 	// Connections between nodes, and the packages that use them.
 	"peer": {"kv", "internal/base/seldom"},
@@ -194,12 +195,16 @@ var ours = map[string][]string{
 	"consensus": {"kv", "peer", "internal/base/seldom", "internal/base/sleep", "internal/state/codec"},
 
 	"fsm": {
-		"internal/base/expect", "internal/base/sleep",
-		"kv", "engine", "snapshot", "internal/storage/manifest", "internal/base/budget", "internal/state/clock", "internal/state/watch", "internal/state/codec",
-		"internal/state/command", "internal/state/mvcc", "internal/state/integrity", "internal/state/leasetimer", "internal/state/cost",
-		"internal/state/accessedit", "internal/state/results", "internal/base/author", "internal/base/undo",
+		"engine", "internal/base/author", "internal/base/budget", "internal/base/expect", "internal/base/sleep",
+		"internal/base/undo", "internal/state/accessedit", "internal/state/backupstream", "internal/state/clock",
+		"internal/state/codec", "internal/state/command", "internal/state/cost", "internal/state/integrity",
+		"internal/state/leasetimer", "internal/state/mvcc", "internal/state/results", "internal/state/watch",
+		"internal/storage/manifest", "kv", "snapshot",
 	},
-	"snapshot": {"kv", "engine", "internal/base/files", "internal/storage/dbdir", "internal/storage/framing"},
+	"snapshot": {
+		"engine", "internal/base/files", "internal/storage/dbdir", "internal/storage/framing",
+		"internal/storage/table", "kv",
+	},
 
 	// The parts of the state machine. The format of the log and the keyspaces don't know each other.
 	"internal/state/codec":      {"kv"},
@@ -251,13 +256,13 @@ var ours = map[string][]string{
 
 	// The format of backup files, the places where they are kept, and scheduled backups.
 	"backup": {
-		"internal/transfer/badger/badgerfile", "internal/storage/framing", "internal/storage/manifest", "kv",
+		"internal/storage/framing", "internal/storage/manifest", "internal/transfer/format", "kv",
 	},
 	"internal/storage/manifest": {"kv", "internal/storage/framing"},
 	"internal/transfer/sett/archive": {
 		"backup", "backup/target", "internal/storage/framing", "internal/storage/manifest", "kv",
 	},
-	"backup/diff":   {"kv", "engine", "internal/storage/tempindex"},
+	"backup/diff":   {"kv", "engine", "internal/transfer/scratch/tempindex"},
 	"backup/target": {"internal/base/files"},
 	"backup/schedule": {
 		"backup", "backup/target", "internal/base/sleep", "internal/transfer/sett/archive", "internal/storage/manifest",
@@ -343,9 +348,9 @@ var ours = map[string][]string{
 	},
 	"internal/testing/faultdisk": {"internal/base/sleep"},
 	"internal/testing/soak": {
-		"backup", "client", "internal/base/sleep", "internal/cli/backups", "internal/transfer/etcd/etcdimport",
-		"internal/testing/blackbox", "internal/testing/faultdisk", "internal/testing/histories",
-		"internal/base/pair", "internal/testing/procs", "kv", "wire",
+		"backup", "client", "internal/base/sleep", "internal/testing/blackbox", "internal/testing/faultdisk",
+		"internal/testing/histories", "internal/testing/procs", "internal/transfer/etcd/etcdimport",
+		"internal/transfer/sett", "kv", "wire",
 	},
 	"scripts/soak":                 {"internal/testing/soak"},
 	"internal/testing/importrules": {},
@@ -361,6 +366,37 @@ var ours = map[string][]string{
 	"scripts/smoke":  {"internal/testing/procs", "internal/testing/blackbox", "client", "kv"},
 	// The tests of make kube-test.
 	"scripts/kube-test": {"kv"},
+	"internal/state/backupstream": {
+		"internal/base/budget", "internal/state/codec", "internal/state/integrity", "internal/state/mvcc",
+		"internal/state/results", "internal/storage/manifest", "kv",
+	},
+	"internal/transfer": {
+		"internal/state/setup", "internal/storage/manifest", "internal/transfer/format", "kv",
+	},
+	"internal/transfer/etcd": {
+		"internal/transfer", "internal/transfer/etcd/etcdauth", "internal/transfer/etcd/etcdimport",
+		"internal/transfer/format", "kv",
+	},
+	"internal/transfer/format": {"internal/transfer/badger/badgerfile"},
+	"internal/transfer/json": {
+		"client", "engine", "internal/transfer", "internal/transfer/format", "internal/transfer/json/dump",
+		"internal/transfer/scratch", "internal/transfer/scratch/tempindex", "kv", "wire",
+	},
+	"internal/transfer/merge": {"backup/diff", "client", "internal/transfer", "kv"},
+	"internal/transfer/remote": {
+		"backup", "client", "internal/transfer", "internal/transfer/format", "internal/transfer/merge", "kv", "wire",
+	},
+	"internal/transfer/scratch": {"internal/base/files"},
+	"internal/transfer/sett": {
+		"backup", "backup/target", "client", "internal/base/files", "internal/storage/manifest", "internal/transfer",
+		"internal/transfer/format", "internal/transfer/sett/archive", "kv",
+	},
+	"internal/transfer/source": {
+		"backup", "backup/target", "client", "internal/transfer", "internal/transfer/badger",
+		"internal/transfer/badger/badgerdir", "internal/transfer/etcd", "internal/transfer/etcd/etcdimport",
+		"internal/transfer/format", "internal/transfer/json", "internal/transfer/json/dump",
+		"internal/transfer/scratch", "internal/transfer/sett", "internal/transfer/sett/archive", "kv",
+	},
 }
 
 // oursInTests lists the packages that only the test files of a package may import.
@@ -375,14 +411,16 @@ var oursInTests = map[string][]string{
 	"internal/front/tracing": {"config", "node", "internal/testing/testnode"},
 	"internal/front/locks":   {"replica", "internal/base/backend", "internal/base/sleep", "internal/testing/testnode"},
 	"internal/front/queues":  {"replica", "internal/base/backend", "internal/base/sleep", "internal/testing/testnode"},
-	"internal/front/gate":    {"config", "httpapi", "node", "internal/testing/testnode"},
+	"internal/front/gate": {
+		"config", "httpapi", "internal/base/sleep", "internal/testing/testnode", "node",
+	},
 	"httpapi": {
 		"client", "config", "internal/testing/faultnet", "internal/testing/testnode",
 		"node", "replica",
 	},
 	"internal/front/etcdapi": {
-		"client", "config", "internal/transfer/etcd/etcdimport", "internal/testing/blackbox", "internal/testing/testnode",
-		"node", "internal/base/login",
+		"client", "config", "internal/base/login", "internal/testing/blackbox", "internal/testing/testnode",
+		"internal/transfer/etcd/etcdimport", "node",
 	},
 	"replica": {
 		"backup/target", "config", "internal/transfer/sett/archive", "internal/testing/testnode", "node",
@@ -399,24 +437,27 @@ var oursInTests = map[string][]string{
 	"internal/standin/datadir": {"internal/testing/faultdisk"},
 	"internal/cli/daemon":      {"internal/testing/testnode"},
 	"internal/standin":         {"internal/testing/testnode"},
-	"internal/cli/rolling":     {"internal/testing/testnode"},
+	"internal/cli/rolling":     {"backup", "config", "internal/testing/testnode", "node"},
 	"internal/cli/kubebench":   {"config", "node", "internal/testing/testnode"},
 	"cluster":                  {"internal/testing/faultnet"},
 	"consensus":                {"internal/testing/faultnet"},
 	"internal/testing/testcluster": {
-		"client", "engine", "fsm", "httpapi", "internal/cli/backups", "kv", "peer", "replica", "snapshot", "wire",
+		"client", "engine", "fsm", "httpapi", "internal/cli/survey", "internal/storage/manifest",
+		"internal/transfer/sett", "kv", "peer", "replica", "snapshot", "wire",
 	},
 	"internal/storage/recovery":   {"internal/testing/badgertest", "internal/testing/crash"},
 	"internal/storage/tree":       {"internal/testing/badgertest", "internal/storage/recovery"},
 	"internal/storage/table":      {"internal/testing/badgertest"},
 	"internal/storage/supervisor": {"internal/testing/badgertest"},
 	"internal/storage/dbdir":      {"internal/testing/badgertest"},
-	"node":                        {"client", "internal/testing/crash", "internal/testing/testnode", "node"},
-	"engine":                      {"internal/testing/crash", "kv", "fsm", "snapshot"},
-	"raftstore":                   {"internal/testing/crash"},
-	"snapshot":                    {"internal/testing/crash"},
-	"fsm":                         {"internal/testing/crash", "internal/base/numbered", "internal/testing/badgertest"},
-	"backup":                      {"internal/storage/dbdir"},
+	"node": {
+		"client", "internal/testing/crash", "internal/testing/testfsm", "internal/testing/testnode",
+	},
+	"engine":    {"internal/testing/crash", "kv", "fsm", "snapshot"},
+	"raftstore": {"internal/testing/crash"},
+	"snapshot":  {"internal/testing/crash"},
+	"fsm":       {"internal/testing/crash", "internal/base/numbered", "internal/testing/badgertest"},
+	"backup":    {"internal/storage/dbdir"},
 
 	"internal/state/cost":       {"fsm", "internal/testing/testfsm"},
 	"internal/state/leasetimer": {"fsm", "internal/testing/testfsm"},
@@ -425,7 +466,13 @@ var oursInTests = map[string][]string{
 		"internal/base/pair", "internal/state/codec", "internal/state/command", "internal/testing/testfsm",
 	},
 	"internal/state/integrity": {
-		"fsm", "internal/state/command", "internal/testing/crash", "internal/testing/testfsm", "snapshot",
+		"fsm", "internal/state/backupstream", "internal/state/command", "internal/testing/crash",
+		"internal/testing/testfsm", "snapshot",
+	},
+	"internal/state/backupstream": {"fsm", "internal/testing/testfsm"},
+	"internal/transfer": {
+		"client", "cluster", "config", "internal/testing/testnode", "internal/transfer/etcd/etcdimport",
+		"internal/transfer/remote", "internal/transfer/sett", "internal/transfer/source", "node",
 	},
 }
 
@@ -456,7 +503,8 @@ var doors = map[string]map[string]reach{
 		"engine":                   anywhere, "raftstore": anywhere, "internal/storage/format1": anywhere, "backup": inTests, "internal/storage/framing": inTests,
 		"internal/storage/badgerhook": anywhere, "internal/storage/dbdir": anywhere, "internal/storage/table": anywhere,
 		"internal/storage/tree": anywhere, "internal/storage/recovery": anywhere, "internal/storage/supervisor": anywhere, "internal/testing/badgertest": anywhere,
-		"internal/transfer/badger/badgerdir": anywhere, "cmd/sett": inTests, "internal/transfer/badger/badgerfile": inTests, "snapshot": inTests,
+		"internal/transfer/badger/badgerdir": anywhere, "internal/transfer/badger/badgerfile": inTests,
+		"cmd/sett": inTests, "internal/transfer": inTests, "snapshot": inTests,
 	},
 	"github.com/distribution/reference":  {"scripts/image": anywhere},
 	"github.com/golang/snappy":           {"internal/storage/table": anywhere, "replica": oneFile},
@@ -497,7 +545,7 @@ var doors = map[string]map[string]reach{
 	"golang.org/x/sync/errgroup": {
 		"internal/transfer/etcd/etcdimport": oneFile,
 		"internal/standby":                  anywhere,
-		"internal/cli/backups":              oneFile, "internal/cli/bench": anywhere, "internal/testing/blackbox": oneFile,
+		"internal/transfer/sett":            oneFile, "internal/cli/bench": anywhere, "internal/testing/blackbox": oneFile,
 		"internal/testing/testcluster": inTests, "replica": oneFile, "scripts/bench": anywhere,
 		"internal/standin/takeover": oneFile, "internal/testing/jobload": oneFile, "internal/testing/soak": oneFile,
 	},
@@ -511,7 +559,7 @@ var doors = map[string]map[string]reach{
 		"internal/testing/soak": anywhere, "peer": oneFile,
 	},
 	"github.com/klauspost/compress": {
-		"backup": anywhere, "internal/transfer/badger": oneFile, "internal/storage/table": oneFile,
+		"backup": anywhere, "internal/transfer/format": oneFile, "internal/storage/table": oneFile,
 	},
 	"filippo.io/age": {
 		"backup": oneFile, "cmd/sett": inTests, "internal/testing/compat": inTests,

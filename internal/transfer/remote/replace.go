@@ -11,6 +11,7 @@ import (
 	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/transfer"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
 )
 
 const (
@@ -55,13 +56,13 @@ func (c Cluster) Replace(ctx context.Context, r transfer.Replacement) (kv.Restor
 
 // sendWith sends the keys together with the users. admin has the token own, unless that is nil.
 //
-// An older cluster takes users only one by one. It gets them when all keys are verified and sent, and the upload needs
-// a token that outlasts them.
+// If the cluster is too old for that, or the users are too big, they go one by one after all keys are verified. The
+// upload then needs a token that outlasts them.
 func (u upload) sendWith(
 	ctx context.Context, users *transfer.Users, admin *client.Client, own *kv.Token,
 ) (kv.Restored, error) {
 	switch to := u.plan.To; {
-	case to.Cluster.FeatureLevel >= feature.UsersWithSwitch && !u.plan.NoKeys:
+	case to.Cluster.FeatureLevel >= feature.UsersWithSwitch && !u.plan.NoKeys && fitSwitch(users.Changes):
 		u.access = users.Changes
 		return u.send(ctx)
 	case !to.RequiresTokens:
@@ -87,6 +88,17 @@ func (u upload) sendWith(
 		}
 	}
 	return u.send(ctx)
+}
+
+// fitSwitch reports whether one switch can take the changes.
+func fitSwitch(changes []kv.AccessChange) bool {
+	size := 0
+	for _, c := range changes {
+		form, _ := wire.NewAccessChange(c) // the client reports both errors
+		line, _ := wire.Marshal(form)
+		size += len(line) + 1
+	}
+	return size <= transfer.MaxAccessBytes
 }
 
 // newAdministrator returns a user with the role root that ends after ownTokenTTL, and its token.

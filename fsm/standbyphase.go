@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/command"
@@ -133,13 +134,16 @@ func (b *batch) compared(c kv.StandbyComparison) (kv.TxnResult, error) {
 // force ends any phase. If clients may have seen changes that this cluster lacks, it continues at the revision above or
 // a higher one, and voids all leases.
 func (b *batch) force(above kv.Revision) Result {
-	next := *b.f.metadata.role
+	next, common := *b.f.metadata.role, b.f.state.Rev
 	if !next.Blank && (next.takesRevisions() || next.Recovered) {
 		b.skipRevisions(max(min(above, kv.MaxRestoredCount), b.f.state.Rev+lostRevisions))
 		next.Resumed.Forced = [2]uint64{b.at.Index, b.at.Sub}
 	}
 	if !next.Blank && next.takesRevisions() {
 		next.Forced = codec.TimeOf(b.f.state.Clock)
+		if next.Copied && next.Stopped == "" && b.f.state.Level >= feature.Level5 {
+			next.Fork = kv.StandbyFork{Common: common, Resumed: b.f.state.Rev}
+		}
 	}
 	next.Phase = kv.StandbyNone
 	b.enterRole(next)

@@ -68,6 +68,15 @@ type StandbyStatus struct {
 	Comparison *StandbyComparison
 	// Problem says why the standby does not advance, and what to do.
 	Problem string
+	// Fork is zero unless the cluster was forced to take writes, at feature level 5 or above.
+	Fork StandbyFork
+}
+
+// StandbyFork says where a forced switch has parted a standby from its source.
+type StandbyFork struct {
+	// Common is the last revision that the standby copied. It went on with the same data at the revision Resumed.
+	Common  Revision `json:"common_revision"`
+	Resumed Revision `json:"resumed_revision"`
 }
 
 // StandbyState is a node's summary of the StandbyStatus. Every token may read it.

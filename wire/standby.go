@@ -20,6 +20,7 @@ type Standby struct {
 	LagSeconds     float64               `json:"lag_seconds"`
 	Comparison     *kv.StandbyComparison `json:"comparison,omitzero"`
 	Problem        string                `json:"problem,omitzero"`
+	Fork           kv.StandbyFork        `json:"fork,omitzero"`
 }
 
 type standbyCopy struct {
@@ -34,7 +35,7 @@ func NewStandby(s kv.StandbyStatus) Standby {
 	return Standby{
 		Phase: s.Phase, Kind: s.Kind, SourceID: s.SourceID, Endpoints: s.Endpoints,
 		Copied: s.Copied, Copy: (*standbyCopy)(s.Copy), Revision: s.Revision, SourceRevision: s.SourceRevision,
-		LagSeconds: s.Lag.Round(time.Millisecond).Seconds(), Comparison: s.Comparison, Problem: s.Problem,
+		LagSeconds: s.Lag.Round(time.Millisecond).Seconds(), Comparison: s.Comparison, Problem: s.Problem, Fork: s.Fork,
 	}
 }
 
@@ -44,6 +45,6 @@ func (s Standby) Status() kv.StandbyStatus {
 	return kv.StandbyStatus{
 		Phase: s.Phase, Kind: s.Kind, SourceID: s.SourceID, Endpoints: s.Endpoints,
 		Copied: s.Copied, Copy: (*kv.StandbyCopy)(s.Copy), Revision: s.Revision, SourceRevision: s.SourceRevision,
-		Lag: lag, Comparison: s.Comparison, Problem: s.Problem,
+		Lag: lag, Comparison: s.Comparison, Problem: s.Problem, Fork: s.Fork,
 	}
 }

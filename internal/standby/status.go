@@ -30,7 +30,7 @@ func (f *Follower) Status() kv.StandbyStatus {
 	rec, rev, _ := f.store.Record()
 	st := kv.StandbyStatus{
 		Phase: rec.Phase, Kind: rec.Source.Kind, SourceID: rec.SourceID, Endpoints: rec.Source.Endpoints,
-		Copied: rec.Copied, Revision: rev, Lag: f.view.lag(rec, rev), Comparison: rec.Comparison,
+		Copied: rec.Copied, Revision: rev, Lag: f.view.lag(rec, rev), Comparison: rec.Comparison, Fork: rec.Fork,
 	}
 	if rec.Phase == kv.StandbyFenced {
 		st.Problem = fencedAdvice

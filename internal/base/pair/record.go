@@ -36,6 +36,8 @@ type Record struct {
 	// Forced is the time of a switch that has left the source unfenced. While it is set, the cluster keeps the
 	// credentials, and watches for the source's return.
 	Forced time.Time `json:"forced,omitzero"`
+	// Fork is that of the last forced switch. It lets an import tell the changes of the two sides apart.
+	Fork kv.StandbyFork `json:"fork,omitzero"`
 }
 
 // IsStandby reports whether the cluster copies another one. A fenced source does not.

@@ -5,13 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/testing/check"
-	"github.com/settkv/sett/internal/transfer"
-	"github.com/settkv/sett/internal/transfer/remote"
-	"github.com/settkv/sett/internal/transfer/source"
 )
 
 func TestRestoreFromATarget(t *testing.T) {
@@ -69,29 +64,5 @@ func TestGoldenTarget(t *testing.T) {
 	}
 	if r := runNoted(t, "", env, "get", "k"); r.code == exitDone {
 		t.Errorf("without a token: %+v", r)
-	}
-}
-
-func TestMissingOnlySparesAKeyThatWasJustCreated(t *testing.T) {
-	t.Parallel()
-	_, addr := serveNode(t, t.TempDir(), "--id", "n1")
-	run := func(line string) string {
-		return runNoted(t, "", []string{"SETT_ENDPOINTS=" + addr, "SETT_TIMEOUT=1m"}, strings.Fields(line)...).out
-	}
-	file := filepath.Join(t.TempDir(), "file")
-	for _, line := range []string{"put k1 old", "put k2 old", "put k3 old", "backup " + file, "del --prefix k"} {
-		run(line)
-	}
-	o := transfer.Options{Mode: transfer.AddMissing}
-	from := source.Config{Addresses: []string{file}, Options: o, Report: new(transfer.Warnings)}
-	src, release, err := source.Open(t.Context(), from)
-	check.Must(t, err)
-	defer release()
-	cl, err := client.New(client.Config{Endpoints: []string{addr}, Timeout: time.Minute})
-	check.Must(t, err)
-	defer cl.Close()
-	c, err := remote.Cluster{Client: cl}.Merge(t.Context(), src, o, func(string, transfer.Action) { run("put k2 new") })
-	if got := run("get k1") + run("get k2") + run("get k3"); err != nil || got != "oldnewold" || c.Added != 2 {
-		t.Errorf("the values are %s after %+v: %v", got, c, err)
 	}
 }

@@ -60,7 +60,21 @@ func countsOf(c *transfer.Changes) changeCounts {
 	return changeCounts{c.Added, c.Changed, c.Deleted, c.Conflicts}
 }
 
+// printCounts prints the summary. Like an undo that skips all its keys, it fails if there were only conflicts.
 func (k *keyPrinter) printCounts(total transfer.Changes, dryRun bool) error {
+	if err := k.printSummary(total, dryRun); err != nil || total.Conflicts == 0 {
+		return err
+	}
+	k.app.warnOf("the cluster keeps its own state of " + keyCount(total.Conflicts) + " in conflict. To see the other " +
+		"side's values, import the same files into the empty cluster of sett dev, and use sett get there; " +
+		"a key that is absent there was deleted or has expired")
+	if total.Added+total.Changed+total.Deleted == 0 {
+		return &codedError{exitPrecondition, errReported}
+	}
+	return nil
+}
+
+func (k *keyPrinter) printSummary(total transfer.Changes, dryRun bool) error {
 	if k.err != nil {
 		return k.err
 	}
@@ -83,10 +97,14 @@ func (k *keyPrinter) printCounts(total transfer.Changes, dryRun bool) error {
 	if err := k.printTable(nil, table); err != nil {
 		return err
 	}
+	line, conflicts := "added %d, changed %d and deleted %d keys%s\n", ""
 	if dryRun {
-		return k.app.printf("would add %d, change %d and delete %d keys\n", total.Added, total.Changed, total.Deleted)
+		line = "would add %d, change %d and delete %d keys%s\n"
 	}
-	return k.app.printf("added %d, changed %d and deleted %d keys\n", total.Added, total.Changed, total.Deleted)
+	if total.Conflicts > 0 {
+		conflicts = "; " + keyCount(total.Conflicts) + " in conflict"
+	}
+	return k.app.printf(line, total.Added, total.Changed, total.Deleted, conflicts)
 }
 
 // otherPrefixes stands for the prefixes beyond maxPrefixes. No other name lacks a slash at its end.

@@ -10,7 +10,7 @@ const (
 	Add    Action = "add"
 	Change Action = "change"
 	Delete Action = "delete"
-	// Conflict leaves a key as it is, because both sides have changed it.
+	// Conflict leaves a key as it is, because both sides have changed it, or may have.
 	Conflict Action = "conflict"
 )
 
@@ -28,7 +28,12 @@ type Changes struct {
 	Skipped uint64
 	// Revision is one at which all changes are applied.
 	Revision kv.Revision
+	// Warnings are shown by the Job, which leaves out those that a preview has shown.
+	Warnings Messages
 }
+
+// Warn adds a warning.
+func (c *Changes) Warn(text string) { c.Warnings.warn(text) }
 
 // Count counts one key.
 func (c *Changes) Count(a Action) {

@@ -83,6 +83,7 @@ func (j *Job) Plan(ctx context.Context) (*Plan, error) {
 // Preview finds the keys that the plan would change, and reports the warnings that only a whole reading can give.
 func (j *Job) Preview(ctx context.Context, p *Plan, found Found) (Changes, error) {
 	c, err := j.compare(ctx, found)
+	j.show(c.Warnings)
 	if err != nil {
 		return c, err
 	}
@@ -100,6 +101,7 @@ func (j *Job) Run(ctx context.Context, p *Plan) (res Result, err error) {
 		res.Restored, err = j.replace(ctx, p)
 	default:
 		res.Changes, err = j.merge(ctx, p.Options, j.Found)
+		j.show(res.Changes.Warnings)
 	}
 	if err != nil {
 		return res, err

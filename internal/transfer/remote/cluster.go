@@ -104,5 +104,5 @@ func (c Cluster) Merge(
 	if bulk, ok := from.(loader); ok && o.Bulk() {
 		return bulk.Load(ctx, c.Client)
 	}
-	return merge.Job{Client: c.Client, Source: from, Options: o, Report: c.Report, Found: found}.Run(ctx)
+	return merge.Job{Client: c.Client, Source: from, Options: o, Found: found}.Run(ctx)
 }

@@ -1,0 +1,65 @@
+package merge
+
+// An incremental backup has the other side's changes after a revision. To find its own changes, this cluster must know
+// that the revision means the same data here. A key that exists then tells by its mod revision, and an absent one by
+// its history.
+//
+// For example, a standby was forced at revision 40, and went on at 9000. The old site's backup puts a, b and c. Here a
+// has the mod revision 12, so it is replaced. b has 9003, and is a conflict. c is absent, and is added if the history
+// reaches back to 9000 and has no change of c.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/kv"
+)
+
+// base is the newest state that both sides are known to share.
+type base struct {
+	revision kv.Revision
+	// until is the last revision at which this cluster still had that state. A forced switch skips revisions.
+	until kv.Revision
+	// checked is the revision at which the comparison began.
+	checked kv.Revision
+}
+
+// findBase returns the base of the chain that begins with h.
+func (r *run) findBase(ctx context.Context, h kv.BackupHeader) (*base, error) {
+	standby, err := r.Client.Standby(ctx)
+	if err != nil && !errors.Is(err, kv.ErrInternal) { // an old node lacks the route
+		return nil, err
+	}
+	paired := standby.SourceID == h.ClusterID && standby.Copied
+	if f := standby.Fork; paired && h.Base < f.Resumed {
+		if h.Base > f.Common {
+			r.result.Warn(fmt.Sprintf("the backup lacks the old site's revisions %d to %d, which this cluster has "+
+				"not copied; sett backup --since %d there saves all", f.Common+1, h.Base, f.Common))
+		}
+		return &base{revision: f.Common, until: f.Resumed}, nil
+	}
+	newest, err := r.Client.Changes(ctx, kv.ChangesQuery{Limit: 1})
+	if err != nil {
+		return nil, err
+	}
+	shared := h.Base <= newest.Revision
+	if shared && h.ClusterID != r.cluster.ID && !paired {
+		shared, err = r.restoredExactly(ctx, h.Base)
+	}
+	if err != nil || shared {
+		return &base{revision: h.Base, until: h.Base}, err
+	}
+	r.result.Warn(fmt.Sprintf("the backup has only the changes after revision %d of the cluster %s, and this cluster "+
+		"is not known to share that revision, so no key is replaced or deleted; name the full backup before it to "+
+		"let all their values win", h.Base, input.Printable(h.ClusterID)))
+	return &base{revision: 1, until: 1}, nil // all clusters begin empty
+}
+
+// restoredExactly reports whether the cluster's data began with a restore that kept the revision rev.
+func (r *run) restoredExactly(ctx context.Context, rev kv.Revision) (bool, error) {
+	page, err := r.Client.Changes(ctx, kv.ChangesQuery{Selection: kv.Selection{To: rev}, Limit: 2})
+	list := page.Revisions
+	return len(list) == 1 && list[0].Revision == rev && list[0].Cause == kv.CauseRestore, err
+}

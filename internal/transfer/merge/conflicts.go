@@ -1,0 +1,98 @@
+package merge
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/transfer"
+	"github.com/settkv/sett/internal/transfer/merge/compare"
+	"github.com/settkv/sett/kv"
+)
+
+// historyReads is the number of histories that are read at once.
+const historyReads = 8
+
+// dropConflicts reports the differing keys that this cluster may have changed, and clears their kinds.
+func (r *run) dropConflicts(ctx context.Context, pairs []*pair) error {
+	var absent []string
+	for _, p := range pairs {
+		if p.kind == compare.Added {
+			absent = append(absent, p.Key)
+		}
+	}
+	r.base.checked = cmp.Or(r.base.checked, r.result.Revision)
+	deleted, err := r.deletedHere(ctx, absent, r.base.until)
+	if err != nil {
+		return err
+	}
+	for _, p := range pairs {
+		if p.kind == compare.Same || !deleted[p.Key] && !r.base.changedHere(p) {
+			continue
+		}
+		// A transaction takes only a time to live, so an earlier run has given the key a slightly later expiry.
+		equal := p.kind == compare.Changed && p.SameContent(p.live) && p.ExpiresMS != 0 && !p.live.ExpiresAt.IsZero()
+		if !equal {
+			r.found(p.Key, transfer.Conflict)
+		}
+		p.kind = compare.Same
+	}
+	return nil
+}
+
+// changedHere reports whether the live key exists, and is not the one of the base.
+func (b *base) changedHere(p *pair) bool {
+	if p.live == nil {
+		return false
+	}
+	other := !p.Deleted && p.CreateRevision <= b.revision && p.CreateRevision != p.live.CreateRevision
+	return p.live.ModRevision > b.revision || other
+}
+
+// deletedHere returns those of the absent keys that this cluster may have deleted after a revision.
+func (r *run) deletedHere(ctx context.Context, keys []string, after kv.Revision) (map[string]bool, error) {
+	changed, cut := make([]bool, len(keys)), make([]bool, len(keys))
+	reads, ctx := errgroup.WithContext(ctx)
+	reads.SetLimit(historyReads)
+	for i, key := range keys {
+		reads.Go(func() error {
+			h, err := r.Client.History(ctx, key, client.HistoryOptions{Limit: 1})
+			changed[i] = len(h.Changes) > 0 && h.Changes[0].Revision > after
+			cut[i] = h.OldestRevision > after
+			return err
+		})
+	}
+	err := reads.Wait()
+	deleted := map[string]bool{}
+	for i, key := range keys {
+		deleted[key] = changed[i] || cut[i]
+		if cut[i] && !changed[i] {
+			r.unproven++
+		}
+	}
+	return deleted, err
+}
+
+// dropDeleted reports and removes the additions whose keys a client has created and deleted since the comparison. No
+// condition can see that, so the history is read again just before the write.
+func (r *run) dropDeleted(ctx context.Context, changes []compare.Change) ([]compare.Change, error) {
+	var absent []string
+	for _, c := range changes {
+		if c.Kind == compare.Added {
+			absent = append(absent, c.Item.Key)
+		}
+	}
+	deleted, err := r.deletedHere(ctx, absent, r.base.checked)
+	if err != nil {
+		return nil, err
+	}
+	for _, key := range absent {
+		if deleted[key] {
+			r.found(key, transfer.Conflict)
+		}
+	}
+	return slices.DeleteFunc(changes, func(c compare.Change) bool { return deleted[c.Item.Key] }), nil
+}

@@ -1,0 +1,96 @@
+package merge
+
+import (
+	"context"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/testing/testnode"
+	"github.com/settkv/sett/internal/transfer"
+	"github.com/settkv/sett/kv"
+)
+
+// twins returns two clusters that share the writes, and their last common revision.
+func twins(t *testing.T, words string) (old, here site, common kv.Revision) {
+	old, here = newSite(t), newSite(t)
+	common = old.write(words)
+	here.restore(old.save(0), client.RestoreOptions{KeepRevisions: true})
+	return old, here, common
+}
+
+func TestIncrementSparesKeysThatBothSidesChanged(t *testing.T) {
+	t.Parallel()
+	// The letters of a key say what the old site and this one do: put, delete or nothing.
+	old, here, common := twins(t, "pn=0 dn=0 pp=0 pd=0 dp=0 dd=0 np=0 equal=0")
+	middle := old.write("pn=first dn pp=old pd=old dp dd")
+	chain := old.save(common)
+	old.write("pn=old equal=1 new=old q/_jobs/done=old q/_jobs/waits=old")
+	old.writeWith(client.WriteOptions{TTL: time.Hour}, "ttl=old")
+	chain.data = append(chain.data, old.save(middle).data...)
+	here.write("pp=here pd dp=here dd np=here equal=1 q/_jobs/done=here q/_jobs/done q/_jobs/waits=here")
+
+	const jobs = "q/_jobs/done:conflict q/_jobs/waits:conflict"
+	for _, dry := range []bool{true, false} {
+		here.merges(chain, transfer.Options{Mode: transfer.Merge, DryRun: dry},
+			"dn:delete dp:conflict new:add pd:conflict pn:change pp:conflict "+jobs+" ttl:add")
+	}
+	here.merges(chain, transfer.Import(), "dp:conflict pd:conflict pp:conflict "+jobs)
+	here.has("dp=here equal=1 new=old np=here pn=old pp=here q/_jobs/waits=here ttl=old")
+}
+
+func TestConcurrentWriteWinsOverAnIncrement(t *testing.T) {
+	t.Parallel()
+	old, here, common := twins(t, "a=0 b=0 c=0")
+	old.write("a=old b=old c d=old e=old f=old")
+	file := old.save(common)
+	file.meanwhile = func() { here.write("a=here b c=here d=here e=here e") }
+	here.merges(file, transfer.Import(), "a:conflict b:conflict c:conflict d:conflict e:conflict f:add")
+	here.has("a=here c=here d=here f=old")
+}
+
+func TestIncrementWithoutASharedBaseReplacesNothing(t *testing.T) {
+	t.Parallel()
+	old, other := newSite(t), newSite(t)
+	common := old.write("a=0 b=0 c=0")
+	full := old.save(0)
+	old.write("a=old b c=old d=old")
+	file := old.save(common)
+	other.write("a=other b=other c=other c")
+	other.merges(file, transfer.Import(), "a:conflict b:conflict c:conflict d:add", "not known to share")
+	other.restore(full, client.RestoreOptions{})
+	other.merges(file, transfer.Import(), "a:conflict b:conflict c:conflict d:conflict", "not known", "1 absent keys")
+}
+
+func TestWritesComeHomeAfterAForcedSwitch(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	addr := testnode.Start(t).HTTPAddr()
+	old, here := dial(t, addr), newSite(t)
+	line := httptest.NewServer(httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: addr}))
+	early := old.write("p/a=0")
+	common := old.write("p/b=0 p/c=0")
+	st, err := here.Follow(ctx, kv.StandbySource{Kind: kv.SourceSett, Endpoints: []string{line.URL}})
+	for err == nil && !st.Copied && sleep.For(ctx, time.Millisecond) {
+		st, err = here.Standby(ctx)
+	}
+	check.Must(t, err, line.Config.Close())
+	old.write("p/a=old p/b=old p/new=old")
+	late := old.write("x=old y=old")
+	_, err = here.Switch(ctx, kv.Switch{Step: kv.SwitchForce})
+	check.Must(t, err)
+	here.write("p/a=here p/c x=here x z=here")
+
+	here.merges(old.save(late), transfer.Import(), "", "lacks the old site's revisions 5 to 9")
+	o := transfer.Options{Mode: transfer.Merge, Prefix: "p/"}
+	here.merges(old.save(early), o, "p/a:conflict p/b:change p/new:add")
+	here.compact()
+	here.merges(old.save(common), transfer.Import(), "p/a:conflict x:conflict y:conflict", "2 absent keys")
+	here.has("p/a=here p/b=old p/new=old z=here")
+}

@@ -1,0 +1,106 @@
+package merge
+
+import (
+	"context"
+	"errors"
+
+	"github.com/settkv/sett/internal/transfer/merge/compare"
+	"github.com/settkv/sett/kv"
+)
+
+// A transaction ends at the first of these limits.
+const (
+	batchKeys  = 500
+	batchBytes = 512 << 10
+)
+
+// batch collects the parts of a transaction.
+type batch[T compare.Change | *pair] struct {
+	send  func(context.Context, []T) error
+	parts []T
+	bytes int
+}
+
+func (b *batch[T]) add(ctx context.Context, part T, bytes int) error {
+	b.parts, b.bytes = append(b.parts, part), b.bytes+bytes
+	if b.bytes < batchBytes && len(b.parts) < batchKeys {
+		return nil
+	}
+	return b.flush(ctx)
+}
+
+func (b *batch[T]) flush(ctx context.Context) error {
+	parts := b.parts
+	b.parts, b.bytes = nil, 0
+	if len(parts) == 0 {
+		return nil
+	}
+	return b.send(ctx, parts)
+}
+
+// inHalves sends each half of the parts.
+func inHalves[T compare.Change | *pair](ctx context.Context, parts []T, send func(context.Context, []T) error) error {
+	if err := send(ctx, parts[:len(parts)/2]); err != nil {
+		return err
+	}
+	return send(ctx, parts[len(parts)/2:])
+}
+
+// pair has both sides of a key.
+type pair struct {
+	*compare.Entry
+	live *kv.Item
+	kind compare.Kind
+}
+
+// compareNamed compares the keys that the source names, and reads no others.
+func (r *run) compareNamed(ctx context.Context) error {
+	b := batch[*pair]{send: r.comparePairs}
+	err := r.index.Each(func(e *compare.Entry) error {
+		r.result.Compared++
+		switch {
+		case r.base != nil && e.ModRevision <= r.base.revision: // the standby has copied this change
+		case e.Lease != 0 || e.Claim:
+			r.result.Skipped++
+		case r.base == nil && e.Expired(r.now()): // a bulk load skips it too
+		case r.cluster.Settings.CheckKey(e.Key) != nil: // no request can name it
+			return r.plan(e, nil, e.Differ(nil, r.now()))
+		default:
+			return b.add(ctx, &pair{Entry: e}, len(e.Key)+int(e.ValueBytes))
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return b.flush(ctx)
+}
+
+func (r *run) comparePairs(ctx context.Context, pairs []*pair) error {
+	var t kv.Txn
+	for _, p := range pairs {
+		t.Then = append(t.Then, kv.Op{Kind: kv.OpGet, Key: p.Key})
+	}
+	res, err := r.Client.View(ctx, t, kv.ReadOptions{})
+	if errors.Is(err, kv.ErrTooLarge) && len(pairs) > 1 {
+		return inHalves(ctx, pairs, r.comparePairs)
+	}
+	if err != nil {
+		return err
+	}
+	r.result.Revision = res.Revision
+	for i, p := range pairs {
+		p.live = res.Ops[i].Item
+		p.kind = p.Differ(p.live, r.now())
+	}
+	if r.base != nil {
+		err = r.dropConflicts(ctx, pairs)
+	}
+	for _, p := range pairs {
+		if err == nil {
+			err = r.plan(p.Entry, p.live, p.kind)
+		}
+		p.live = nil // the other half of a batch needs the memory
+	}
+	return err
+}

@@ -131,7 +131,8 @@ func TestPassPhraseIsBounded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	file := format.AgeMagic + "v1\n-> scrypt " + strings.Repeat("A", 22) + " 22\n" + strings.Repeat("A", 43) + "\n--- " + strings.Repeat("A", 43) + "\n"
+	file := format.AgeMagic + "v1\n-> scrypt " + strings.Repeat("A", 22) + " 22\n" +
+		strings.Repeat("A", 43) + "\n--- " + strings.Repeat("A", 43) + "\n"
 	if _, err := unwrap([]byte(file), secret); err == nil || !strings.Contains(errors.Unwrap(err).Error(), "work factor too large") {
 		t.Errorf("%v", err)
 	}

@@ -78,6 +78,8 @@ type restored struct {
 	// Clock, in cluster milliseconds, and Author need the third feature level.
 	Clock  uint64 `json:"clock,omitzero"`
 	Author string `json:"author,omitzero"`
+	// Origin needs feature.Origins.
+	Origin kv.RestoreOrigin `json:"origin,omitzero"`
 }
 
 func (r *restored) report() kv.Restored {
@@ -101,6 +103,8 @@ func (b *batch) applyRestore(d *codec.Decoder) (res Result, err error) {
 		return res, d.Err
 	case c.Step == command.RestoreForget:
 		b.forgetReplaced(c.Rev)
+	case c.Step == command.RestoreOrigin:
+		b.noteOrigin(c)
 	case done >= 0 && c.Step != command.RestoreLoad:
 		res.Restored = f.metadata.restored[done].report()
 	case c.Step == command.RestoreAbort:

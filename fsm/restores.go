@@ -3,9 +3,11 @@ package fsm
 import (
 	"bytes"
 	"encoding/hex"
+	"slices"
 
 	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/kv"
 )
 
@@ -22,6 +24,7 @@ func (f *FSM) Restores() kv.Restores {
 	if n := len(p.restored); n > 0 {
 		last := p.restored[n-1]
 		r.Last = kv.LastRestore{Revision: last.Revision, Keys: last.Keys, SHA256: hex.EncodeToString(last.SHA256[:])}
+		r.Last.Origin = last.Origin
 	}
 	return r
 }
@@ -42,5 +45,15 @@ func (b *batch) noteUndo() {
 	if s := &b.f.state; b.author.Cause == kv.CauseUndo && s.Level >= feature.RollingRecord {
 		b.f.metadata.lastUndo = s.Rev
 		b.set(metaLastUndo, codec.EncodeJSON(s.Rev))
+	}
+}
+
+// noteOrigin stores where the data of a complete restore is from, unless another restore has followed it.
+func (b *batch) noteOrigin(c command.Restore) {
+	m := b.f.metadata
+	if n := len(m.restored); n > 0 && m.restored[n-1].ID == c.ID {
+		m.restored = slices.Clone(m.restored) // readers hold the old one
+		m.restored[n-1].Origin = kv.RestoreOrigin{ClusterID: c.ClusterID, Revision: c.Rev}
+		b.set(metaRestored, codec.EncodeJSON(m.restored))
 	}
 }

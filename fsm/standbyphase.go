@@ -141,7 +141,7 @@ func (b *batch) force(above kv.Revision) Result {
 	}
 	if !next.Blank && next.takesRevisions() {
 		next.Forced = codec.TimeOf(b.f.state.Clock)
-		if next.Copied && next.Stopped == "" && b.f.state.Level >= feature.Level5 {
+		if next.Copied && next.Stopped == "" && b.f.state.Level >= feature.Origins {
 			next.Fork = kv.StandbyFork{Common: common, Resumed: b.f.state.Rev}
 		}
 	}

@@ -39,7 +39,8 @@ func FuzzBulkLines(f *testing.F) {
 		// A single line that encoding/json reads as a plain put must give the same put.
 		var plain map[string]string
 		if err == nil && len(p.Ops) == 1 && p.Lines == 1 && json.Unmarshal(data, &plain) == nil && len(plain) == 2 {
-			if v, ok := plain["value"]; ok && (string(p.Ops[0].Value) != v || p.Ops[0].Key != plain["key"]) && plain["key"] != "" {
+			v, ok := plain["value"]
+			if ok && (string(p.Ops[0].Value) != v || p.Ops[0].Key != plain["key"]) && plain["key"] != "" {
 				t.Fatalf("%q: %+v", data, p.Ops[0])
 			}
 		}

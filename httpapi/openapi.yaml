@@ -3368,6 +3368,12 @@ components:
             revision: {type: integer, minimum: 1}
             keys: {type: integer, minimum: 0}
             sha256: {type: string}
+            origin:
+              type: object
+              description: the cluster that made the backup, and the revision there
+              required: [cluster_id, revision]
+              additionalProperties: false
+              properties: {cluster_id: {type: string}, revision: {type: integer}}
         in_flight: {type: boolean, description: "the cluster loads a backup, to which it may still switch"}
         last_undo: {type: integer, minimum: 0, description: the newest revision of an undo at feature level 5 or above}
         version: {type: integer, minimum: 0, description: counts the changes of rolling}
@@ -3419,6 +3425,12 @@ components:
       required: [copied, revision, source_revision, lag_seconds]
       additionalProperties: false
       properties:
+        fork:
+          type: object
+          description: where the last forced switch has parted this cluster from its source
+          required: [common_revision, resumed_revision]
+          additionalProperties: false
+          properties: {common_revision: {type: integer}, resumed_revision: {type: integer}}
         phase: {$ref: "#/components/schemas/StandbyPhase"}
         kind: {enum: [etcd, sett]}
         source_id: {type: string}

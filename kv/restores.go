@@ -22,6 +22,14 @@ type LastRestore struct {
 	Revision Revision `json:"revision"`
 	Keys     uint64   `json:"keys"`
 	SHA256   string   `json:"sha256"` // that of Restored, in hexadecimal
+	// Origin is zero if it is unknown, as below feature level 5.
+	Origin RestoreOrigin `json:"origin,omitzero"`
+}
+
+// RestoreOrigin names the cluster that has made a restored backup, and the revision that the data had there.
+type RestoreOrigin struct {
+	ClusterID string   `json:"cluster_id"`
+	Revision  Revision `json:"revision"`
 }
 
 // RollingRecord is the cluster's record of a rolling restore. The command sett snapshot rolling-restore writes it, and

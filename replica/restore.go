@@ -88,6 +88,7 @@ func (s *Session) restore(ctx context.Context, b kv.BackupFiles, exact bool, w *
 			return kv.Restored{}, unchanged(err)
 		}
 	}
+	s.recordOrigin(id, b.Header())
 	s.r.log.Info("a backup was restored", "event", "data-restored", "revision", res.Restored.Revision, "keys", res.Restored.Keys, "repeated", res.Restored.Repeated)
 	return res.Restored, nil
 }

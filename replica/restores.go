@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/settkv/sett/internal/base/feature"
 	format "github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/kv"
 )
@@ -25,4 +26,18 @@ func (s *Session) RecordRolling(ctx context.Context, r kv.RollingRecord, w *kv.T
 	allowed := func(s *Session) error { return cmp.Or(has(kv.PermissionSnapshots)(s), has(kv.PermissionMembers)(s)) }
 	_, err = s.command(ctx, allowed, command{body: cmd}, idempotent, w)
 	return err
+}
+
+// recordOrigin lets a later import merge the backups that continue a restored one. Without the record, that import
+// lists their keys as conflicts, so a failure here does not fail the restore.
+func (s *Session) recordOrigin(id uint64, h kv.BackupHeader) {
+	if s.copying != nil || s.r.FeatureLevel() < feature.Origins || kv.CheckMemberID(h.ClusterID) != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(s.r.life, abortTimeout)
+	defer cancel()
+	cmd := format.Restore{Step: format.RestoreOrigin, ID: id, Rev: h.Revision, ClusterID: h.ClusterID}.Encode()
+	if _, err := s.r.Own().restoreStep(ctx, cmd, &kv.Trace{}); err != nil { // the switch may have ended the token
+		s.r.log.Warn("the origin of the restored backup was not recorded", "error", err)
+	}
 }

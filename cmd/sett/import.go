@@ -43,6 +43,10 @@ func (a *app) importCommand() *cobra.Command {
 
 Other keys of the cluster stay. On a terminal the command asks before it replaces a value.
 
+An incremental backup of Sett without its full one brings home the last writes of a lost site.
+A key that this cluster has changed too, or may have, stays as it is and is listed as a conflict.
+The exit code is 4 if there are conflicts and no key changes.
+
 The base64 of Consul and etcd is decoded. Their leases, sessions and flags are dropped,
 with a warning. Leased keys of sett export are skipped, with a warning. If the format is
 ambiguous, the error asks for --format.

@@ -144,7 +144,8 @@ func TestSaveSinceFile(t *testing.T) {
 		"yesterday": "want a revision, or the file",
 		next:        "would replace",
 	} {
-		if r := sett(t, "", env, "backup", "--since", since, next); r.code == exitDone || !strings.Contains(r.stderr, want) || input.Stat(next) != nil {
+		r := sett(t, "", env, "backup", "--since", since, next)
+		if r.code == exitDone || !strings.Contains(r.stderr, want) || input.Stat(next) != nil {
 			t.Errorf("--since %s: %+v; want %q and no file", since, r, want)
 		}
 	}

@@ -70,14 +70,17 @@ func (c *printer) printBackups(list []*settbackup.Listed, spans []archive.Span) 
 		case !b.Restorable:
 			continues = fmt.Sprintf("(missing: a chain up to revision %d)", b.BaseRevision)
 		}
-		table = append(table, []string{input.Printable(b.Name), b.Kind, created, revision, fmt.Sprint(b.FileBytes), input.Printable(b.ClusterID), continues})
+		table = append(table, []string{
+			input.Printable(b.Name), b.Kind, created, revision, fmt.Sprint(b.FileBytes),
+			input.Printable(b.ClusterID), continues,
+		})
 	}
 	if c.output != outputJSON {
 		defer c.app.printSpans(spans)
 	}
 	return c.printTable(struct {
 		Backups []*settbackup.Listed `json:"backups"`
-		Spans   []archive.Span `json:"spans,omitzero"`
+		Spans   []archive.Span       `json:"spans,omitzero"`
 	}{list, spans}, table)
 }
 

@@ -121,10 +121,12 @@ func findBase(since, destination string, secrets *secretFlags) (settbackup.Repor
 	}
 	sameFile := since == destination || os.SameFile(input.Stat(since), input.Stat(destination))
 	if since != input.Stdin && sameFile {
-		return settbackup.Report{}, nil, usagef("the increment would replace %s, which it continues; save it under another name", input.Printable(since))
+		return settbackup.Report{}, nil, usagef("the increment would replace %s, which it continues; "+
+			"save it under another name", input.Printable(since))
 	}
 	if since != input.Stdin && !target.Remote(since) && input.Stat(since) == nil {
-		return settbackup.Report{}, nil, usagef("bad value %q for --since: want a revision, or the file of the previous backup; no readable file has that name", since)
+		return settbackup.Report{}, nil, usagef("bad value %q for --since: want a revision, "+
+			"or the file of the previous backup; no readable file has that name", since)
 	}
 	secret, err := secrets.secretFor([]string{since})
 	if err != nil {

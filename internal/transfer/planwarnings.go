@@ -125,7 +125,9 @@ func (p *Plan) warnIfOpen() {
 	if p.Attended || p.DryRun || !p.Switches() { // single keys change before the end, which may never come
 		p.Before.warn(cause + " will be open to everybody; " + remedy)
 	}
-	p.After.warn(cause + " is now open to everybody; " + remedy)
+	if p.Mode != Merge {
+		p.After.warn(cause + " is now open to everybody; " + remedy)
+	}
 }
 
 // wayWithSetup names the command that brings the source's users too.

@@ -47,6 +47,7 @@ func (s sample) content(t *testing.T) (all []byte) {
 
 func (s sample) open(t *testing.T, o transfer.Options, cl *client.Client) transfer.Source {
 	c := source.Config{Addresses: s.files, LiveEtcd: s.live, Options: o, Client: cl, Report: new(transfer.Warnings)}
+	c.Options.Confirm = o.Bulk() // a faulty source is compared, as for the question on a terminal
 	if s.piped {
 		c.Addresses, c.Stdin = []string{"-"}, func() (io.Reader, error) { return bytes.NewReader(s.content(t)), nil }
 	}

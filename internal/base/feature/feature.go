@@ -59,10 +59,9 @@ const (
 	OneLog            = Level4 // the data store has no write-ahead log of its own (ADR 0066)
 	LoneMarks         = Level4 // cluster.json marks a restored or recovered node
 
-	UsersWithSwitch = Level5 // the last command of a restore can also change tokens and policies
-
-	CommitCheck = Level5 // every leader confirms a quorum only if it can commit (ADR 0070)
-	BigMetadata = Level5 // policies, tokens and other records that exceed one value of the data store
-
-	RollingRecord = Level5 // the cluster records the progress of a rolling restore, and its last undo
+	CommitCheck     = Level5 // every leader confirms a quorum only if it can commit (ADR 0070)
+	BigMetadata     = Level5 // policies, tokens and other records that exceed one value of the data store
+	UsersWithSwitch = Level5 // the last command of a restore can also change tokens and policies (ADR 0071)
+	RollingRecord   = Level5 // the cluster records the progress of a rolling restore, and its last undo
+	Origins         = Level5 // a restore and a forced switch record which revision of another cluster they continue
 )

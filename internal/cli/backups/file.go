@@ -54,7 +54,8 @@ func saveFile(ctx context.Context, address string, force bool, write func(io.Wri
 			return fmt.Errorf("the directory %s does not exist; create or mount it", input.Printable(filepath.Dir(path)))
 		case info != nil && info.IsDir():
 			return fmt.Errorf("%s is a directory; name a file in it", address)
-		case !force && exists(path) && (info == nil || !input.IsDevice(path) || info.Mode().Type() == fs.ModeDevice): // a disk has content to lose
+		case !force && exists(path) &&
+			(info == nil || !input.IsDevice(path) || info.Mode().Type() == fs.ModeDevice): // a disk has content to lose
 			return taken
 		}
 		return WriteWhole(path, write)

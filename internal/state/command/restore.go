@@ -26,6 +26,7 @@ const (
 	RestoreExact  = 6 // like RestoreSwitch, but the cluster continues at exactly the backup's revision
 	RestoreAbove  = 7 // like RestoreSwitch, but the cluster continues at the given revision or a higher one
 	RestoreForget = 8 // body: an unused id, a revision; discards the replaced data before that revision
+	RestoreOrigin = 9 // body: id, revision and cluster id of the backup; follows the switch
 )
 
 // Restore is a command of a restore without its entries. The step decides which fields are set.
@@ -34,6 +35,7 @@ type Restore struct {
 	ID, Seq, Bytes uint64
 	Rev            kv.Revision
 	SHA256         [sha256.Size]byte
+	ClusterID      string
 }
 
 // Encode encodes the command. AppendRestoreEntry adds the entries of a load.
@@ -46,6 +48,9 @@ func (c Restore) Encode() []byte {
 		e.Uvarint(c.Seq)
 	case RestoreForget:
 		e.Uvarint(uint64(c.Rev))
+	case RestoreOrigin:
+		e.Uvarint(uint64(c.Rev))
+		e.Text(c.ClusterID)
 	case RestoreSwitch, RestoreExact, RestoreAbove:
 		e.Uvarint(c.Seq, uint64(c.Rev))
 		e.Buf = append(e.Buf, c.SHA256[:]...)
@@ -65,6 +70,8 @@ func DecodeRestore(d *codec.Decoder) Restore {
 		return c
 	case RestoreForget:
 		c.Rev = d.Revision()
+	case RestoreOrigin:
+		c.Rev, c.ClusterID = d.Revision(), string(d.Bytes())
 	case RestoreSwitch, RestoreExact, RestoreAbove:
 		c.Seq, c.Rev = d.Uvarint(), d.Revision()
 		d.Hash(c.SHA256[:])
@@ -102,6 +109,8 @@ func checkRestore(d *codec.Decoder) (level uint64) {
 		level = feature.ExactRestores
 	case RestoreAbove, RestoreForget:
 		level = feature.UndoOfRestore
+	case RestoreOrigin:
+		level = feature.Origins
 	}
 	for c.Switches() && len(d.Buf) > 0 {
 		level = feature.UsersWithSwitch

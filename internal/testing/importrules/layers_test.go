@@ -17,6 +17,7 @@ var layers = []struct{ name, dirs string }{
 	{"state", "fsm internal/state"},
 	{"formats", "backup internal/transfer/format internal/transfer/scratch internal/transfer/sett/archive " +
 		"internal/transfer/badger/badgerdir internal/transfer/badger/badgerfile internal/transfer/json/dump " +
+		"internal/transfer/merge/compare " +
 		"internal/transfer/etcd/etcdauth internal/transfer/etcd/etcdfile internal/transfer/etcd/etcdimport"},
 	{"replication", "peer consensus cluster replica internal/state/maintenance"},
 	{"plan", "internal/transfer"},

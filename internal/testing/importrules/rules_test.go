@@ -262,7 +262,7 @@ var ours = map[string][]string{
 	"internal/transfer/sett/archive": {
 		"backup", "backup/target", "internal/storage/framing", "internal/storage/manifest", "kv",
 	},
-	"backup/diff":   {"kv", "engine", "internal/transfer/scratch/tempindex"},
+	"backup/diff":   {"internal/transfer/merge/compare", "kv"},
 	"backup/target": {"internal/base/files"},
 	"backup/schedule": {
 		"backup", "backup/target", "internal/base/sleep", "internal/transfer/sett/archive", "internal/storage/manifest",
@@ -382,7 +382,9 @@ var ours = map[string][]string{
 		"client", "engine", "internal/transfer", "internal/transfer/format", "internal/transfer/json/dump",
 		"internal/transfer/scratch", "internal/transfer/scratch/tempindex", "kv", "wire",
 	},
-	"internal/transfer/merge": {"backup/diff", "client", "internal/transfer", "kv"},
+	"internal/transfer/merge": {
+		"client", "internal/transfer", "internal/transfer/merge/compare", "kv", "wire",
+	},
 	"internal/transfer/remote": {
 		"backup", "client", "internal/transfer", "internal/transfer/format", "internal/transfer/merge", "kv", "wire",
 	},
@@ -397,6 +399,7 @@ var ours = map[string][]string{
 		"internal/transfer/format", "internal/transfer/json", "internal/transfer/json/dump",
 		"internal/transfer/scratch", "internal/transfer/sett", "internal/transfer/sett/archive", "kv",
 	},
+	"internal/transfer/merge/compare": {"engine", "internal/transfer/scratch/tempindex", "kv"},
 }
 
 // oursInTests lists the packages that only the test files of a package may import.
@@ -474,6 +477,7 @@ var oursInTests = map[string][]string{
 		"client", "cluster", "config", "internal/testing/testnode", "internal/transfer/etcd/etcdimport",
 		"internal/transfer/remote", "internal/transfer/sett", "internal/transfer/source", "node",
 	},
+	"internal/transfer/merge": {"backup", "internal/base/sleep", "internal/testing/testnode"},
 }
 
 // reach is the part of a package that may import a library.
@@ -543,6 +547,7 @@ var doors = map[string]map[string]reach{
 	"github.com/coder/websocket":                {"internal/front/etcdapi": oneFile},
 	"github.com/google/btree":                   {"engine": anywhere, "fsm": anywhere},
 	"golang.org/x/sync/errgroup": {
+		"internal/transfer/merge":           oneFile,
 		"internal/transfer/etcd/etcdimport": oneFile,
 		"internal/standby":                  anywhere,
 		"internal/transfer/sett":            oneFile, "internal/cli/bench": anywhere, "internal/testing/blackbox": oneFile,

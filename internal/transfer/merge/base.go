@@ -22,6 +22,8 @@ type base struct {
 	revision kv.Revision
 	// until is the last revision at which this cluster still had that state. A forced switch skips revisions.
 	until kv.Revision
+	// restored is set if the state came by a restore, which may have given all keys the revision until.
+	restored bool
 	// checked is the revision at which the comparison began.
 	checked kv.Revision
 }
@@ -34,11 +36,19 @@ func (r *run) findBase(ctx context.Context, h kv.BackupHeader) (*base, error) {
 	}
 	paired := standby.SourceID == h.ClusterID && standby.Copied
 	if f := standby.Fork; paired && h.Base < f.Resumed {
-		if h.Base > f.Common {
-			r.result.Warn(fmt.Sprintf("the backup lacks the old site's revisions %d to %d, which this cluster has "+
-				"not copied; sett backup --since %d there saves all", f.Common+1, h.Base, f.Common))
-		}
+		r.warnOfGap(f.Common, h.Base)
 		return &base{revision: f.Common, until: f.Resumed}, nil
+	}
+	restores, err := r.Client.Restores(ctx)
+	if errors.Is(err, kv.ErrForbidden) {
+		r.result.Warn("the token lacks the permission snapshots, so keys that a restore has brought may count as conflicts")
+	} else if err != nil && !errors.Is(err, kv.ErrInternal) {
+		return nil, err
+	}
+	last := restores.Last
+	if last.Origin.ClusterID == h.ClusterID && !paired && (h.ClusterID != r.cluster.ID || h.Base < last.Revision) {
+		r.warnOfGap(last.Origin.Revision, h.Base)
+		return &base{revision: last.Origin.Revision, until: last.Revision, restored: true}, nil
 	}
 	newest, err := r.Client.Changes(ctx, kv.ChangesQuery{Limit: 1})
 	if err != nil {
@@ -55,6 +65,14 @@ func (r *run) findBase(ctx context.Context, h kv.BackupHeader) (*base, error) {
 		"is not known to share that revision, so no key is replaced or deleted; name the full backup before it to "+
 		"let all their values win", h.Base, input.Printable(h.ClusterID)))
 	return &base{revision: 1, until: 1}, nil // all clusters begin empty
+}
+
+// warnOfGap warns if the backup begins after the last common revision.
+func (r *run) warnOfGap(common, since kv.Revision) {
+	if since > common {
+		r.result.Warn(fmt.Sprintf("the backup lacks the old site's revisions %d to %d, which this cluster has "+
+			"not copied; sett backup --since %d there saves all", common+1, since, common))
+	}
 }
 
 // restoredExactly reports whether the cluster's data began with a restore that kept the revision rev.

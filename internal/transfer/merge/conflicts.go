@@ -48,6 +48,9 @@ func (b *base) changedHere(p *pair) bool {
 	if p.live == nil {
 		return false
 	}
+	if b.restored {
+		return p.live.ModRevision > b.until
+	}
 	other := !p.Deleted && p.CreateRevision <= b.revision && p.CreateRevision != p.live.CreateRevision
 	return p.live.ModRevision > b.revision || other
 }

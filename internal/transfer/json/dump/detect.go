@@ -201,8 +201,9 @@ func (e *entry) valueFirst() bool {
 	return i >= 0 && i < e.index("mod_revision")
 }
 
-// etcdEntry reports whether a JSON object with this key and value looks like an element of "kvs" in a response of etcd. Such an object
-// has only fields that Sett has too. But its key and value are base64, and its value comes after the revisions.
+// etcdEntry reports whether a JSON object with this key and value looks like an element of "kvs" in a response of
+// etcd. Such an object has only fields that Sett has too. But its key and value are base64, and its value comes
+// after the revisions.
 func etcdEntry(object, key, value []byte) bool {
 	before, _, found := bytes.Cut(object, []byte(`"mod_revision"`))
 	if !found || bytes.Contains(before, []byte(`"value`)) || bytes.Contains(object, []byte(`_base64"`)) || !looksEncoded(key) {

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/peer"
 )
 
 // Followers send each other no entries, so a broken link between two of them has no effect until the leader fails. A
@@ -108,11 +110,23 @@ func (c *Cluster) unreached(ctx context.Context, ids []string) (found []string) 
 		if s.ID == c.cfg.ServerID || !slices.Contains(ids, s.ID) {
 			return nil
 		}
-		return c.call(ctx, c.Target(s.ID), request, &empty{})
+		return c.ping(ctx, c.Target(s.ID), request)
 	}) {
 		if err != nil && !errors.Is(err, kv.ErrNotFound) { // that is the response of an older version
 			found = append(found, servers[i].ID)
 		}
 	}
 	return found
+}
+
+// ping makes the call, and opens a new connection beside it. A firewall may keep the pooled connection of the call, and
+// still reject the new ones that an election needs.
+func (c *Cluster) ping(ctx context.Context, to peer.Target, r request) error {
+	called := make(chan error, 1)
+	go func() { called <- c.call(ctx, to, r, &empty{}) }()
+	conn, err := c.cfg.Port.Streams(peer.Calls).Dial(ctx, to)
+	if err == nil {
+		_ = conn.Close() // it has carried only the handshake
+	}
+	return cmp.Or(err, <-called)
 }

@@ -60,16 +60,27 @@ func (c *Surveyor) Health(ctx context.Context) (*kv.ClusterHealth, string, error
 }
 
 // witness returns a ready node that has not sent the cluster's health, or nil. It prefers one that has confirmed a
-// quorum, and then one that has failed to, because the readiness of an older version proves less.
+// quorum, and then one that has failed to, because the readiness of an older version proves less. That readiness
+// counts for nothing if at least as many newer nodes can't serve.
 func (s View) witness() (best *client.EndpointReport) {
+	lead := 0 // of the ready nodes over those that can't serve
 	for i := range s.reports {
 		switch r := &s.reports[i]; {
-		case r.Health != nil || r.NotReady != nil:
+		case r.NotReady != nil:
+			if strings.Contains(kv.AsError(r.NotReady).Msg, kv.CheckServing+": ") {
+				lead--
+			}
+			continue
+		case r.Health != nil:
 		case r.Quorum != nil && r.Quorum.OK:
 			return r
 		case best == nil || best.Quorum == nil && r.Quorum != nil:
 			best = r
 		}
+		lead++
+	}
+	if best != nil && best.Quorum == nil && lead <= 0 {
+		return nil
 	}
 	return best
 }

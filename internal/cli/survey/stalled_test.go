@@ -32,3 +32,14 @@ func TestReadinessOfAnOlderNodeDoesNotOutweighAFailedCheck(t *testing.T) {
 		}
 	}
 }
+
+func TestReadinessOfAnOlderNodeDoesNotOutweighNodesThatCannotServe(t *testing.T) {
+	older := client.EndpointReport{Node: "older"}
+	stuck := client.EndpointReport{NotReady: kv.Errorf(kv.CodeNotReady, "serving: the leader can't commit")}
+	if w := (View{reports: []client.EndpointReport{stuck, older, stuck}}).witness(); w != nil {
+		t.Errorf("%s outweighs a majority", w.Node)
+	}
+	if (View{reports: []client.EndpointReport{stuck, older, older}}).witness() == nil {
+		t.Error("one node outweighs a majority")
+	}
+}

@@ -147,3 +147,13 @@ func (s View) Conflicts() (list []string) {
 	}
 	return list
 }
+
+// ClusterOf returns the id of the cluster that a node at one of the endpoints belongs to, or "".
+func (s View) ClusterOf(node string) string {
+	for _, r := range s.reports {
+		if r.Node == node && r.Cluster != nil {
+			return r.Cluster.ID
+		}
+	}
+	return ""
+}

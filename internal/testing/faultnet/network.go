@@ -139,10 +139,15 @@ func (n *Network) Reject(a, b string) {
 
 // RejectFrom is like Reject, but only for the connections that node from opens.
 func (n *Network) RejectFrom(from, to string) {
-	n.mu.Lock()
-	n.linkLocked(from, to).rejected = true
-	n.mu.Unlock()
+	n.RejectNew(from, to)
 	n.Hangup(from, to)
+}
+
+// RejectNew is like RejectFrom, but keeps the open connections, as most firewalls do.
+func (n *Network) RejectNew(from, to string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.linkLocked(from, to).rejected = true
 }
 
 // DropBig acts like a wrong MTU until Heal. A write of more than maxBytes from node from to node to never arrives, nor

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/cli/survey"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
@@ -217,4 +218,25 @@ func TestStoppingLeaderAvoidsAVoterThatCantCallIt(t *testing.T) {
 	if next := c.Leader(); next != good {
 		t.Errorf("%s leads, want %s", next.ID, good.ID)
 	}
+}
+
+func TestOpenConnectionsDoNotHideAFirewall(t *testing.T) {
+	t.Parallel()
+	c := startSteady(t, 3, seedOf(t))
+	leader := c.Leader()
+	from, to := c.except(leader)[0], c.except(leader)[1]
+	await := func(cuts int) {
+		for ctx := within(t, 20*time.Second); ; sleep.For(ctx, 10*time.Millisecond) {
+			m := leader.Running().Replica().Health(ctx).Margin
+			if ctx.Err() != nil {
+				t.Fatalf("the margin never had %d cuts", cuts)
+			}
+			if m != nil && m.Ready == 3 && len(m.Cuts) == cuts {
+				return
+			}
+		}
+	}
+	await(0)
+	c.Net.RejectNew(from.ID, to.ID)
+	await(1)
 }

@@ -236,6 +236,8 @@ func TestEveryOperationNeedsAPermission(t *testing.T) {
 				args[j] = reflect.ValueOf(time.Now().Add(time.Minute))
 			case reflect.TypeFor[[]kv.ListedMember]():
 				args[j] = reflect.ValueOf([]kv.ListedMember{{Number: 7}})
+			case reflect.TypeFor[kv.RollingRecord]():
+				args[j] = reflect.ValueOf(kv.RollingRecord{Version: 1})
 			case reflect.TypeFor[kv.BackupFiles]():
 				args[j] = reflect.ValueOf(noBackup{})
 			default:

@@ -5,6 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
 	"time"
 
 	"github.com/settkv/sett/engine"
@@ -40,7 +43,7 @@ func (f *dataDir) fitsOnlyAlone(needBytes uint64) bool {
 		if info, err := os.Stat(f.path(store)); err != nil || !files.SameVolume(data, info) {
 			continue
 		}
-		names, _ := storeEntries(f.path(store)) // only directories that can be measured count
+		names, _ := ownEntries(f.path(store)) // only directories that can be measured count
 		for _, name := range names {
 			size, _ := files.DirBytes(f.path(store, name))
 			free += size
@@ -110,9 +113,24 @@ func (f *dataDir) deleteStores(id identity) (identity, error) {
 	return f.writeIdentity(id)
 }
 
+// ownEntry matches the names that a node makes in the directories of its stores, and their temporary forms.
+var ownEntry = map[string]*regexp.Regexp{
+	stateName: regexp.MustCompile(`^(CURRENT|gen-[0-9a-f]{16}|server-[0-9a-f-]{36})` + temporaryForm),
+	raftName:  regexp.MustCompile(`^(log|stable|votes|stamp(-\d+)?)` + temporaryForm),
+}
+
+var temporaryForm = "(" + regexp.QuoteMeta(files.TempSuffix) + `|\.deleted-\w+)?$`
+
+// ownEntries is storeEntries without the files of others. A store may be the root of a volume.
+func ownEntries(dir string) ([]string, error) {
+	names, err := storeEntries(dir)
+	own := ownEntry[filepath.Base(dir)]
+	return slices.DeleteFunc(names, func(name string) bool { return !own.MatchString(name) }), err
+}
+
 // emptyStore durably deletes the files of a store. Its directory stays, because it may be a link or a mount point.
 func (f *dataDir) emptyStore(store string) error {
-	names, err := storeEntries(f.path(store))
+	names, err := ownEntries(f.path(store))
 	for _, name := range names {
 		err = errors.Join(err, os.RemoveAll(f.path(store, name)))
 	}
@@ -133,6 +151,6 @@ func (f *dataDir) checkGivenUp() error {
 }
 
 func (f *dataDir) isEmpty(store string) bool {
-	names, err := storeEntries(f.path(store))
+	names, err := ownEntries(f.path(store))
 	return err == nil && len(names) == 0
 }

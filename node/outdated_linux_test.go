@@ -147,11 +147,14 @@ func TestInterruptedDeletionIsCompleted(t *testing.T) {
 			}
 		}
 		hasGivenUp(t, cfg.DataDir)
+		foreign := old.dir.path(stateName, "monday.backup")
+		failOn(t, os.WriteFile(foreign, nil, 0o600))
 
 		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 		n, err := Open(ctx, cfg, old.opts)
 		cancel()
 		failOn(t, err)
+		failOn(t, os.Remove(foreign)) // it is still there
 		url := "http://" + n.HTTPAddr() + "/v1/kv/k?consistency=stale&timeout=100ms"
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
 		failOn(t, err)

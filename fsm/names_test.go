@@ -50,7 +50,11 @@ func loggedAsJSON() []any {
 		accessJSON{Enabled: true, EnabledAt: 1, Changes: 2, NeverRevoked: true},
 		clusterJSON{ID: "c-1", Name: "sett", EtcdID: 8, EtcdEnd: end},
 		pin{ID: "pin-7-1", Revision: 3, Expires: 4, Made: [2]uint64{7, 1}},
-		restored{ID: 1, Revision: 2, Keys: 3, SHA256: [32]byte{4}, Repeated: true, Clock: 5, Author: "ann"},
+		restored{
+			ID: 1, Revision: 2, Keys: 3, SHA256: [32]byte{4}, Repeated: true, Clock: 5, Author: "ann",
+			Origin: kv.RestoreOrigin{ClusterID: "c", Revision: 6},
+		},
+		kv.RestoreOrigin{ClusterID: "c", Revision: 6}, kv.StandbyFork{Common: 1, Resumed: 2},
 		integrity.TermStart{Term: 1, Index: 2, Clock: 3},
 		replaced{
 			Until: 1, Set: 2, Base: 3, Compact: 4, Rev: 5, Clock: 6, Keys: 7, Live: 8, History: 9, Digest: "hash",

@@ -422,7 +422,7 @@ func standbyJSON() []any {
 	record := pair.Record{
 		Version: 1, Phase: kv.StandbyDrained, Source: testSource, SourceID: "i", Copied: true, Fence: fence, Final: 2,
 		Fences: map[string]uint64{"s": 1}, Comparison: &comparison, Stopped: "s", Recopy: true, Failure: "f",
-		NeedsCertificate: true, LockedOut: true, Forced: codec.TimeOf(1),
+		NeedsCertificate: true, LockedOut: true, Forced: codec.TimeOf(1), Fork: kv.StandbyFork{Common: 1, Resumed: 2},
 	}
 	resumed := mvcc.Resumption{At: [2]uint64{1, 2}, Clock: 3, Forced: [2]uint64{4, 5}}
 	policy := command.Mirrored[kv.Policy]{Entry: kv.Policy{Name: "p"}, Own: true}

@@ -199,8 +199,9 @@ func TestDataCommands(t *testing.T) {
 		{"import", formA + "\n" + `{"key":"bad"}` + "\n", 1, "line 2: it is bad; lines loaded before it: 1", "-"},
 		{"import", `{"begin":true}` + "\n" + formA + "\n", 1, "1 keys were loaded, and then the input ended: the export has a beginning and no end, so it is not whole: make it again, or load what there is with --partial", "-"},
 		{"import --partial", `{"begin":true}` + "\n" + formA + "\n" + `{"key":"b`, 0, "loaded 1 lines, the last at revision 12\n", "-"},
-		{"import /nonexistent", "", 1, "open /nonexistent: no such file or directory", ""},
-		{"import /", "", 2, "/ is a directory; name the file in it, or the directory with Badger's MANIFEST", ""},
+		{"import /nonexistent", "", 1, "stat /nonexistent: no such file or directory", ""},
+		{"import /", "", 2, "/ is a directory; name the file in it, as sett snapshot list / shows them, " +
+			"or the directory with Badger's MANIFEST", ""},
 
 		{"watch", "", 1, "fell behind", "GET /v1/watch"},
 		{"watch k --from 10 --previous --output json", "", 1, "-", "GET /v1/watch from=10&key=k&previous=1"},

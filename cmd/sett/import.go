@@ -41,7 +41,8 @@ func (a *app) importCommand() *cobra.Command {
   - DIR, the directory of a closed Badger v2 database, which stays unchanged
   - a backup of Sett, a backup target, or a snapshot of etcd
 
-Other keys of the cluster stay. On a terminal the command asks before it replaces a value.
+Other keys of the cluster stay. On a terminal the command asks before it replaces a value,
+unless the data comes from standard input.
 
 An incremental backup of Sett without its full one brings home the last writes of a lost site.
 A key that this cluster has changed too, or may have, stays as it is and is listed as a conflict.

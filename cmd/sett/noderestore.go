@@ -6,6 +6,7 @@ import (
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/transfer"
 	"github.com/settkv/sett/internal/transfer/source"
+	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
 )
 
@@ -28,7 +29,8 @@ Scheduled backups also bring back the tokens, policies, quotas and settings. Fro
 these are the newest ones, also with --at. A snapshot of etcd brings its users and roles.
 
 The other flags are settings of sett serve, because some of them shape the files on disk.
-Give the node's --id too: it is kept in the directory.`,
+Give the node's --id too: it is kept in the directory. Bigger keys and values of other
+formats need --max-key-bytes and --max-value-bytes.`,
 		Args: cobra.MinimumNArgs(1),
 	}
 	config.AddFlags(cmd.Flags())
@@ -47,7 +49,9 @@ Give the node's --id too: it is kept in the directory.`,
 		if err != nil {
 			return err
 		}
-		src, release, err := from.open(source.Config{Addresses: args, Options: o})
+		src, release, err := from.open(source.Config{Addresses: args, Options: o, Limits: kv.ClusterSettings{
+			MaxKeyBytes: cfg.MaxKeyBytes, MaxValueBytes: cfg.MaxValueBytes, MaxRequestBytes: cfg.MaxRequestBytes,
+		}})
 		if err != nil {
 			return err
 		}

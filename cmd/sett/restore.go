@@ -27,7 +27,8 @@ restore fails. A FILE may be an address s3://BUCKET/KEY, or - for standard input
 ` + targetHelp + `
 A moment that the target hasn't reached is an error if the cluster has later changes.
 
-On a terminal the command shows what would change, and asks unless --yes is given.
+On a terminal the command shows what would change, and asks, unless --yes is given or the
+backup comes from standard input.
 sett undo takes a restore back. The replaced data stays on disk until the undo window ends.
 After another restore it stays only if it fits into undo-window-bytes and the free space.
 

@@ -40,7 +40,7 @@ func TestRestoreWithSetup(t *testing.T) {
 	s.expect(restoreOfLost+" --with-setup --prefix k", false, "can't be combined")
 	s.expect(restoreOfLost+" --with-setup --dry-run", true, "2 tokens")
 	for _, flags := range []string{" --prefix k", " --missing-only", ""} {
-		s.expect(restoreOfLost+flags, true, "is now open")
+		s.expect(restoreOfLost+flags, true, "open to everybody")
 	}
 	s.expect("get k", true, "second")
 

@@ -45,7 +45,8 @@ settings would not lead it back with an empty disk, such as bootstrap-expect 1.
 
 After an interruption, run it again. It repeats neither the restore nor a finished node, so
 the writes since the restore stay. On another machine, with another backup, or after an undo
-or another restore, it refuses: --continue then keeps the data, and --restart restores again.`
+or another restore of all keys, it refuses: --continue then keeps the data, and --restart
+restores again.`
 	cmd.Args, cmd.RunE = cobra.ArbitraryArgs, r.run
 	fs := cmd.Flags()
 	fs.BoolVar(&r.compose, "compose", false, composeUsage)

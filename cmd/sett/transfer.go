@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync/atomic"
 
 	"github.com/spf13/cobra"
 
@@ -19,13 +20,14 @@ import (
 type reporter struct {
 	app *app
 	// listing is set while keys are printed, whose lines a bar would break.
-	listing  bool
-	clearBar func() error // nil before the first bar
+	listing bool
+	// clearBar is nil before the first bar. An upload sets it from its own goroutine.
+	clearBar atomic.Pointer[func() error]
 }
 
 func (r *reporter) Note(text string) {
-	if r.clearBar != nil {
-		_ = r.clearBar() // an error affects only the display
+	if clearBar := r.clearBar.Load(); clearBar != nil {
+		_ = (*clearBar)() // an error affects only the display
 	}
 	fmt.Fprintln(r.app.err, "sett: "+text)
 }
@@ -37,7 +39,7 @@ func (r *reporter) Progress(step string, total int64) (transfer.Counter, func())
 		return func(int64) {}, func() {}
 	}
 	bar := r.app.bytesBar(step, cmp.Or(total, -1))
-	r.clearBar = bar.Clear
+	r.clearBar.Store(new(bar.Clear))
 	return func(n int64) { _ = bar.Add64(n) }, func() { _ = bar.Finish() } // errors affect only the display
 }
 
@@ -79,8 +81,8 @@ func (f *transferFlags) open(c source.Config) (_ *openTransfer, err error) {
 	}
 	conn, o := f.conn, &c.Options
 	o.Prefix, o.DryRun = f.prefix, f.dryRun
-	o.Attended = conn.app.canAsk()
-	o.Confirm = o.Attended && !f.yes && !slices.Contains(c.Addresses, input.Stdin)
+	o.Attended = isTerminal(conn.app.err)
+	o.Confirm = conn.app.canAsk() && !f.yes && !slices.Contains(c.Addresses, input.Stdin)
 	c.Client, err = conn.dial()
 	if err != nil {
 		return nil, err

@@ -28,7 +28,7 @@ func (t *openTransfer) printResult(p *transfer.Plan, res transfer.Result) error 
 func (t *openTransfer) printRestored(p *transfer.Plan, res kv.Restored) error {
 	line := fmt.Sprintf("restored %d keys at revision %d", res.Keys, res.Revision)
 	switch {
-	case res.Repeated:
+	case res.Repeated && p.Users == nil:
 		line = fmt.Sprintf("nothing to do: these %d keys were restored at revision %d, and nothing was written since",
 			res.Keys, res.Revision)
 	case p.NoKeys:

@@ -3,6 +3,7 @@ package transfer
 import (
 	"context"
 	"crypto/sha256"
+	"fmt"
 	"time"
 
 	"github.com/settkv/sett/kv"
@@ -40,6 +41,9 @@ func (l Local) SetSettings(ctx context.Context, to kv.ClusterSettings) error {
 	}
 	if to.UndoWindowBytes != 0 {
 		c.UndoWindowBytes = &to.UndoWindowBytes
+	}
+	if err := c.Check(); err != nil {
+		return err
 	}
 	_, err := l.Session.SetSettings(ctx, c, &kv.Trace{})
 	return err
@@ -89,6 +93,9 @@ func (l Local) loadKeys(ctx context.Context, from Source, p *Plan) (res kv.Resto
 			files = selection{b, p.Keys()}
 		}
 		res, err = restore(ctx, files, &kv.Trace{})
+		if err == nil && p.Prefix != "" && res.Keys == 0 {
+			return fmt.Errorf("nothing was restored: the backup has no key with the prefix %q", p.Prefix)
+		}
 		return err
 	})
 	return res, err

@@ -26,7 +26,7 @@ const (
 	SetupIfSafe
 	// WithSetup takes them or fails. No token comes back that the destination may have revoked.
 	WithSetup
-	// MoveSetup takes those that the source has, for a destination that takes its place.
+	// MoveSetup takes them if there are any, for a destination that replaces the source.
 	MoveSetup
 )
 
@@ -67,7 +67,7 @@ func Takeover() Options {
 	return Options{Mode: Replace, Setup: MoveSetup, KeepRevisions: true, Offline: true}
 }
 
-// Verify is the preset of sett snapshot verify, which takes all that some other preset takes.
+// Verify is the preset of sett snapshot verify, which accepts every source.
 func Verify() Options { return Options{Mode: Merge, DryRun: true, Offline: true} }
 
 // Keys returns the range of the prefix.

@@ -1,7 +1,7 @@
 package transfer
 
-// The plan holds every rule about what a transfer may do, and what its user must be told. Decide reads nothing and
-// writes nothing, so a rule holds for each command and route alike, and its test needs no cluster.
+// The plan holds the rules about a source and a destination as a whole; a format checks only its own keys. Decide reads
+// and writes nothing, so a rule holds for each command and route alike, and its test needs no cluster.
 //
 // For example, a scheduled backup of a cluster with 3 tokens goes into a new cluster that requires none. With WithSetup
 // the plan has the backup's limits, all keys, and 3 tokens followed by the change that requires them. With KeysOnly it
@@ -95,6 +95,8 @@ func Decide(from Description, to State, o Options) (*Plan, error) {
 func (p *Plan) decideKeys() error {
 	kind := p.From.Format
 	switch {
+	case !p.Switches() && (p.KeepRevisions || p.Setup != KeysOnly):
+		return Usage("revisions and a setup come only with all keys")
 	case p.KeepRevisions && (kind == format.Badger || kind == format.JSON):
 		return Usage(fmt.Sprintf("data in the format of %s has no revisions to keep; leave out --keep-revisions", kind))
 	case p.Mode == Replace && !p.Offline && !strings.HasPrefix(p.Prefix, p.From.Prefix):
@@ -103,14 +105,17 @@ func (p *Plan) decideKeys() error {
 	case p.OnlyIfEmpty && p.To.Keys > 0:
 		return fmt.Errorf("the cluster has %d keys, which the import would delete; "+
 			"use a new cluster, or give --replace", p.To.Keys)
+	case p.KeepRevisions && p.Setup != KeysOnly && !p.Offline && p.From.Header.Revision < p.To.Status.Revision &&
+		kind == format.Sett:
+		return kv.CheckKeptRevision(p.From.Header.Revision, p.To.Status.Revision) // before any user changes
 	case p.KeepRevisions && kind == format.Etcd:
 		return p.decideRevision()
 	case p.Mode == Replace && p.From.Unmarked && kind == format.Badger:
 		p.Before.warn("Badger does not mark an incremental backup; unless the input includes the full one, " +
 			"the restore lacks all keys that have not changed since")
-	case p.Mode == Replace && p.From.Unmarked:
-		p.Before.warn("the input has no end mark, and may have only some keys; a restore deletes all that it lacks, " +
-			"and sett import does not")
+	case p.Mode == Replace && p.From.MayLackKeys && !p.Offline:
+		p.Before.warn("the input may have only some keys, such as those of a prefix; a restore deletes all that it " +
+			"lacks, and sett import does not")
 	}
 	return nil
 }

@@ -55,7 +55,7 @@ func (p *Plan) announceSetup() {
 
 func (p *Plan) announceUsers() {
 	s, u := p.From.Setup, p.Users
-	p.Before.note(fmt.Sprintf("this also brings %s; sett undo takes back only keys", s))
+	p.Before.note(fmt.Sprintf("the cluster also gets %s; sett undo takes back only keys", s))
 	if s.RequiresTokens && !p.To.RequiresTokens {
 		p.Before.note("afterwards every request needs a token or a login of the old cluster")
 	}
@@ -125,7 +125,7 @@ func (p *Plan) warnIfOpen() {
 	if p.Attended || p.DryRun || !p.Switches() { // single keys change before the end, which may never come
 		p.Before.warn(cause + " will be open to everybody; " + remedy)
 	}
-	if p.Mode != Merge {
+	if p.Switches() {
 		p.After.warn(cause + " is now open to everybody; " + remedy)
 	}
 }
@@ -136,7 +136,7 @@ func (p *Plan) wayWithSetup() string {
 	case p.Offline:
 		return "restore it without --keys-only"
 	case p.From.Format == format.Etcd:
-		return "import etcd's users and roles too, with sett import --from-etcd or --from-etcd-snapshot"
+		return "give a snapshot of etcd to sett restore with --with-setup"
 	case p.From.Target != nil:
 		return "use sett restore with --with-setup --from-cluster " + input.Printable(p.From.Header.ClusterID)
 	}

@@ -210,7 +210,7 @@ func takingOver(t *testing.T, s sample, o transfer.Options) destination {
 		check.Must(t, err)
 		to := transfer.State{Cluster: r.Cluster(t.Context()), Status: r.Status(), Access: has}
 		job := transfer.Job{
-			Source: failingAt(at, s.open(t, o, nil), o), Destination: transfer.Local{Session: r.Own(), State: to},
+			Source: &faulty{Source: s.open(t, o, nil), at: at}, Destination: transfer.Local{Session: r.Own(), State: to},
 			Options: o, Report: new(silent),
 		}
 		_, err = job.Do(t.Context())

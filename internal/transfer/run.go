@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/state/setup"
+	"github.com/settkv/sett/internal/transfer/format"
 	"github.com/settkv/sett/kv"
 )
 
@@ -59,6 +60,9 @@ func (j *Job) Do(ctx context.Context) (Result, error) {
 // Plan gathers the facts, decides, and reports the plan's messages. It changes nothing.
 func (j *Job) Plan(ctx context.Context) (*Plan, error) {
 	o := j.Options
+	if from := j.Source.Describe(); o.Bulk() && !o.Confirm && from.Format == format.JSON {
+		return Decide(from, State{}, o) // no rule looks at the destination, so the load stays a single request
+	}
 	to, err := j.Destination.Describe(ctx, o)
 	if err != nil {
 		return nil, err

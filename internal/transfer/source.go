@@ -33,6 +33,8 @@ type Description struct {
 	Prefix string
 	// Unmarked is set if the source has no end mark, so that a truncated one can pass for whole.
 	Unmarked bool
+	// MayLackKeys is set if the source does not say whether it has all keys of its origin.
+	MayLackKeys bool
 	// Leases is the number of etcd's leases.
 	Leases int
 

@@ -2,6 +2,7 @@ package transfer_test
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -139,4 +140,16 @@ func loadBadger(t *testing.T, from sample) (dir string) {
 	check.Must(t, err)
 	check.Must(t, db.Load(bytes.NewReader(from.content(t)), 1), db.Close())
 	return dir
+}
+
+func TestEtcdIsNotReadAgainWithOtherUsers(t *testing.T) {
+	t.Parallel()
+	n, cl := startOrigin(t, "")
+	live := &etcdimport.Config{Endpoints: []string{n.EtcdAddr()}, User: kv.Root, Password: password, Timeout: time.Minute}
+	src := sample{live: live}.open(t, transfer.Move(), nil)
+	_, err := transfer.ReadAll(t.Context(), src, kv.Range{})
+	check.Must(t, err, cl.PutPolicy(t.Context(), kv.Policy{Name: "later"}))
+	if _, err := transfer.ReadAll(t.Context(), src, kv.Range{}); !strings.Contains(fmt.Sprint(err), "users have changed") {
+		t.Errorf("the second reading returns %v", err)
+	}
 }

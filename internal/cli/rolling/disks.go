@@ -95,6 +95,9 @@ func (r *Restore) replaceNext(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
+	if errors.Is(err, errSplit) {
+		return errors.Join(err, r.record(ctx, kv.RollingRemoving))
+	}
 	if err != nil { // the Replacer may be at fault, so the next run calls it again unless the node has joined
 		late := fmt.Errorf("%s is not back after %v (%s); see its log, and check that it starts with an empty "+
 			"data directory and the setting join", s.ID, r.Limit, advice.Line(err))

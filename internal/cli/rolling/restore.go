@@ -38,11 +38,12 @@ type Config struct {
 // Restore is one rolling restore. Call Open, RestoreOnce, ReplaceDisks and Close in that order.
 type Restore struct {
 	Config
-	journal   journal
-	found     findings
-	version   uint64 // of the cluster's record
-	endpoints []string
-	lock      *Lock
+	journal    journal
+	found      findings
+	version    uint64 // of the cluster's record
+	endpoints  []string
+	splitSince time.Time // see checkSplit
+	lock       *Lock
 }
 
 // Open plans a rolling restore, or finds an interrupted one. It changes neither data nor members.

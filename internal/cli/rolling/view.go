@@ -91,6 +91,9 @@ func (r *Restore) look(ctx context.Context, use func(view) error) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := r.checkSplit(all); err != nil {
+		return err
+	}
 	best := all.Best
 	if best.Health == nil || !best.Health.Quorum {
 		return kv.NotApplied(kv.CodeNoLeader, "%s confirms no quorum (%s); name all nodes in --endpoints",
@@ -119,7 +122,7 @@ func (r *Restore) await(ctx context.Context, limit time.Duration, use func(view)
 		if denied && r.journal.Step != kv.RollingReplaced { // a node with an empty disk knows no tokens yet
 			return err
 		}
-		if errors.Is(err, errTakenOver) {
+		if errors.Is(err, errTakenOver) || errors.Is(err, errSplit) {
 			return err
 		}
 		if time.Since(began) >= limit || !sleep.For(ctx, pollPause) {

@@ -53,8 +53,8 @@ func (t *Takeover) copy(ctx context.Context, n *node.Node) error {
 	return n.Replica().CompleteTakeover(ctx, t.data.Cluster, t.data.AppliedTerm, t.data.Applied)
 }
 
-// transfer brings keys, leases and users into a cluster that has the users has.
-func (t *Takeover) transfer(ctx context.Context, n *node.Node, has kv.AccessState) error {
+// transfer brings keys, leases and users into the cluster.
+func (t *Takeover) transfer(ctx context.Context, n *node.Node, existing kv.AccessState) error {
 	info, rev := n.FSM().Info(), t.state.Revision
 	if info.Revision > rev && (rev == 1 || info.Oldest != rev) {
 		return fmt.Errorf("the cluster has other data, of revision %d: start all members; if all run, stop them, "+
@@ -70,7 +70,7 @@ func (t *Takeover) transfer(ctx context.Context, n *node.Node, has kv.AccessStat
 	}, t.state, &warnings)
 	defer from.Close()
 	to := transfer.Local{Session: untilCompleted{n.Replica().UntilOpen(), n.FSM()}, State: transfer.State{
-		Cluster: kv.ClusterInfo{FeatureLevel: info.Level}, Access: has, RequiresTokens: has.Enabled,
+		Cluster: kv.ClusterInfo{FeatureLevel: info.Level}, Access: existing, RequiresTokens: existing.Enabled,
 		Status: kv.Status{Revision: info.Revision, OldestRevision: info.Oldest},
 	}}
 	job := transfer.Job{Source: from, Destination: to, Options: transfer.Takeover(), Report: &warnings}

@@ -383,7 +383,7 @@ var ours = map[string][]string{
 		"internal/transfer/scratch", "internal/transfer/scratch/tempindex", "kv", "wire",
 	},
 	"internal/transfer/merge": {
-		"client", "internal/transfer", "internal/transfer/merge/compare", "kv", "wire",
+		"client", "internal/transfer", "internal/transfer/format", "internal/transfer/merge/compare", "kv", "wire",
 	},
 	"internal/transfer/remote": {
 		"backup", "client", "internal/transfer", "internal/transfer/format", "internal/transfer/merge", "kv", "wire",

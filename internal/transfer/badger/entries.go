@@ -15,6 +15,7 @@ import (
 func (s *Source) Describe() transfer.Description {
 	return transfer.Description{
 		Format: format.Badger, Header: transfer.HeaderOf(format.Badger), Unmarked: s.index.Exports == 0 && !s.database,
+		MayLackKeys: !s.database,
 	}
 }
 

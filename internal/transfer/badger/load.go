@@ -27,7 +27,7 @@ func (s *Source) Load(ctx context.Context, cl *client.Client) (transfer.Changes,
 
 func (s *Source) load(ctx context.Context, cl *client.Client) (transfer.Changes, error) {
 	var res transfer.Changes
-	loaded, err := cl.LoadChanges(ctx, s.puts(ctx, cl, "import", &res.Skipped))
+	loaded, err := cl.LoadChanges(ctx, s.puts(ctx, &res.Skipped))
 	res.Loaded, res.Revision = loaded.Applied, loaded.Revision
 	if err != nil {
 		return res, err
@@ -40,23 +40,18 @@ func (s *Source) load(ctx context.Context, cl *client.Client) (transfer.Changes,
 }
 
 // puts yields the keys that are kept, in order, and counts the skipped ones.
-func (s *Source) puts(
-	ctx context.Context, cl *client.Client, step string, skipped *uint64,
-) iter.Seq2[client.Change, error] {
+func (s *Source) puts(ctx context.Context, skipped *uint64) iter.Seq2[client.Change, error] {
 	return func(yield func(client.Change, error) bool) {
-		err := s.walk(ctx, step, func(m *badgerfile.Merge) error {
+		err := s.walk(ctx, "import", func(m *badgerfile.Merge) error {
 			if m.Newest.Gone(s.checkedAt) {
 				return nil
 			}
-			item, cause, err := s.item(ctx, cl, m)
-			switch {
+			switch e, kept, err := s.entry(ctx, m); {
 			case err != nil:
 				return err
-			case cause != "" && !s.o.SkipUnfit: // the file or the cluster has changed since the check
-				return fmt.Errorf("the key %.200q can't be kept: %s", m.Newest.Key, cause)
-			case cause != "":
+			case !kept:
 				*skipped++
-			case !yield(client.Change{Item: item}, nil):
+			case !yield(client.Change{Item: e.Item}, nil):
 				return errStopped
 			}
 			return nil

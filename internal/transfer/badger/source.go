@@ -38,7 +38,6 @@ type Source struct {
 	skew    time.Duration // of the cluster's clock against this machine's
 
 	index  badgerfile.Index
-	spools []*scratch.File
 	inputs int
 	files  []io.Closer
 	// database is true if the input is a directory, which has all keys.
@@ -66,10 +65,7 @@ func (s *Source) now() uint64 { return uint64(time.Now().Add(s.skew).Unix()) }
 // Close closes the inputs, and removes the temporary files.
 func (s *Source) Close() {
 	for _, f := range s.files {
-		_ = f.Close() // it was only read
-	}
-	for _, temp := range s.spools {
-		_ = temp.Close() // nobody reads it again
+		_ = f.Close() // nobody reads it again
 	}
 }
 
@@ -131,7 +127,7 @@ func (s *Source) addCopy(r io.Reader) error {
 	if err != nil {
 		return err
 	}
-	s.spools = append(s.spools, temp)
+	s.files = append(s.files, temp)
 	return s.scan(io.TeeReader(r, temp), -1, temp)
 }
 
@@ -156,11 +152,11 @@ func (s *Source) scan(r io.Reader, size int64, file io.ReaderAt) error {
 	return err
 }
 
-// walk calls visit for each selected key, in order. Unless step is "", it shows its progress.
+// walk calls visit for each selected key, in order, and shows its progress.
 func (s *Source) walk(ctx context.Context, step string, visit func(*badgerfile.Merge) error) error {
 	const stepBytes = 256 << 10
 	advance, done := func(int64) {}, func() {}
-	if step != "" && s.bytes > 0 {
+	if s.bytes > 0 {
 		advance, done = s.o.Progress(step, s.bytes)
 	}
 	defer done()

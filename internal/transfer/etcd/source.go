@@ -21,10 +21,19 @@ type Source struct {
 	report transfer.Reporter
 	about  transfer.Description
 
-	data *etcdimport.Source // nil while nothing is open
-	stop func()             // ends the reading of data
-	read bool               // data has been read
+	data  *etcdimport.Source // nil while nothing is open
+	stop  func()             // ends the reading of data
+	read  bool               // data has been read
+	users usersVersion       // of the description
 }
+
+// usersVersion changes with etcd's users and roles.
+type usersVersion struct {
+	enabled  bool
+	revision uint64
+}
+
+func versionOf(auth etcdauth.State) usersVersion { return usersVersion{auth.Enabled, auth.Revision} }
 
 // Open reads the revision and the users. The caller must close the Source.
 func Open(ctx context.Context, open Opener, report transfer.Reporter) (*Source, error) {
@@ -52,7 +61,7 @@ func SetupOf(auth etcdauth.State) (s *transfer.Setup, err error) {
 
 func (s *Source) describe(rev kv.Revision, auth etcdauth.State) {
 	s.about = transfer.Description{Format: format.Etcd, Header: transfer.HeaderOf(format.Etcd)}
-	s.about.Header.Revision = rev
+	s.about.Header.Revision, s.users = rev, versionOf(auth)
 	s.about.Setup, s.about.SetupErr = SetupOf(auth)
 }
 
@@ -80,6 +89,9 @@ func (s *Source) Read(ctx context.Context, use func(kv.Backup) error) error {
 		}
 	}
 	s.read = true
+	if versionOf(s.data.Auth()) != s.users {
+		return &transfer.SourceError{Cause: "etcd's users have changed since the command began; run it again"}
+	}
 	s.about.Header.Revision = s.data.Header().Revision
 	defer context.AfterFunc(ctx, s.stop)()
 	advance, done := s.report.Progress("read", -1)

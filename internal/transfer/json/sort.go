@@ -26,6 +26,7 @@ type sorter struct {
 	file   *scratch.File
 	values *bufio.Writer
 	size   int64
+	puts   uint64 // also outside the range
 }
 
 // space begins the keys of the index, because the engine reserves some first bytes.
@@ -51,6 +52,9 @@ func (s *sorter) close() { _ = errors.Join(s.index.Close(), s.file.Close()) } //
 func (s *sorter) add(ops []kv.Op) error {
 	for i := range ops {
 		op := &ops[i]
+		if op.Kind != kv.OpDelete {
+			s.puts++
+		}
 		if !s.keys.Contains(op.Key) {
 			continue
 		}

@@ -90,7 +90,10 @@ func (s *Source) begin(ctx context.Context) error {
 	}
 	size := int64(-1)
 	if f, ok := in.(transfer.Section); ok && s.file.Path != "" {
-		size, err = f.Size(), checkFile(f, s.o.Options)
+		size = f.Size()
+		if s.o.Transfer.Bulk() { // a sort checks it anyway
+			err = checkFile(f, s.o.Options)
+		}
 	}
 	advance, done := s.o.Report.Progress("import", size)
 	s.end = sync.OnceFunc(func() {
@@ -127,10 +130,11 @@ func (s *Source) sort(ctx context.Context) (err error) {
 	if bad != nil && s.o.Partial && !s.lines.Converts() && !in.Scan() { // the last line is cut off
 		bad = nil
 	}
-	if err := s.checkEnd(p.Progress, cmp.Or(bad, in.Err(), s.lines.Err())); err != nil {
+	if err := s.checkEnd(&p, cmp.Or(bad, in.Err(), s.lines.Err())); err != nil {
 		return transfer.Unreadable(s.file.Name, err)
 	}
 	s.about.Prefix, s.about.Unmarked = p.Prefix, !p.Ended
+	s.about.MayLackKeys = !p.IsExport || !p.Ended
 	if !s.o.Transfer.Bulk() {
 		s.warnOfLosses(p.SkippedLeased, p.Applied)
 	}
@@ -138,7 +142,7 @@ func (s *Source) sort(ctx context.Context) (err error) {
 }
 
 // checkEnd returns the fault of an input whose reading has ended with err, which may be nil.
-func (s *Source) checkEnd(p dump.Progress, err error) error {
+func (s *Source) checkEnd(p *dump.LineParser, err error) error {
 	o := s.o.Transfer
 	switch e, inLine := errors.AsType[*kv.Error](err); {
 	case errors.Is(err, bufio.ErrTooLong):
@@ -149,7 +153,7 @@ func (s *Source) checkEnd(p dump.Progress, err error) error {
 		return err
 	case p.Begun && !p.Ended && !s.o.Partial:
 		return errors.New("the export has a beginning and no end, so it is not whole: make it again")
-	case p.Applied == 0 && !p.Ended && (o.Mode != transfer.Merge || o.Offline):
+	case !p.IsExport && (p.Applied == 0 && o.Offline || s.sorted.puts == 0 && o.Mode != transfer.Merge):
 		return errors.New("it has no keys, and is no export of Sett; did the command that wrote it fail?")
 	}
 	return nil
@@ -159,7 +163,10 @@ func (s *Source) warnOfLosses(leased, lines uint64) {
 	for _, text := range s.lines.Warnings() {
 		s.warn(text)
 	}
-	if leased > 0 {
+	if leased > 0 && s.o.Transfer.Mode == transfer.Replace {
+		s.warn(fmt.Sprintf("%d keys had a lease or were claims of jobs, which JSON can't bring back, so they count as "+
+			"absent and the cluster loses them; only a file of sett backup has leases", leased))
+	} else if leased > 0 {
 		s.warn(fmt.Sprintf("skipped %d of %d lines, because their keys had a lease or were claims of jobs; "+
 			"sett snapshot save and sett restore keep leased keys", leased, lines))
 	}

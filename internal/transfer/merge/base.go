@@ -28,7 +28,8 @@ type base struct {
 	checked kv.Revision
 }
 
-// findBase returns the base of the chain that begins with h.
+// findBase returns the base of the chain that begins with h. A full backup has one only if this cluster was forced
+// to take the place of its cluster: its old values must not revert the writes since.
 func (r *run) findBase(ctx context.Context, h kv.BackupHeader) (*base, error) {
 	standby, err := r.Client.Standby(ctx)
 	if err != nil && !errors.Is(err, kv.ErrInternal) { // an old node lacks the route
@@ -37,7 +38,13 @@ func (r *run) findBase(ctx context.Context, h kv.BackupHeader) (*base, error) {
 	paired := standby.SourceID == h.ClusterID && standby.Copied
 	if f := standby.Fork; paired && h.Base < f.Resumed {
 		r.warnOfGap(f.Common, h.Base)
+		if h.Base == 0 {
+			r.warnOfFull(f.Common, h.Revision)
+		}
 		return &base{revision: f.Common, until: f.Resumed}, nil
+	}
+	if h.Base == 0 {
+		return nil, nil
 	}
 	restores, err := r.Client.Restores(ctx)
 	if errors.Is(err, kv.ErrForbidden) {
@@ -70,9 +77,19 @@ func (r *run) findBase(ctx context.Context, h kv.BackupHeader) (*base, error) {
 // warnOfGap warns if the backup begins after the last common revision.
 func (r *run) warnOfGap(common, since kv.Revision) {
 	if since > common {
-		r.result.Warn(fmt.Sprintf("the backup lacks the old site's revisions %d to %d, which this cluster has "+
-			"not copied; sett backup --since %d there saves all", common+1, since, common))
+		r.result.Warn(fmt.Sprintf("the backup lacks the old site's revisions %d to %d, which follow the last "+
+			"common one; name all backups since revision %d in one import", common+1, since, common))
 	}
+}
+
+// warnOfFull says which part of an old site's full backup of the revision full is imported.
+func (r *run) warnOfFull(common, full kv.Revision) {
+	text := fmt.Sprintf("this cluster was forced to take the place of the backup's, so only the changes after revision "+
+		"%d are merged; sett restore --prefix or --missing-only brings older keys back", common)
+	if full > common {
+		text += fmt.Sprintf(". The full backup does not show the deletes up to revision %d", full)
+	}
+	r.result.Warn(text)
 }
 
 // restoredExactly reports whether the cluster's data began with a restore that kept the revision rev.

@@ -58,12 +58,13 @@ func TestIncrementWithoutASharedBaseReplacesNothing(t *testing.T) {
 	t.Parallel()
 	old, other := newSite(t), newSite(t)
 	common := old.write("a=0 b=0 c=0")
-	full := old.save(0)
 	old.write("a=old b c=old d=old")
 	file := old.save(common)
 	other.write("a=other b=other c=other c")
 	other.merges(file, transfer.Import(), "a:conflict b:conflict c:conflict d:add", "not known to share")
-	other.restore(full, client.RestoreOptions{})
+	third := newSite(t)
+	third.write("a=0 b=0 c=0")
+	other.restore(third.save(0), client.RestoreOptions{})
 	other.merges(file, transfer.Import(), "a:conflict b:conflict c:conflict d:conflict", "not known", "1 absent keys")
 }
 
@@ -90,6 +91,7 @@ func TestWritesComeHomeAfterAForcedSwitch(t *testing.T) {
 	here.merges(old.save(late), transfer.Import(), "", "lacks the old site's revisions 5 to 9")
 	o := transfer.Options{Mode: transfer.Merge, Prefix: "p/"}
 	here.merges(old.save(early), o, "p/a:conflict p/b:change p/new:add")
+	here.merges(old.save(0), o, "p/a:conflict", "only the changes after revision")
 	here.compact()
 	here.merges(old.save(common), transfer.Import(), "p/a:conflict x:conflict y:conflict", "2 absent keys")
 	here.has("p/a=here p/b=old p/new=old z=here")

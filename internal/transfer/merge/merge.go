@@ -10,6 +10,7 @@ import (
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/jobkey"
 	"github.com/settkv/sett/internal/transfer"
+	"github.com/settkv/sett/internal/transfer/format"
 	"github.com/settkv/sett/internal/transfer/merge/compare"
 	"github.com/settkv/sett/kv"
 )
@@ -32,7 +33,7 @@ type run struct {
 	cluster kv.ClusterInfo
 	skew    time.Duration // by which the cluster's clock is ahead
 	index   *compare.Index
-	base    *base // nil unless the source is incremental
+	base    *base // nil unless both sides may have changed since a common state
 
 	result   transfer.Changes
 	planned  bool // there is something to write
@@ -73,7 +74,7 @@ func (r *run) open(ctx context.Context) (err error) {
 		r.index, err = compare.Open(ctx, b, r.Options.Keys(), r.fits)
 		return err
 	})
-	if err == nil && first.Base != 0 && r.Options.Mode == transfer.Merge {
+	if err == nil && r.Options.Mode == transfer.Merge && r.Source.Describe().Format == format.Sett {
 		r.base, err = r.findBase(ctx, first)
 	}
 	return err

@@ -60,6 +60,7 @@ func (r *run) compareNamed(ctx context.Context) error {
 		r.result.Compared++
 		switch {
 		case r.base != nil && e.ModRevision <= r.base.revision: // the standby has copied this change
+		case r.base == nil && e.Deleted && r.Source.Describe().Target != nil: // a moment has keys, and no deletes
 		case e.Lease != 0 || e.Claim:
 			r.result.Skipped++
 		case r.base == nil && e.Expired(r.now()): // a bulk load skips it too

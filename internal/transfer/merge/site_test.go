@@ -15,6 +15,7 @@ import (
 	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/internal/testing/testnode"
 	"github.com/settkv/sett/internal/transfer"
+	"github.com/settkv/sett/internal/transfer/format"
 	"github.com/settkv/sett/kv"
 )
 
@@ -128,3 +129,5 @@ func (s site) merges(from *saved, o transfer.Options, want string, says ...strin
 		s.t.Errorf("got %s %q\nwant %s %q", got, said, want, says)
 	}
 }
+
+func (*saved) Describe() transfer.Description { return transfer.Description{Format: format.Sett} }

@@ -93,13 +93,20 @@ func (u upload) write(ctx context.Context, w io.Writer) (err error) {
 	if files, ok := u.source.(encoded); ok {
 		err = files.WriteBackup(ctx, w)
 	} else {
+		write := backup.Write
+		if u.plan.From.Format == format.Etcd { // a move often crosses sites, while its clients wait
+			write = backup.WriteCompressed
+		}
 		err = u.source.Read(ctx, func(b kv.Backup) error {
-			_, err := backup.Write(w, b)
+			_, err := write(w, b)
 			return err
 		})
 	}
-	if err == nil && u.beforeSwitch != nil {
-		return u.beforeSwitch(ctx)
+	if err != nil || u.beforeSwitch == nil {
+		return err
 	}
-	return err
+	if _, err := w.Write(nil); err != nil { // on a pipe, this waits until the request has taken all bytes
+		return err
+	}
+	return u.beforeSwitch(ctx)
 }

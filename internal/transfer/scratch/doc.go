@@ -4,5 +4,5 @@
 // Invariant (nothing stays): a [File] has no name, so the system frees it however the process ends. It is encrypted
 // with a key that exists only in memory, because its content may come from an encrypted backup or database.
 //
-// A File has no checksum. The formats that are stored in it bring their own.
+// A File has no checksum.
 package scratch

@@ -39,6 +39,8 @@ type Config struct {
 	Options transfer.Options
 	Client  *client.Client
 	Report  transfer.Reporter
+	// Limits are those of an offline destination. Without them, all is accepted that any cluster can hold.
+	Limits kv.ClusterSettings
 
 	Secret *backup.Secret // may be nil
 	Moment sett.Moment
@@ -138,7 +140,7 @@ func (o *opener) recognize(ctx context.Context, files []transfer.File) (format.K
 
 func (o *opener) imports() bool { return o.Options.Mode == transfer.Merge && !o.Options.Offline }
 
-// wrongAddress returns an error that sett import, as released, counts as one in its command line.
+// wrongAddress returns a usage error for sett import, whose exit code for it is 2.
 func (o *opener) wrongAddress(text string) error {
 	if o.imports() {
 		return transfer.Usage(text)
@@ -222,12 +224,12 @@ func addFiles(ctx context.Context, src *badger.Source, files []transfer.File) er
 	return nil
 }
 
-// limits returns the limits and the time of the destination. An offline one takes all that any cluster can hold.
+// limits returns the limits and the time of the destination.
 func (o *opener) limits(ctx context.Context) (kv.ClusterSettings, time.Time, error) {
 	if o.Client == nil {
-		return kv.ClusterSettings{
+		return cmp.Or(o.Limits, kv.ClusterSettings{
 			MaxKeyBytes: kv.MaxKeyBytesBound, MaxValueBytes: kv.MaxValueBytesBound, MaxRequestBytes: kv.MaxRequestBytesBound,
-		}, time.Now(), nil
+		}), time.Now(), nil
 	}
 	info, err := o.Client.Cluster(ctx)
 	if err != nil {

@@ -19,6 +19,8 @@ type LineParser struct {
 	Ops []kv.Op
 	// Prefix is that of the line with "begin".
 	Prefix string
+	// IsExport is true after that line. A stream of keys has only the line with "end".
+	IsExport bool
 	Progress
 }
 
@@ -71,6 +73,7 @@ func (p *LineParser) line(line []byte) error {
 			"the line with \"end\" counts %d lines, but %d lines came before it: the file is incomplete", *m.Count, p.Applied)
 	case m.Begin || m.End:
 		p.Begun, p.Ended = true, m.End
+		p.IsExport = p.IsExport || m.Begin
 		p.Prefix = cmp.Or(p.Prefix, string(m.Prefix), string(m.PrefixBase64))
 		return nil
 	case op.Kind == 0:

@@ -1,5 +1,4 @@
-// Package tempindex sorts more keys than fit into memory, in a temporary database. A restore with --prefix and an
-// import of etcd's file use it.
+// Package tempindex sorts more keys than fit into memory, in a temporary database.
 //
 // The database is encrypted with a key that exists only in memory. The files of a killed process are therefore
 // unreadable, and the next Open in the same directory removes them.

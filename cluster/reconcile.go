@@ -191,7 +191,12 @@ func (r *reconciler) exec(ctx context.Context, w *world, s step) error {
 			r.tell(ctx, s.peer, pathRefused, refusedRequest{Reason: no.err.Msg})
 			return fmt.Errorf("%s was told: %w", id.ID, no.err)
 		}
-		return c.apply(ctx, w, steps[0]) // one change at a time
+		err = c.apply(ctx, w, steps[0]) // one change at a time
+		if steps[0].kind == stepReplace && errors.Is(err, kv.ErrConflict) {
+			why := "its old server can't be replaced yet: " + kv.AsError(err).Msg
+			r.tell(ctx, s.peer, pathRefused, refusedRequest{Reason: why})
+		}
+		return err
 	default:
 		return c.apply(ctx, w, s)
 	}

@@ -174,7 +174,7 @@ var errAccessChanged = errors.New("tokens or policies have changed")
 func (r *Replica) watchLife() context.Context { return *r.watches.Load() }
 
 // guardWatches ends all watches when this node stops serving, is removed from the cluster, has had no
-// confirmed leader for leaderlessWatch, or lags for laggingWatch. Later watches get a new context.
+// confirmed leader for leaderlessWatch, is stuck, or lags for laggingWatch. Later watches get a new context.
 func (r *Replica) guardWatches() {
 	interrupt := func(error) {}
 	for r.serve.Err() == nil {
@@ -214,6 +214,15 @@ func (r *Replica) mayWatch() error {
 		return kv.Errorf(kv.CodeNoLeader, "this node has had no leader for %v; %s", leaderlessWatch, advice)
 	case time.Since(*caughtUp) > laggingWatch:
 		return kv.Errorf(kv.CodeNoLeader, "this node has not caught up with its leader for %v; %s", laggingWatch, advice)
+	case r.isStuck(*caughtUp):
+		return kv.Errorf(kv.CodeNoLeader, "this node gets no entries from its leader; %s", advice)
 	}
 	return nil
+}
+
+// isStuck reports whether this node has stopped serving, although it has applied all that it knows to be committed.
+func (r *Replica) isStuck(caughtUp time.Time) bool {
+	s := r.trials.load()
+	applied, _ := r.fsm.Applied()
+	return s.leader != leaderStalled && !s.serves(caughtUp, time.Now()) && applied >= r.consensus.CommitIndex()
 }

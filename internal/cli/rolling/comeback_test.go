@@ -2,6 +2,7 @@ package rolling
 
 import (
 	"testing"
+	"time"
 
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/testing/check"
@@ -56,4 +57,12 @@ func TestGrownClusterReportsWhichNodesComeBack(t *testing.T) {
 		}
 		return v.comesBack(second)
 	}))
+}
+
+func TestNodeWithAClusterOfItsOwnEndsTheWait(t *testing.T) {
+	r, err := newRig(t).open("a")
+	check.Must(t, err)
+	r.journal.Cluster, r.splitSince = "the one that n1 has left", time.Now().Add(-joinGrace)
+	r.journal.Step, r.journal.Left = kv.RollingReplaced, []Server{{ID: "n1"}}
+	wantError(t, r.await(t.Context(), time.Second, func(view) error { return nil }), "n1 has formed a second cluster")
 }

@@ -477,7 +477,8 @@ var oursInTests = map[string][]string{
 		"client", "cluster", "config", "internal/testing/testnode", "internal/transfer/etcd/etcdimport",
 		"internal/transfer/remote", "internal/transfer/sett", "internal/transfer/source", "node",
 	},
-	"internal/transfer/merge": {"backup", "internal/base/sleep", "internal/testing/testnode"},
+	"internal/transfer/merge":  {"backup", "internal/base/sleep", "internal/testing/testnode"},
+	"internal/transfer/remote": {"internal/state/setup"},
 }
 
 // reach is the part of a package that may import a library.

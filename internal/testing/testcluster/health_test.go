@@ -53,9 +53,18 @@ func TestFollowerThatServesNoReadIsNotReady(t *testing.T) {
 			c := startSteady(t, 3, seedOf(t), func(n *Node) { n.cfg.ProbeAddr = n.ID + ":81" })
 			leader := c.Leader()
 			stuck, other := c.except(leader)[0], c.except(leader)[1]
+			watch, err := stuck.Running().Replica().Own().Watch(t.Context(), kv.Watch{})
+			must(t, err)
+			defer watch.Close()
 			spoil(c, leader.ID, stuck.ID)
 			put(t, c, leader, "big", bigValue)
 			c.awaitPage(stuck, "/readyz", http.StatusServiceUnavailable, cause)
+			for ctx := within(t, 30*time.Second); err == nil; {
+				_, err = watch.Next(ctx)
+			}
+			if !errors.Is(err, kv.ErrNoLeader) {
+				t.Errorf("a watch on the node ends with %v", err)
+			}
 			stale := Request{Method: http.MethodGet, Path: "/readyz/serializable_read"}
 			if a, err := stale.Send(t.Context(), c.http, "http://"+stuck.cfg.ProbeAddr); a.Status != http.StatusOK {
 				t.Errorf("the probe of stale reads fails too: %s, %v", a.Body, err)

@@ -1,8 +1,6 @@
 package etcdapi_test
 
 import (
-	"fmt"
-	"math"
 	"runtime"
 	"testing"
 
@@ -47,13 +45,10 @@ func TestIdleWatchesTakeWhatTheyAreCharged(t *testing.T) {
 		}
 	}
 	watchAndPut("first") // the runtime keeps a part of each goroutine that has run
-	size, more := math.MaxInt, 0
-	for round := 0; round < 3 && size > gate.WatchBytes; round++ { // on a busy machine, more of them run at once
-		before, goroutines := liveBytes(), runtime.NumGoroutine()
-		watchAndPut(fmt.Sprint("round ", round))
-		size, more = (liveBytes()-before)/(streams*each), runtime.NumGoroutine()-goroutines
-		t.Logf("a watch takes %d bytes", size)
-	}
+	before, goroutines := liveBytes(), runtime.NumGoroutine()
+	watchAndPut("second")
+	size, more := (liveBytes()-before)/(streams*each), runtime.NumGoroutine()-goroutines
+	t.Logf("a watch takes %d bytes", size)
 	if size > gate.WatchBytes || more > streams*each/5 {
 		t.Errorf("a watch takes %d bytes, and all take %d goroutines", size, more)
 	}

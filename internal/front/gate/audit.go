@@ -41,7 +41,7 @@ type record struct {
 	waits   bool    // the operation takes its time on purpose, so the call is not slow
 	sent    top.Use // the range that the response is from, with the bytes that Top has not counted yet
 
-	access []kv.AccessChange // of a restore
+	access *[]kv.AccessChange // of a restore; a pointer, because each watch has a record too
 }
 
 // ListOps makes the audit record list the operations of t, or those that were executed once the Session has executed it. It is
@@ -101,7 +101,7 @@ func (c *Call) audit() {
 	case e.Outcome == kv.OutcomeNotApplied:
 		outcome = string(e.Outcome)
 	}
-	if len(r.access) > 0 && (r.failure == nil || e.Outcome == kv.OutcomeUnknown) {
+	if r.access != nil && (r.failure == nil || e.Outcome == kv.OutcomeUnknown) {
 		c.auditAccess(outcome)
 		return
 	}

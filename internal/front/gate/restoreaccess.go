@@ -70,7 +70,9 @@ func (c *Call) readAccess(q RestoreRequest) (changes []kv.AccessChange, err erro
 		}
 		changes = append(changes, change)
 	}
-	c.record.access = changes
+	if len(changes) > 0 {
+		c.record.access = &changes
+	}
 	return changes, nil
 }
 
@@ -80,7 +82,7 @@ func enables(c kv.AccessChange) bool { return c.Edit != nil && c.Edit.Kind == kv
 func (c *Call) auditAccess(outcome string) {
 	var list []string
 	size := 0
-	for i, change := range c.record.access {
+	for i, change := range *c.record.access {
 		text := "enable"
 		if t := change.SetToken; t != nil {
 			text = "token " + EscapeKey(t.Name) + " " + strings.Join(t.Policies(), ",")
@@ -89,7 +91,7 @@ func (c *Call) auditAccess(outcome string) {
 		}
 		list = append(list, clip(text, auditBytes))
 		size += len(text)
-		if size >= auditBytes || i == len(c.record.access)-1 {
+		if size >= auditBytes || i == len(*c.record.access)-1 {
 			c.writeRecord(outcome, c.Revision, slog.Any("access", list))
 			list, size = nil, 0
 		}

@@ -7,9 +7,6 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// MaxAccessBytes bounds the JSON of the users that one switch takes. A node needs about 20 times as much memory.
-const MaxAccessBytes = 8 << 20
-
 // Destination is a cluster whose data can be replaced.
 type Destination interface {
 	// Describe returns the facts that a plan with these options needs.

@@ -49,6 +49,8 @@ type Users struct {
 	OwnToken string
 	// HandOver gives that token to the user. Otherwise it is revoked, which marks the cluster as no longer new.
 	HandOver bool
+	// OneByOne is set if the switch can't take the changes, so that each needs a request before it.
+	OneByOne bool
 }
 
 // Message is a sentence for the user.
@@ -81,7 +83,7 @@ func Usage(text string) error { return refusal{text, ErrUsage} }
 // Decide returns the plan of a transfer. With a refusal, only the plan's messages in Before are valid.
 func Decide(from Description, to State, o Options) (*Plan, error) {
 	p := &Plan{Options: o, From: from, To: to}
-	for _, decide := range []func() error{p.decideKeys, p.decideSetup, p.checkEncryption} {
+	for _, decide := range []func() error{p.decideKeys, p.decideSetup, p.decideDelivery, p.checkEncryption} {
 		if err := decide(); err != nil {
 			return p, err
 		}

@@ -67,6 +67,10 @@ var twists = map[string]func(*facts){
 		f.to.RequiresTokens = true
 		f.to.Access = kv.AccessState{Enabled: true, NeverRevoked: true, Tokens: []kv.Token{{Name: "admin"}}}
 	},
+	"level4": func(f *facts) { f.to.Cluster.FeatureLevel = feature.Level4 },
+	"big-role": func(f *facts) {
+		f.from.Setup.Access[0].SetPolicy.Rules = slices.Repeat([]kv.Rule{{Prefix: strings.Repeat("k", 1000)}}, 70)
+	},
 	"small-disk": func(f *facts) {
 		status := &kv.Status{Disk: kv.DiskStatus{LiveBytes: 300 << 20, FreeBytes: 500 << 20}}
 		f.to.Nodes = []kv.NodeReport{{ID: "down"}, {ID: "n2", Status: status}}
@@ -102,6 +106,8 @@ func TestPlan(t *testing.T) {
 		{Restore(), "with-setup etcd", "keys users", ""},
 		{Restore(), "with-setup prefix", refused, "all keys"},
 		{Restore(), "with-setup keep ahead", refused, "60"},
+		{Restore(), "with-setup big-role", all, ""},
+		{Restore(), "with-setup big-role level4", refused, `"all" has more than 64 KiB`},
 		{Restore(), "with-setup file", refused, "only keys"},
 		{Restore(), "with-setup bad-setup", refused, "unreadable setup"},
 		{Restore(), "with-setup own", refused, "would be open"},

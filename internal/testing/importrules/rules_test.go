@@ -371,7 +371,7 @@ var ours = map[string][]string{
 		"internal/state/results", "internal/storage/manifest", "kv",
 	},
 	"internal/transfer": {
-		"internal/state/setup", "internal/storage/manifest", "internal/transfer/format", "kv",
+		"internal/state/setup", "internal/storage/manifest", "internal/transfer/format", "kv", "wire",
 	},
 	"internal/transfer/etcd": {
 		"internal/transfer", "internal/transfer/etcd/etcdauth", "internal/transfer/etcd/etcdimport",
@@ -386,7 +386,7 @@ var ours = map[string][]string{
 		"client", "internal/transfer", "internal/transfer/format", "internal/transfer/merge/compare", "kv", "wire",
 	},
 	"internal/transfer/remote": {
-		"backup", "client", "internal/transfer", "internal/transfer/format", "internal/transfer/merge", "kv", "wire",
+		"backup", "client", "internal/transfer", "internal/transfer/format", "internal/transfer/merge", "kv",
 	},
 	"internal/transfer/scratch": {"internal/base/files"},
 	"internal/transfer/sett": {
@@ -477,8 +477,7 @@ var oursInTests = map[string][]string{
 		"client", "cluster", "config", "internal/testing/testnode", "internal/transfer/etcd/etcdimport",
 		"internal/transfer/remote", "internal/transfer/sett", "internal/transfer/source", "node",
 	},
-	"internal/transfer/merge":  {"backup", "internal/base/sleep", "internal/testing/testnode"},
-	"internal/transfer/remote": {"internal/state/setup"},
+	"internal/transfer/merge": {"backup", "internal/base/sleep", "internal/testing/testnode"},
 }
 
 // reach is the part of a package that may import a library.

@@ -1,7 +1,6 @@
 package remote
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -9,10 +8,8 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/transfer"
 	"github.com/settkv/sett/kv"
-	"github.com/settkv/sett/wire"
 )
 
 const (
@@ -20,8 +17,6 @@ const (
 	ownTokenTTL = 24 * time.Hour
 	// maxLateChanges bounds the changes for which an upload to an older cluster pauses. Its nodes end one that stalls.
 	maxLateChanges = 200
-	// maxChangeBytes is the limit of the request that sets one policy or token.
-	maxChangeBytes = 64 << 10
 )
 
 // Replace implements transfer.Destination.
@@ -64,16 +59,11 @@ func (c Cluster) Replace(ctx context.Context, r transfer.Replacement) (kv.Restor
 func (u upload) sendWith(
 	ctx context.Context, users *transfer.Users, admin *client.Client, own *kv.Token,
 ) (kv.Restored, error) {
-	total, tooBig := measure(users.Changes)
-	switch to := u.plan.To; {
-	case to.Cluster.FeatureLevel >= feature.UsersWithSwitch && !u.plan.NoKeys && total <= transfer.MaxAccessBytes:
+	switch {
+	case !users.OneByOne:
 		u.access = users.Changes
 		return u.send(ctx)
-	case tooBig != "":
-		return kv.Restored{}, fmt.Errorf("nothing was changed: the policy or token %q has more than %d KiB, which a "+
-			"running cluster takes only with keys, at feature level 5, and in a setup of up to %d MiB; "+
-			"sett node restore has no such limit", tooBig, maxChangeBytes>>10, transfer.MaxAccessBytes>>20)
-	case !to.RequiresTokens:
+	case !u.plan.To.RequiresTokens:
 		u.client = admin
 	case len(users.Replaced) > 0:
 		if err := u.client.ChangeAccess(ctx, kv.AccessChange{SetToken: own}); err != nil {
@@ -96,19 +86,6 @@ func (u upload) sendWith(
 		}
 	}
 	return u.send(ctx)
-}
-
-// measure returns the size of the changes as lines of JSON, and the subject of the first that fits no single request.
-func measure(changes []kv.AccessChange) (total int, tooBig string) {
-	for _, c := range changes {
-		form, _ := wire.NewAccessChange(c) // the client reports both errors
-		line, _ := wire.Marshal(form)
-		total += len(line) + 1
-		if len(line)-len(`{"policy":"name":"",}`)-len(c.Subject()) > maxChangeBytes {
-			tooBig = cmp.Or(tooBig, c.Subject())
-		}
-	}
-	return total, tooBig
 }
 
 // newAdministrator returns a user with the role root that ends after ownTokenTTL, and its token.

@@ -83,7 +83,9 @@ func Usage(text string) error { return refusal{text, ErrUsage} }
 // Decide returns the plan of a transfer. With a refusal, only the plan's messages in Before are valid.
 func Decide(from Description, to State, o Options) (*Plan, error) {
 	p := &Plan{Options: o, From: from, To: to}
-	for _, decide := range []func() error{p.decideKeys, p.decideSetup, p.decideDelivery, p.checkEncryption} {
+	for _, decide := range []func() error{
+		p.decideKeys, p.decideSetup, p.decideDelivery, p.checkLateRevision, p.checkEncryption,
+	} {
 		if err := decide(); err != nil {
 			return p, err
 		}
@@ -107,9 +109,6 @@ func (p *Plan) decideKeys() error {
 	case p.OnlyIfEmpty && p.To.Keys > 0:
 		return fmt.Errorf("the cluster has %d keys, which the import would delete; "+
 			"use a new cluster, or give --replace", p.To.Keys)
-	case p.KeepRevisions && p.Setup != KeysOnly && !p.Offline && p.From.Header.Revision < p.To.Status.Revision &&
-		kind == format.Sett:
-		return kv.CheckKeptRevision(p.From.Header.Revision, p.To.Status.Revision) // before any user changes
 	case p.KeepRevisions && kind == format.Etcd:
 		return p.decideRevision()
 	case p.Mode == Replace && p.From.Unmarked && kind == format.Badger:

@@ -24,6 +24,9 @@ type base struct {
 	until kv.Revision
 	// restored is set if the state came by a restore, which may have given all keys the revision until.
 	restored bool
+	// copied is set if this cluster is known to have had all changes up to revision. A restore does not prove that: it
+	// may have been undone, or have brought only a prefix.
+	copied bool
 	// checked is the revision at which the comparison began.
 	checked kv.Revision
 }
@@ -36,24 +39,27 @@ func (r *run) findBase(ctx context.Context, h kv.BackupHeader) (*base, error) {
 		return nil, err
 	}
 	paired := standby.SourceID == h.ClusterID && standby.Copied
-	if f := standby.Fork; paired && h.Base < f.Resumed {
-		r.warnOfGap(f.Common, h.Base)
-		if h.Base == 0 {
-			r.warnOfFull(f.Common, h.Revision)
-		}
-		return &base{revision: f.Common, until: f.Resumed}, nil
-	}
-	if h.Base == 0 {
+	f := standby.Fork
+	forked := paired && h.Base < f.Resumed
+	if h.Base == 0 && !forked {
 		return nil, nil
 	}
 	restores, err := r.Client.Restores(ctx)
 	if errors.Is(err, kv.ErrForbidden) {
-		r.result.Warn("the token lacks the permission snapshots, so keys that a restore has brought may count as conflicts")
+		r.result.Warn("the token lacks the permission snapshots, so more keys than necessary may count as conflicts")
 	} else if err != nil && !errors.Is(err, kv.ErrInternal) {
 		return nil, err
 	}
 	last := restores.Last
-	if last.Origin.ClusterID == h.ClusterID && !paired && (h.ClusterID != r.cluster.ID || h.Base < last.Revision) {
+	fromOrigin := last.Origin.ClusterID == h.ClusterID && (!paired || forked && last.Revision > f.Resumed)
+	if forked && !fromOrigin {
+		r.warnOfGap(f.Common, h.Base)
+		if h.Base == 0 {
+			r.warnOfFull(f.Common, h.Revision)
+		}
+		return &base{revision: f.Common, until: f.Resumed, copied: err == nil && last.Revision <= f.Resumed}, nil
+	}
+	if fromOrigin && (h.ClusterID != r.cluster.ID || h.Base < last.Revision) {
 		r.warnOfGap(last.Origin.Revision, h.Base)
 		return &base{revision: last.Origin.Revision, until: last.Revision, restored: true}, nil
 	}

@@ -43,8 +43,12 @@ func (r *run) dropConflicts(ctx context.Context, pairs []*pair) error {
 	return nil
 }
 
-// changedHere reports whether the live key exists, and is not the one of the base.
+// changedHere reports whether the live key exists, and is not the one of the base. A key that differs from
+// a change before the base counts too, because only the user can tell which is right.
 func (b *base) changedHere(p *pair) bool {
+	if p.ModRevision <= b.revision {
+		return true
+	}
 	if p.live == nil {
 		return false
 	}

@@ -96,3 +96,13 @@ func TestWritesComeHomeAfterAForcedSwitch(t *testing.T) {
 	here.merges(old.save(common), transfer.Import(), "p/a:conflict x:conflict y:conflict", "2 absent keys")
 	here.has("p/a=here p/b=old p/new=old z=here")
 }
+
+func TestChangeBeforeARestoredBackupIsNotSkipped(t *testing.T) {
+	t.Parallel()
+	old, here := newSite(t), newSite(t)
+	first := old.write("a=0")
+	old.write("a=1 b=1 c=1")
+	here.restore(old.save(0), client.RestoreOptions{})
+	here.write("a=0 b") // as an undo would
+	here.merges(old.save(first), transfer.Import(), "a:conflict b:conflict")
+}

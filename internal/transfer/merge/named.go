@@ -59,7 +59,7 @@ func (r *run) compareNamed(ctx context.Context) error {
 	err := r.index.Each(func(e *compare.Entry) error {
 		r.result.Compared++
 		switch {
-		case r.base != nil && e.ModRevision <= r.base.revision: // the standby has copied this change
+		case r.base != nil && r.base.copied && e.ModRevision <= r.base.revision: // the standby has copied this change
 		case r.base == nil && e.Deleted && r.Source.Describe().Target != nil: // a moment has keys, and no deletes
 		case e.Lease != 0 || e.Claim:
 			r.result.Skipped++

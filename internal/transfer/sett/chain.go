@@ -75,6 +75,9 @@ func (c *Chain) read(ctx context.Context, tee io.Writer, use func(*backup.Reader
 		return r.blame(0, err)
 	}
 	r.entries = b
+	if c.about.Unread {
+		c.about.FirstRevision = b.Header().Revision
+	}
 	err = use(b)
 	if b.Err() != nil {
 		return r.blame(b.FileOffset(), b.Err())

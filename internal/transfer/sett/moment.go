@@ -89,7 +89,8 @@ func (c *Chain) describeMoment(ctx context.Context, chosen *transfer.Target) {
 	setup, err := c.archive.Setup(ctx)
 	c.about = transfer.Description{
 		Format: format.Sett, Target: chosen, Setup: transfer.SetupOfBackup(setup), SetupErr: inArchive(err),
-		Header: kv.BackupHeader{ClusterID: p.Full.Cluster, Revision: p.End.Revision, CreatedAt: p.ShownEnd().Time},
+		Header:        kv.BackupHeader{ClusterID: p.Full.Cluster, Revision: p.End.Revision, CreatedAt: p.ShownEnd().Time},
+		FirstRevision: p.FullRevision(),
 	}
 }
 

@@ -23,7 +23,9 @@ const (
 // truncatedError means that the input has only some of the keys. Options.Partial ignores it.
 type truncatedError string
 
-func (e truncatedError) Error() string { return string(e) + ", or load what there is with --partial" }
+func (e truncatedError) Error() string {
+	return string(e) + ", or load what there is with sett import --partial"
+}
 
 // errNoKey describes an object that is not an entry.
 var errNoKey = errors.New(`the object has no field "key"; want objects such as {"key":"a","value":"1"}. ` +

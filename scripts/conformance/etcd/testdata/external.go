@@ -38,6 +38,7 @@ type External struct {
 	ended  chan struct{}
 	client *clientv3.Client
 	id     atomic.Uint64
+	lead   atomic.Pointer[leadSample]
 }
 
 func inner(l net.Listener) string {
@@ -274,7 +275,22 @@ func (e *External) ClusterVersion() *semver.Version {
 	return nil
 }
 
-func (e *External) Lead() uint64                { return e.status().GetLeader() }
+type leadSample struct {
+	id uint64
+	at time.Time
+}
+
+// Lead gives one result to calls that follow each other at once. The framework reads it three times for one decision,
+// and an election must not begin between them.
+func (e *External) Lead() uint64 {
+	s := e.lead.Load()
+	if s == nil || time.Since(s.at) > 2*time.Millisecond {
+		s = &leadSample{e.status().GetLeader(), time.Now()}
+		e.lead.Store(s)
+	}
+	return s.id
+}
+
 func (e *External) Leader() types.ID            { return types.ID(e.Lead()) }
 func (e *External) AppliedIndex() uint64        { return e.status().GetRaftAppliedIndex() }
 func (e *External) StopNotify() <-chan struct{} { return e.ended }

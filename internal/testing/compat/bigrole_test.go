@@ -109,7 +109,7 @@ func TestBigRoleStopsNoOtherCluster(t *testing.T) {
 		for _, args := range [][]string{{"restore", "--with-setup", target}, {"import", "--from-etcd-snapshot", db}} {
 			other, m := startSingle(t, old)
 			other.client = this
-			other.failsAndLives("at most 64 KiB", args...)
+			other.failsAndLives("has more than 64 KiB", args...)
 			if rev := other.status(m).Revision; rev != 1 {
 				t.Errorf("sett %v has written keys, up to revision %d", args, rev)
 			}

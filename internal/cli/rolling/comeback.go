@@ -1,14 +1,10 @@
 package rolling
 
 import (
-	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/settkv/sett/internal/cli/survey"
 	"github.com/settkv/sett/kv"
 )
 
@@ -70,26 +66,4 @@ func (r *Restore) warnOfUnknownSettings(v view) {
 		r.say("warning: these nodes are too old to report their settings, and come back only with join and without " +
 			"bootstrap-expect 1: " + strings.Join(ids, ", "))
 	}
-}
-
-var errSplit = errors.New("has formed a second cluster, which is empty, needs no token and takes writes: stop that " +
-	"node now, and give it the setting join in place of bootstrap-expect")
-
-// checkSplit returns an error if the node with the new disk has a cluster of its own. checkSettings can't foresee that
-// for an old node, or with NewSettings.
-func (r *Restore) checkSplit(all survey.View) error {
-	j := &r.journal
-	if j.Step != kv.RollingReplaced || len(j.Left) == 0 {
-		return nil
-	}
-	id := all.ClusterOf(j.Left[0].ID)
-	if id == "" || id == j.Cluster {
-		r.splitSince = time.Time{}
-		return nil
-	}
-	r.splitSince = cmp.Or(r.splitSince, time.Now())
-	if time.Since(r.splitSince) < joinGrace { // it gives up an unused cluster if its own finds it
-		return nil
-	}
-	return fmt.Errorf("%s %w", j.Left[0].ID, errSplit)
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/internal/testing/testnode"
@@ -59,10 +60,14 @@ func TestGrownClusterReportsWhichNodesComeBack(t *testing.T) {
 	}))
 }
 
-func TestNodeWithAClusterOfItsOwnEndsTheWait(t *testing.T) {
-	r, err := newRig(t).open("a")
+func TestNodeWithAClusterOfItsOwnEndsTheWaitAndTakesNoWrites(t *testing.T) {
+	g := newRig(t)
+	r, err := g.open("a")
 	check.Must(t, err)
 	r.journal.Cluster, r.splitSince = "the one that n1 has left", time.Now().Add(-joinGrace)
 	r.journal.Step, r.journal.Left = kv.RollingReplaced, []Server{{ID: "n1"}}
-	wantError(t, r.await(t.Context(), time.Second, func(view) error { return nil }), "n1 has formed a second cluster")
+	wantError(t, r.await(t.Context(), time.Minute, func(view) error { return nil }), "n1 has formed a second cluster")
+	if _, err := g.cl.Put(t.Context(), "k", nil, client.WriteOptions{}); err == nil {
+		t.Error("the second cluster has taken a write")
+	}
 }

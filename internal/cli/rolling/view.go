@@ -91,7 +91,7 @@ func (r *Restore) look(ctx context.Context, use func(view) error) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := r.checkSplit(all); err != nil {
+	if err := r.checkSplit(ctx, all); err != nil {
 		return err
 	}
 	best := all.Best

@@ -148,12 +148,12 @@ func (s View) Conflicts() (list []string) {
 	return list
 }
 
-// ClusterOf returns the id of the cluster that a node at one of the endpoints belongs to, or "".
-func (s View) ClusterOf(node string) string {
-	for _, r := range s.reports {
-		if r.Node == node && r.Cluster != nil {
-			return r.Cluster.ID
+// ReportOf returns the report of the node with this id, or nil unless it has described its cluster.
+func (s View) ReportOf(node string) *client.EndpointReport {
+	for i := range s.reports {
+		if r := &s.reports[i]; r.Node == node && r.Cluster != nil {
+			return r
 		}
 	}
-	return ""
+	return nil
 }

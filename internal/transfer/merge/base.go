@@ -22,7 +22,7 @@ type base struct {
 	revision kv.Revision
 	// until is the last revision at which this cluster still had that state. A forced switch skips revisions.
 	until kv.Revision
-	// restored is set if the state came by a restore, which may have given all keys the revision until.
+	// restored is set if an unchanged key may have any revision up to until, as after a restore.
 	restored bool
 	// copied is set if this cluster is known to have had all changes up to revision. A restore does not prove that: it
 	// may have been undone, or have brought only a prefix.
@@ -31,8 +31,8 @@ type base struct {
 	checked kv.Revision
 }
 
-// findBase returns the base of the chain that begins with h. A full backup has one only if this cluster was forced
-// to take the place of its cluster: its old values must not revert the writes since.
+// findBase returns the base of the chain that begins with h. A full backup has one only if this cluster has taken the
+// place of its cluster: its old values must not revert the writes since.
 func (r *run) findBase(ctx context.Context, h kv.BackupHeader) (*base, error) {
 	standby, err := r.Client.Standby(ctx)
 	if err != nil && !errors.Is(err, kv.ErrInternal) { // an old node lacks the route
@@ -41,8 +41,14 @@ func (r *run) findBase(ctx context.Context, h kv.BackupHeader) (*base, error) {
 	paired := standby.SourceID == h.ClusterID && standby.Copied
 	f := standby.Fork
 	forked := paired && h.Base < f.Resumed
-	if h.Base == 0 && !forked {
+	switch {
+	case h.Base == 0 && !paired:
 		return nil, nil
+	case h.Base == 0 && !forked:
+		// No fork is known, as below feature level 5. But this cluster's own writes have revisions above the backup's.
+		r.result.Warn(fmt.Sprintf("this cluster has taken the place of the backup's, so keys that it has changed "+
+			"after revision %d stay; sett restore --prefix or --missing-only brings older keys back", h.Revision))
+		return &base{revision: 1, until: h.Revision, restored: true}, nil
 	}
 	restores, err := r.Client.Restores(ctx)
 	if errors.Is(err, kv.ErrForbidden) {

@@ -2,9 +2,12 @@ package merge
 
 import (
 	"context"
+	"io"
+	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"strings"
 	"testing"
 	"time"
 
@@ -92,6 +95,7 @@ func TestWritesComeHomeAfterAForcedSwitch(t *testing.T) {
 	o := transfer.Options{Mode: transfer.Merge, Prefix: "p/"}
 	here.merges(old.save(early), o, "p/a:conflict p/b:change p/new:add")
 	here.merges(old.save(0), o, "p/a:conflict", "only the changes after revision")
+	here.withoutFork().merges(old.save(0), o, "p/a:conflict p/c:conflict", "has taken the place")
 	here.compact()
 	here.merges(old.save(common), transfer.Import(), "p/a:conflict x:conflict y:conflict", "2 absent keys")
 	here.has("p/a=here p/b=old p/new=old z=here")
@@ -105,4 +109,23 @@ func TestChangeBeforeARestoredBackupIsNotSkipped(t *testing.T) {
 	here.restore(old.save(0), client.RestoreOptions{})
 	here.write("a=0 b") // as an undo would
 	here.merges(old.save(first), transfer.Import(), "a:conflict b:conflict")
+}
+
+// withoutFork returns s as it responds after a forced switch below feature level 5.
+func (s site) withoutFork() site {
+	to, err := url.Parse(s.Endpoints()[0])
+	check.Must(s.t, err)
+	proxy := httputil.NewSingleHostReverseProxy(to)
+	proxy.ModifyResponse = func(r *http.Response) error {
+		if r.Request.URL.Path != "/v1/standby" {
+			return nil
+		}
+		defer r.Body.Close()
+		body, err := io.ReadAll(r.Body)
+		r.Body = io.NopCloser(strings.NewReader(strings.Replace(string(body), `"fork"`, `"none"`, 1)))
+		return err
+	}
+	server := httptest.NewServer(proxy)
+	s.t.Cleanup(server.Close)
+	return dial(s.t, server.URL)
 }

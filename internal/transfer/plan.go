@@ -106,6 +106,9 @@ func (p *Plan) decideKeys() error {
 	case p.Mode == Replace && !p.Offline && !strings.HasPrefix(p.Prefix, p.From.Prefix):
 		return fmt.Errorf("nothing was restored: the export has only the keys with the prefix %q, so the others "+
 			"would be deleted; give that as --prefix, or use sett import", p.From.Prefix)
+	case p.Mode == Replace && !strings.HasPrefix(p.Prefix, p.From.Prefix):
+		p.Before.warn(fmt.Sprintf("the export has only the keys with the prefix %q, so the node lacks all others",
+			p.From.Prefix))
 	case p.OnlyIfEmpty && p.To.Keys > 0:
 		return fmt.Errorf("the cluster has %d keys, which the import would delete; "+
 			"use a new cluster, or give --replace", p.To.Keys)
@@ -114,7 +117,9 @@ func (p *Plan) decideKeys() error {
 	case p.Mode == Replace && p.From.Unmarked && kind == format.Badger:
 		p.Before.warn("Badger does not mark an incremental backup; unless the input includes the full one, " +
 			"the restore lacks all keys that have not changed since")
-	case p.Mode == Replace && p.From.MayLackKeys && !p.Offline:
+	case p.Mode == Replace && p.From.MayLackKeys && p.Offline:
+		p.Before.warn("the input may have only some keys, such as those of a prefix; the node lacks all others")
+	case p.Mode == Replace && p.From.MayLackKeys:
 		p.Before.warn("the input may have only some keys, such as those of a prefix; a restore deletes all that it " +
 			"lacks, and sett import does not")
 	}

@@ -100,6 +100,7 @@ func TestPlan(t *testing.T) {
 		{Restore(), "badger", "keys", "incremental"},
 		{Restore(), "badger keep", refused, "no revisions"},
 		{Restore(), "export", refused, `prefix "shop/"`},
+		{NodeRestore(), "export", "keys", `prefix "shop/"`},
 		{Restore(), "export prefix tokens", "keys", ""},
 
 		{Restore(), "with-setup", all, ""},

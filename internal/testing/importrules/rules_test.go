@@ -12,7 +12,7 @@ var ours = map[string][]string{
 	// keys of queues, the contract of a standby, and the table of features.
 	everywhere: {
 		"internal/base/input", "internal/base/daytime", "internal/base/signpost", "internal/base/jobkey",
-		"internal/base/pair", "internal/base/feature",
+		"internal/base/pair", "internal/base/feature", "internal/base/authority",
 	},
 	"internal/base/feature":  {},
 	"internal/base/jobkey":   {},
@@ -113,6 +113,7 @@ var ours = map[string][]string{
 		"internal/base/budget", "internal/base/expect", "internal/base/login", "internal/base/numbered",
 		"internal/base/sleep", "internal/base/undo", "internal/state/backupstream", "internal/state/codec",
 		"internal/state/command", "internal/state/maintenance", "internal/state/setup", "kv", "peer",
+		"internal/base/seldom",
 	},
 
 	// Reads another cluster of Sett for a standby.
@@ -120,6 +121,8 @@ var ours = map[string][]string{
 		"backup", "internal/base/sourcetls", "internal/storage/manifest", "internal/transfer", "kv", "wire",
 	},
 	"internal/base/sourcetls": {"kv"},
+	// The authority for clients, from the cluster secret.
+	"internal/base/authority": {},
 
 	// The API, its client and the configuration. None of them imports another.
 	"httpapi": {

@@ -64,7 +64,11 @@ type Config struct {
 	gossipSecrets [][]byte
 	// Insecure allows plain text between nodes on other machines. Without it, they need a cluster secret.
 	Insecure bool
-	// TLS is for clients. Without a certificate they use plain text.
+	// Secure makes the node require TLS and a token from every client. It needs a cluster secret.
+	Secure bool
+	// TLSNames are further names and addresses for the certificate that a secure node makes itself.
+	TLSNames []string
+	// TLS is for clients. Without a certificate and without Secure they use plain text.
 	TLS TLS
 	// TLSCipherSuites, if not empty, are the only cipher suites of TLS 1.2 for clients.
 	TLSCipherSuites []uint16

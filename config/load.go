@@ -78,6 +78,7 @@ func (l *Loaded) deriveDefaults() error {
 	if c.HistoryRetention < time.Hour && l.sources["undo-window"] == defaultSource { // as in kv.SettingsChange.Apply
 		c.UndoWindow, l.sources["undo-window"] = c.HistoryRetention, "default, from history-retention"
 	}
+	l.listenEverywhere()
 	return l.derive(machineAddrs)
 }
 
@@ -199,7 +200,7 @@ func (l *Loaded) check() error {
 		l.warn("gossip-key", "is deprecated: it serves as the cluster secret; use cluster-secret or cluster-secret-file")
 		c.ClusterSecrets, l.sources["cluster-secret"] = c.gossipSecrets, "from gossip-key"
 	}
-	if err := l.checkOpenPorts(); err != nil {
+	if err := cmp.Or(l.checkSecure(), l.checkOpenPorts()); err != nil {
 		return err
 	}
 	_, dataInStore := files.Within(c.Badger.Path, c.DataDir)
@@ -210,7 +211,7 @@ func (l *Loaded) check() error {
 		return l.conflict("tls-cert", "and tls-key go together: set both, or neither")
 	case c.EtcdCertLogin && c.TLS.ClientCA == "":
 		return l.conflict("etcd-cert-login", "needs tls-client-ca")
-	case c.TLS.ClientCA != "" && c.TLS.Cert == "":
+	case c.TLS.ClientCA != "" && !c.ServesTLS():
 		return l.conflict("tls-client-ca", "needs tls-cert and tls-key")
 	case dataInStore:
 		return l.conflict("badger.path", "must not be data-dir (%s) or contain it: choose a directory beside it", c.DataDir)
@@ -264,7 +265,7 @@ func (l *Loaded) checkTLS() error {
 	switch c := &l.Config; {
 	case c.TLS.MaxVersion < c.TLS.MinVersion:
 		return l.conflict("tls-max-version", "is lower than tls-min-version (%s): lower that too", l.sources["tls-min-version"])
-	case c.ProbeTLS && c.TLS.Cert == "":
+	case c.ProbeTLS && !c.ServesTLS():
 		return l.conflict("probe-tls", "needs tls-cert and tls-key")
 	case c.TLS.ClientCA != "":
 	case c.TLS.CRL != "":

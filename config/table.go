@@ -104,12 +104,18 @@ func nodeSettings() []setting {
 			help: "deprecated: use cluster-secret. Keys of 16, 24 or 32 bytes, which serve as the cluster secrets"},
 		{name: "insecure", def: "false", binding: bind(boolean, func(c *Config) *bool { return &c.Insecure }),
 			help: "let nodes talk in plain text over a network; otherwise a node that is open to other machines doesn't start without a cluster secret"},
+		{name: "secure", def: "false", binding: bind(boolean, func(c *Config) *bool { return &c.Secure }),
+			help: "require TLS and a token from every client, and listen on all interfaces by default; " +
+				"the node makes its certificate from the cluster secret, unless tls-cert is set"},
 		{name: "tls-cert", defDoc: "none", binding: bind(path, func(c *Config) *string { return &c.TLS.Cert }),
 			help: "file with this node's certificate for clients, in PEM, followed by any intermediate certificates; it and the next two are read again when they change, and on SIGHUP"},
 		{name: "tls-key", defDoc: "none", binding: bind(path, func(c *Config) *string { return &c.TLS.Key }),
 			help: "file with the key of tls-cert, in PEM"},
 		{name: "tls-client-ca", defDoc: "none", binding: bind(path, func(c *Config) *string { return &c.TLS.ClientCA }),
 			help: "file with the authorities, in PEM, one of which must have signed a client's certificate; without it clients need none", idle: withoutTLS},
+		{name: "tls-names", defDoc: "none", idle: withoutAuthority,
+			binding: bindList(certifiedHost, func(c *Config) *[]string { return &c.TLSNames }),
+			help:    "further names and addresses for the certificate of a secure node, such as a load balancer's"},
 		{name: "tls-min-version", def: "1.3", binding: bind(tlsVersion, func(c *Config) *uint16 { return &c.TLS.MinVersion }),
 			help: "oldest version of TLS for clients", idle: withoutTLS},
 		{name: "tls-max-version", def: "1.3", binding: bind(tlsVersion, func(c *Config) *uint16 { return &c.TLS.MaxVersion }),
@@ -270,7 +276,7 @@ type idleness struct {
 var (
 	inMemory      = idleness{"badger.memory_mode is true", func(c *Config) bool { return c.Badger.MemoryMode }}
 	withoutGC     = idleness{"badger.value_log_gc_enabled is false", func(c *Config) bool { return !c.Badger.GCEnabled }}
-	withoutTLS    = idleness{"tls-cert is not set", func(c *Config) bool { return c.TLS.Cert == "" }}
+	withoutTLS    = idleness{"neither secure nor tls-cert is set", func(c *Config) bool { return !c.ServesTLS() }}
 	withoutEtcd   = idleness{"etcd-addr is not set", func(c *Config) bool { return c.EtcdAddr == "" }}
 	withoutAudit  = idleness{"audit-log is not set", func(c *Config) bool { return c.AuditLog == "" }}
 	withoutTarget = idleness{"backup-target is not set", func(c *Config) bool { return c.BackupTarget == "" }}

@@ -162,6 +162,8 @@ type Config struct {
 	// takes no part in a formation.
 	BootstrapExpect int
 	Nonvoter        bool
+	// Secure is the node's setting of that name; see Cluster.SecureNode.
+	Secure bool
 	// Listed, if not empty, names the members of a new cluster, which then forms once a majority of the voters among them runs.
 	// The others become unstarted members. BootstrapExpect must be the number of those voters, or 0.
 	Listed []kv.ListedMember
@@ -232,6 +234,7 @@ type Cluster struct {
 	rival           atomic.Pointer[rejection]   // see noteRival
 	tokens          atomic.Bool                 // see AnnounceTokens
 	tokensSeen      atomic.Bool                 // see TokensAnnounced
+	secureSeen      atomic.Bool                 // spares SecureNode the search in other clusters
 
 	ignored         atomic.Pointer[rejection] // see noteApart
 	earlierRestores sync.Map                  // a set of cluster ids; see runRestoreCheck

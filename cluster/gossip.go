@@ -196,6 +196,7 @@ func (g *gossip) localMeta() meta {
 	if d.ClusterID == "" {
 		m.Token = cfg.founderToken()
 	}
+	m.Secure = cfg.Secure
 	return m
 }
 
@@ -394,6 +395,9 @@ func (g *gossip) notice(n *memberlist.Node, msg string) {
 	m, why := g.vet(n)
 	if why != "" {
 		return // the node joined another cluster after NotifyAlive
+	}
+	if m.Secure {
+		g.c.secureSeen.Store(true)
 	}
 	if m.Tokens {
 		g.c.tokensSeen.Store(true)

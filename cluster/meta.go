@@ -27,6 +27,7 @@ const (
 	tagEtcdURL   = 8
 	tagToken     = 9
 	tagOrigin    = 10
+	tagSecure    = 16 // has no value
 	flagNonvoter = 1 << 0
 	flagPromised = 1 << 1 // holds a formation promise
 	flagRemoved  = 1 << 2
@@ -50,7 +51,7 @@ type meta struct {
 	Token     string // hash of the token of a founder that has no cluster yet
 	Origin    string // the encoded origin of a node that takes over from etcd
 
-	Nonvoter, Promised, Removed, Started, Waits, Tokens, Takeover, Lone bool
+	Nonvoter, Promised, Removed, Started, Waits, Tokens, Takeover, Lone, Secure bool
 }
 
 // texts returns the fields of m that are strings, by tag.
@@ -88,6 +89,8 @@ func (m meta) encode() ([]byte, error) {
 			b = append(b, tag, 1, flags)
 		case tag == tagExpect && m.Expect > 0:
 			b = append(b, tag, 1, byte(m.Expect))
+		case tag == tagSecure && m.Secure:
+			b = append(b, tag, 0)
 		}
 	}
 	if len(b) > maxMetaBytes && m.Origin != "" {
@@ -131,6 +134,8 @@ func decodeMeta(b []byte) (meta, error) {
 			return m, errors.New("metadata field has a wrong size")
 		case tag == tagExpect:
 			m.Expect = int(v[0])
+		case tag == tagSecure:
+			m.Secure = true
 		case tag == tagFlags:
 			for bit, on := range m.flags() {
 				*on = v[0]&bit != 0

@@ -18,6 +18,7 @@ func (n *Node) openCluster(ctx context.Context) (err error) {
 	cc.Status, cc.Hasten, cc.EtcdURL = n.peerStatus, n.consensus.Hasten, n.etcdURL()
 	cc.FixedAddr, cc.Created = !strings.HasSuffix(n.cfg.RaftAddr, ":0"), n.identity.Created
 	cc.Rejoin, cc.FeatureLevel = n.askForRestart, func() uint64 { return n.fsm.Info().Level }
+	cc.Secure = n.cfg.Secure
 	cc.Listed, cc.SteadyFor = n.opts.Members, n.opts.SteadyFor
 	if n.opts.LoginsGuardRoster && len(n.gossip) == 0 {
 		cc.RosterOnly = func() bool { return n.fsm.Access().Enabled() }

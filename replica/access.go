@@ -53,7 +53,7 @@ func (r *Replica) Session(ctx context.Context, token string) (*Session, error) {
 	if token != "" {
 		return (&Session{r: r, hash: kv.HashToken(token)}).allow(ctx, anyCaller)
 	}
-	if r.fsm.Access().Enabled() || r.lacksTokens() {
+	if r.needsTokens(r.fsm.Access()) || r.lacksTokens() {
 		return nil, errNoToken()
 	}
 	last := r.anonymous.Load()
@@ -77,13 +77,13 @@ func (r *Replica) SessionOf(ctx context.Context, name string) (*Session, error) 
 	t, known := r.fsm.Access().Named(name)
 	// A probe must see the status of a node without a leader too.
 	_, led := r.Leader()
-	if !known && (r.fsm.Access().Enabled() && led || r.lacksTokens()) { // the token may be on its way
+	if !known && (r.needsTokens(r.fsm.Access()) && led || r.lacksTokens()) { // the token may be on its way
 		if err := r.catchUpToWrite(ctx); err != nil {
 			return nil, err
 		}
 		t, known = r.fsm.Access().Named(name)
 	}
-	if !known && r.fsm.Access().Enabled() {
+	if !known && r.needsTokens(r.fsm.Access()) {
 		// Its access is never current, so each check of a permission reaches errCertified.
 		return &Session{r: r, hash: kv.HashToken(""), name: certifiedName, user: true, certified: name}, nil
 	}
@@ -115,7 +115,7 @@ func (s *Session) now() (*Session, error) {
 	switch {
 	case s.own:
 		next.permit = s.permit
-	case !a.Enabled():
+	case !s.r.needsTokens(a):
 		next.permit = fsm.PermitOpen
 	case s.certified != "":
 		return nil, errCertified(a, s.certified)

@@ -69,6 +69,8 @@ type Config struct {
 	RecoveryTokens [][sha256.Size]byte
 	// Takeover, if not nil, returns why the cluster lacks the data of etcd so far, or "". The node serves no client until then.
 	Takeover func() string
+	// Secure is set if this node serves no client without a token, whatever the replicated state says.
+	Secure bool
 	// NeedsCertificate is set if this node serves no client without a certificate.
 	NeedsCertificate bool
 	// OpenSource returns the other cluster of a standby or a source, without contacting it.
@@ -155,6 +157,9 @@ func Open(cfg Config) *Replica {
 	cfg.Cluster.ReportWith(func() cluster.Report { return cluster.Report{Status: r.Status(), Checks: r.Ready()} })
 	for _, run := range []func(){r.followLeader, r.keepFresh, r.guardWatches, r.sendLeaseBatches, r.setUpRoot} {
 		r.wg.Go(run)
+	}
+	if cfg.Secure {
+		r.wg.Go(r.keepTokensOn)
 	}
 	r.wg.Go(func() { r.freezes.watch(r.life) })
 	r.wg.Go(func() { r.rounds.Run(r.life, r.askRound) })

@@ -24,13 +24,13 @@ func (r *Replica) Login(ctx context.Context, from, name, password string) (token
 	if err := r.awaitOpening(ctx); err != nil {
 		return "", err
 	}
-	if !r.fsm.Access().Enabled() && !r.lacksTokens() {
+	if !r.needsTokens(r.fsm.Access()) && !r.lacksTokens() {
 		r.showChange(ctx) // an open cluster responds without a leader too
 	} else if err := r.whileServing(ctx, r.catchUp); err != nil {
 		return "", err
 	}
 	a := r.fsm.Access()
-	if !a.Enabled() {
+	if !r.needsTokens(a) {
 		return "", &kv.Error{Code: kv.CodeConflict, Reason: kv.ReasonAuthOff, Msg: "authentication is not enabled, so requests need no login"}
 	}
 	if r.accepts(token) { // it has arrived with the leader's state
@@ -66,7 +66,7 @@ func (r *Replica) isLogin(token string) bool {
 // watches do.
 func (r *Replica) resume(ctx context.Context, token string) (*Session, error) {
 	user, ok := r.logins.Verify(token, r.fsm.Access().Named, r.cfg.WallClock())
-	if !ok && (r.fsm.Access().Enabled() || r.lacksTokens()) { // the user or its password may be on its way
+	if !ok && (r.needsTokens(r.fsm.Access()) || r.lacksTokens()) { // the user or its password may be on its way
 		if err := r.catchUpToWrite(ctx); err != nil {
 			return nil, err
 		}
@@ -86,7 +86,7 @@ func (r *Replica) AuthStatus(ctx context.Context) (enabled bool, revision uint64
 	}
 	r.showChange(ctx)
 	a := r.fsm.Access()
-	return a.Enabled() || r.lacksTokens(), a.Revision(), nil
+	return r.needsTokens(a) || r.lacksTokens(), a.Revision(), nil
 }
 
 // HashPassword returns the hash of a password for a kv.Token. It needs the permission auth, because it is slow.
@@ -111,7 +111,10 @@ func (s *Session) AccessState(ctx context.Context, w *kv.Trace) (kv.AccessState,
 	if err := s.prepare(ctx, has(kv.PermissionAuth), kv.ReadOptions{}, w); err != nil {
 		return kv.AccessState{}, err
 	}
-	return stateOf(s.r.fsm.Access()), nil
+	a := s.r.fsm.Access()
+	state := stateOf(a)
+	state.Enabled = s.r.needsTokens(a)
+	return state, nil
 }
 
 func stateOf(a fsm.Access) kv.AccessState {

@@ -65,6 +65,9 @@ func (s *Session) ChangeAccess(ctx context.Context, c kv.AccessChange, once kv.I
 	if err := c.Check(); err != nil {
 		return false, err
 	}
+	if err := s.r.checkStaysSecure(c); err != nil {
+		return false, err
+	}
 	return s.changeOnce(ctx, kv.PermissionAuth, fsm.EncodeAccess(c), once, w)
 }
 

@@ -3,6 +3,7 @@ package standin
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -51,6 +52,10 @@ func LoadPlan(plan *etcdflags.Plan, environ []string) (*config.Loaded, error) {
 		return nil, err
 	}
 	c := &loaded.Config
+	if c.Secure { // the scheme of each of etcd's URLs decides about TLS
+		return nil, errors.New("the setting secure is only for sett serve: with etcd's flags, " +
+			"use https URLs with --cert-file, and etcdctl auth enable")
+	}
 	loaded.Warnings = append(loaded.Warnings, plan.Notes...)
 	open := slices.ContainsFunc(plan.Sockets["raft-addr"], func(s etcdflags.Socket) bool {
 		return !s.Unix && !config.IsLoopback(s.Addr) && (s.Plain || plan.PeerTLS.CA == "")

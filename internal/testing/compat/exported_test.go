@@ -22,6 +22,10 @@ var newNames = map[string]string{
 	"replica.Config.Backups":     "a replica gets all its parts in Open",
 	"replica.Config.NewFollower": "a replica gets all its parts in Open, and the follower needs its store",
 
+	"replica.Config.Secure":      "a secure node requires tokens whatever its state says",
+	"cluster.Config.Secure":      "gossip tells the other members of it",
+	"cluster.Cluster.SecureNode": "a member without the setting must not open the cluster",
+
 	"cluster.Cluster.Discovery":     "the status says whether a node would come back with an empty disk",
 	"fsm.FSM.Restores":              "replica serves GET /v1/cluster/restores",
 	"replica.Session.Restores":      "it serves GET /v1/cluster/restores",

@@ -1,0 +1,70 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/base/seldom"
+	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/state/setup"
+	"github.com/settkv/sett/kv"
+)
+
+// needsTokens reports whether callers need a token while this node has applied a.
+//
+// Invariant (secure is never open): every session gets its permissions in Session.now, which asks here. For a secure node
+// the result depends on its setting alone, so no command, snapshot or empty disk can change it. A node without the setting
+// does the same while it sees a secure one.
+func (r *Replica) needsTokens(a fsm.Access) bool {
+	return r.cfg.Secure || a.Enabled() || r.cluster.SecureNode() != ""
+}
+
+// checkStaysSecure rejects a change that turns tokens off in a cluster with a secure node.
+func (r *Replica) checkStaysSecure(c kv.AccessChange) error {
+	if node := r.cluster.SecureNode(); node != "" && c.Edit != nil && c.Edit.Kind == kv.EditDisable {
+		return kv.NotApplied(kv.CodeConflict, "authentication stays on, because the node %s has the setting secure; "+
+			"restart all nodes without it first", node)
+	}
+	return nil
+}
+
+// keepTokensOn turns tokens on in the replicated state whenever they are off there. This node does not depend on that.
+// Backups and standbys do, and so do members that are too old to know the setting secure, or see no secure node.
+func (r *Replica) keepTokensOn() {
+	const retry = 50 * time.Millisecond
+	warnings := seldom.Limiter{Every: time.Minute}
+	for pause := time.Duration(0); sleep.For(r.life, pause); {
+		if r.fsm.Access().Enabled() {
+			pause = sleep.UntilTick(freshPeriod)
+			continue
+		}
+		pause = retry
+		if _, known := r.Leader(); !known {
+			continue
+		}
+		if err := r.turnTokensOn(); err != nil && r.serve.Err() == nil {
+			pause = freshPeriod
+			if warnings.Allow("") {
+				r.log.Warn("could not turn tokens on for the whole cluster yet; this node requires them", "error", err)
+			}
+		}
+	}
+}
+
+func (r *Replica) turnTokensOn() error {
+	ctx, cancel := context.WithTimeout(r.life, time.Minute)
+	defer cancel()
+	if err := r.whileServing(ctx, r.catchUp); err != nil || r.fsm.Access().Enabled() {
+		return err
+	}
+	_, err := r.Own().ChangeAccess(ctx, setup.RequireTokens(stateOf(r.fsm.Access())), kv.Idempotency{}, &kv.Trace{})
+	switch {
+	case err == nil:
+		r.log.Info("turned tokens on for the whole cluster, because this node is secure; sett init makes one")
+	case errors.Is(err, kv.ErrConflict) && r.catchUp(ctx) == nil && r.fsm.Access().Enabled(): // another node was first
+		return nil
+	}
+	return err
+}

@@ -27,21 +27,31 @@ type clientTLS struct {
 	now          atomic.Pointer[tls.Config]
 	wake         chan struct{}
 	seen         [4]os.FileInfo // of the files in use
+	derived      *derivedTLS    // nil without a cluster secret
 }
 
 // openClientTLS returns nil if clients don't use TLS.
-func openClientTLS(cfg *config.Config, log *slog.Logger) (*clientTLS, error) {
-	if cfg.TLS.Cert == "" {
+func openClientTLS(cfg *config.Config, secrets [][]byte, now func() time.Time, log *slog.Logger) (*clientTLS, error) {
+	if !cfg.ServesTLS() {
 		return nil, nil
 	}
 	c := &clientTLS{cfg: cfg.TLS, suites: cfg.TLSCipherSuites, names: cfg.TLSClientNames, hosts: cfg.TLSClientHosts, log: log, wake: make(chan struct{}, 1)}
-	_, err := c.reload()
+	var err error
+	if len(secrets) > 0 || cfg.Secure {
+		if c.derived, err = newDerivedTLS(cfg, secrets, now, log); err != nil {
+			return nil, err
+		}
+	}
+	_, err = c.reload()
 	return c, err
 }
 
 // CheckClientTLS returns the error with which Open would reject the TLS files for clients.
 func CheckClientTLS(cfg *config.Config) error {
-	_, err := openClientTLS(cfg, slog.New(slog.DiscardHandler))
+	if !cfg.ServesTLS() {
+		return nil
+	}
+	_, err := (&clientTLS{cfg: cfg.TLS, log: slog.New(slog.DiscardHandler)}).reload()
 	return err
 }
 
@@ -75,23 +85,38 @@ func (c *clientTLS) reload() (changed bool, err error) {
 	if !changed {
 		return false, nil
 	}
-	cert, err := input.KeyPair(c.cfg.Cert, c.cfg.Key)
-	if err != nil {
-		return false, fmt.Errorf("tls-cert %s with tls-key %s: %w", c.cfg.Cert, c.cfg.Key, err)
-	}
 	next := &tls.Config{
-		Certificates: []tls.Certificate{cert}, MinVersion: c.cfg.MinVersion, MaxVersion: c.cfg.MaxVersion, CipherSuites: c.suites,
+		MinVersion: c.cfg.MinVersion, MaxVersion: c.cfg.MaxVersion, CipherSuites: c.suites,
 		NextProtos: []string{"h2", "http/1.1"},
+	}
+	if c.derived != nil {
+		next.GetCertificate = c.derived.certificate
+	}
+	if err := c.readOwn(next); err != nil {
+		return false, err
 	}
 	if err := c.verifyClients(next); err != nil {
 		return false, err
 	}
-	if until := time.Until(cert.Leaf.NotAfter); until < 0 {
-		c.log.Warn("the certificate for clients has expired; clients will reject it", "file", c.cfg.Cert, "expired", cert.Leaf.NotAfter)
-	}
 	c.seen = seen
 	c.now.Store(next)
 	return true, nil
+}
+
+// readOwn gives next the certificate of tls-cert, if that is set.
+func (c *clientTLS) readOwn(next *tls.Config) error {
+	if c.cfg.Cert == "" {
+		return nil
+	}
+	cert, err := input.KeyPair(c.cfg.Cert, c.cfg.Key)
+	if err != nil {
+		return fmt.Errorf("tls-cert %s with tls-key %s: %w", c.cfg.Cert, c.cfg.Key, err)
+	}
+	if until := time.Until(cert.Leaf.NotAfter); until < 0 {
+		c.log.Warn("the certificate for clients has expired; clients will reject it", "file", c.cfg.Cert, "expired", cert.Leaf.NotAfter)
+	}
+	next.Certificates = []tls.Certificate{cert}
+	return nil
 }
 
 // verifyClients makes next require and check the certificates of clients, if there are authorities for them.
@@ -124,7 +149,7 @@ func (c *clientTLS) probeServer() *tls.Config {
 	return cfg
 }
 
-// follow reloads the files when they change, until ctx ends.
+// follow reloads the files and the machine's addresses when they change, until ctx ends.
 func (c *clientTLS) follow(ctx context.Context) {
 	tick := time.NewTicker(reloadInterval)
 	defer tick.Stop()
@@ -136,6 +161,7 @@ func (c *clientTLS) follow(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
+		c.derived.updateNames()
 		changed, err := c.reload()
 		text := ""
 		switch {

@@ -19,7 +19,11 @@ func (n *Node) open(ctx context.Context) (err error) {
 	if err := n.awaitListenNames(ctx, address{"probe-addr", n.cfg.ProbeAddr}); err != nil {
 		return err
 	}
-	if n.clientTLS, err = openClientTLS(&n.cfg, n.log); err != nil {
+	secrets, err := n.cfg.Secrets()
+	if err != nil {
+		return err
+	}
+	if n.clientTLS, err = openClientTLS(&n.cfg, secrets, n.opts.WallClock, n.log); err != nil {
 		return err
 	}
 	if err := n.openProbes(); err != nil {
@@ -34,7 +38,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 	if err := n.dir.checkLostWrites(); err != nil {
 		return err
 	}
-	if err := n.loadSecrets(); err != nil {
+	if err := n.loadSecrets(secrets); err != nil {
 		return err
 	}
 	if err := n.openAudit(); err != nil {
@@ -95,13 +99,9 @@ func (n *Node) startLoops() {
 	}
 }
 
-// loadSecrets reads the encryption keys and the cluster secrets, and derives the node's credentials from the secrets.
-func (n *Node) loadSecrets() (err error) {
+// loadSecrets reads the encryption keys, and derives the node's credentials from the cluster secrets.
+func (n *Node) loadSecrets(secrets [][]byte) (err error) {
 	if n.keys, err = config.ReadKeyFile(n.cfg.Badger.EncryptionKeyFile); err != nil {
-		return err
-	}
-	secrets, err := n.cfg.Secrets()
-	if err != nil {
 		return err
 	}
 	for _, s := range secrets {
@@ -162,7 +162,7 @@ func (n *Node) openReplica(memory *budget.Budget) {
 		ID: n.cfg.ID, ServerID: n.identity.ServerID, Version: n.opts.Version, ClusterName: n.cfg.ClusterName, Settings: n.ownSettings(),
 		RecoveryTokens: n.recovery, ScrubInterval: n.cfg.ScrubInterval, FSM: n.fsm, Consensus: n.consensus, Cluster: n.cluster, Port: n.port, Disk: disk{n}, Budget: memory,
 		OnFatal: n.fatal, WallClock: n.opts.WallClock, Logger: n.log, Takeover: n.takeoverDetail, Login: n.opts.Login,
-		NeedsCertificate: n.cfg.TLS.ClientCA != "", OpenSource: n.openSource,
+		NeedsCertificate: n.cfg.TLS.ClientCA != "", OpenSource: n.openSource, Secure: n.cfg.Secure,
 		Backups: n.monitor, NewFollower: n.newFollower,
 	}))
 }

@@ -57,6 +57,8 @@ type Status struct {
 	Standby StandbyState `json:"standby,omitzero"`
 	// NeedsCertificate is set if the node serves no client without a certificate.
 	NeedsCertificate bool `json:"needs_certificate,omitzero"`
+	// Secure is set if the node has the setting secure.
+	Secure bool `json:"secure,omitzero"`
 	// Discovery is nil from older versions.
 	Discovery *Discovery `json:"discovery,omitempty"`
 }

@@ -23,7 +23,8 @@ func (r *Replica) Status() kv.Status {
 		CommitIndex: r.consensus.CommitIndex(), AppliedIndex: i.Applied, LastLogIndex: r.consensus.LastIndex(),
 		SnapshotIndex: r.consensus.SnapshotIndex(), Revision: i.Revision, OldestRevision: i.Oldest, Keys: i.Keys,
 		Digest: digest, Disk: r.cfg.Disk.Status(), OldestTime: oldest, Backup: r.backupState(),
-		Standby: r.standbyState(), NeedsCertificate: r.cfg.NeedsCertificate, Discovery: r.cluster.Discovery(),
+		Standby: r.standbyState(), Secure: r.cfg.Secure,
+		NeedsCertificate: r.cfg.NeedsCertificate, Discovery: r.cluster.Discovery(),
 		Version: r.cfg.Version, FeatureLevel: i.Level, UptimeS: int64(time.Since(r.started) / time.Second),
 	}
 }

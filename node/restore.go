@@ -44,6 +44,7 @@ func RestoreJob(ctx context.Context, cfg config.Config, opts Options, job transf
 	var to transfer.Local
 	to.State.Cluster.FeatureLevel = feature.Highest
 	to.State.Status.Backup.Scheduled, to.State.Status.Backup.Encrypted = cfg.BackupTarget != "", cfg.BackupKeyFile != ""
+	to.State.RequiresTokens = cfg.Secure
 	// The plan is made once the reading has begun, because the first file has the limits that its keys need.
 	from := job.Source
 	err = from.Read(ctx, func(b kv.Backup) error {

@@ -76,7 +76,8 @@ func (r *restoreCommand) open(args []string) (*openTransfer, error) {
 		return nil, err
 	}
 	o := transfer.Restore()
-	if !partial && r.conn.app.canAsk() && !r.conn.cmd.Flags().Changed("with-setup") {
+	o.SetupIfSecure = !partial && !r.setup.keysOnly && !r.conn.cmd.Flags().Changed("with-setup")
+	if o.SetupIfSecure && r.conn.app.canAsk() {
 		o.Setup = transfer.SetupIfSafe
 	}
 	o.Setup, o.KeepRevisions = r.setup.choice(o.Setup), r.keepRevisions

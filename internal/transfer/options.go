@@ -34,6 +34,8 @@ const (
 type Options struct {
 	Mode  Mode
 	Setup SetupChoice
+	// SetupIfSecure makes Job.Plan choose SetupIfSafe if the source is a backup target and the destination is secure.
+	SetupIfSecure bool
 	// Prefix limits the transfer to some keys.
 	Prefix string
 	// KeepRevisions makes the destination continue at the source's revision, with renewable leases.

@@ -48,7 +48,10 @@ func (p *Plan) planUsers() *Users {
 	source := slices.DeleteFunc(slices.Clone(p.From.Setup.Access), func(c kv.AccessChange) bool {
 		return to.Keep && c.SetToken != nil && p.isCaller(*c.SetToken)
 	})
-	return &Users{Plan: setup.NewPlan(to, source)}
+	plan := setup.NewPlan(to, source)
+	unusable := func(name string) bool { return p.To.Status.Secure && name == setup.SecretName }
+	plan.Skipped, plan.Others = slices.DeleteFunc(plan.Skipped, unusable), slices.DeleteFunc(plan.Others, unusable)
+	return &Users{Plan: plan}
 }
 
 // isCaller reports whether the cluster knows t already as the caller's token, perhaps under another name.
@@ -109,6 +112,7 @@ func (p *Plan) decideRescue(u *Users) error {
 	case asked:
 	case p.To.used() && !closes: // no undo takes back the setup of a wrong backup
 		return p.keepOwnSetup("it has data; --with-setup adds those of the backup", has.Tokens)
+	case p.To.Status.Secure && setup.OnlyAdministrators(has.Tokens, has.Policies): // each sett init may add one
 	case p.To.RequiresTokens && len(u.Others) > 1: // a deployment creates the first administrator
 		return p.keepOwnSetup("it has other tokens; --with-setup adds those of the backup", has.Tokens)
 	}
@@ -122,7 +126,10 @@ func (p *Plan) decideRescue(u *Users) error {
 // rescuesNothing reports whether a rescue has found only a cluster that was never used, as at an unmounted target.
 func (p *Plan) rescuesNothing() bool {
 	guessed := p.From.Target != nil && !p.From.Target.Named
-	unused := p.From.Header.Revision <= newRevision && len(p.From.Setup.tokens()) == 0
+	tokens := p.From.Setup.tokens()
+	// A secure cluster has administrators from its start.
+	onlyFirst := p.To.Status.Secure && setup.OnlyAdministrators(tokens, p.From.Setup.policies())
+	unused := p.From.Header.Revision <= newRevision && (len(tokens) == 0 || onlyFirst)
 	return guessed && unused && (p.Setup == WithSetup || !p.To.used())
 }
 

@@ -67,6 +67,10 @@ func (j *Job) Plan(ctx context.Context) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	if o.SetupIfSecure && o.Setup == KeysOnly && to.Status.Secure && j.Source.Describe().Target != nil {
+		j.Options.Setup = SetupIfSafe
+		return j.Plan(ctx) // which needs more facts
+	}
 	// The last file may have the newest setup. Single keys are readable at once, so their warning can't wait for it.
 	needsSetup := o.Setup != KeysOnly || !o.Switches() && !to.RequiresTokens
 	if j.Source.Describe().Unread && o.Rereads() && needsSetup {

@@ -51,3 +51,12 @@ func (s *Setup) tokens() (all []kv.Token) {
 	}
 	return all
 }
+
+func (s *Setup) policies() (all []kv.Policy) {
+	for _, c := range s.Access {
+		if c.SetPolicy != nil {
+			all = append(all, *c.SetPolicy)
+		}
+	}
+	return all
+}

@@ -84,6 +84,9 @@ one is revoked. FILE has the first of the cluster's secrets in its first line.`,
 		if conn.token, err = node.RecoveryToken(secrets[0]); err != nil {
 			return err
 		}
+		if err := conn.trustSecret(secrets[0]); err != nil {
+			return err
+		}
 		return conn.do(func(ctx context.Context, cl *client.Client) error {
 			if err := checkPrivate(cl.Endpoints()); err != nil {
 				return err

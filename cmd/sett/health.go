@@ -72,6 +72,13 @@ func (c *connection) probe(ctx context.Context, cl *client.Client, live bool) (e
 	if err != nil {
 		return fmt.Errorf("%s: %s", setting, advice.Line(err))
 	}
+	if setting != "" || len(c.profile.Endpoints) == 0 {
+		if secure := c.ownNodeByTLS(ctx, cl); secure != nil {
+			cl.Close()
+			cl = secure
+			defer cl.Close()
+		}
+	}
 	if setting != "" {
 		defer cl.Close()
 	}

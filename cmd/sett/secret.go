@@ -40,6 +40,6 @@ same one, as cluster-secret or in the file of cluster-secret-file.`,
 		},
 	}
 	create.Flags().Var((*nonEmpty)(&path), "file", "write the secret to this file, or to standard output for -; an existing file is never replaced")
-	cmd.AddCommand(create)
+	cmd.AddCommand(create, a.secretAuthorityCommand())
 	return cmd
 }

@@ -598,6 +598,8 @@ var doors = map[string]map[string]reach{
 		"internal/standin/etcdreplay": anywhere, "internal/standby/etcdsource": anywhere,
 	},
 	"google.golang.org/grpc": {
+		"cmd/sett": inTests,
+
 		"internal/standby/etcdsource":       anywhere,
 		"internal/transfer/etcd/etcdimport": anywhere, "internal/cli/kubebench": inTests,
 		"internal/front/etcdapi": anywhere, "internal/front/tracing": inTests, "internal/testing/soak": anywhere,

@@ -85,6 +85,9 @@ func (c *Conn) handshake() error {
 		return errSignSent
 	case errors.As(err, &plain) && plain.Conn != nil:
 		reject(c.socket, c.l.Reject, errPlainText)
+		if signpost.IsLoopback(c.RemoteAddr().String()) { // each sett health of a container begins so
+			return err
+		}
 	default:
 		awaitClose(c.socket) // the client must get the alert that says why
 	}

@@ -1,12 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -42,15 +42,14 @@ FILE, in PEM. It is public, and always the same. Several secrets give one certif
 // trustSecret makes c use the first of its endpoints that proves by TLS that it has the secret. If no endpoint offers
 // such a proof, c stays as it is.
 func (c *connection) trustSecret(secret []byte) (foreign error) {
-	const patience = 3 * time.Second // for each endpoint
 	trust, err := authority.Client([][]byte{secret})
-	if err != nil {
+	if err := cmp.Or(err, c.parseTimeout()); err != nil {
 		return err
 	}
 	trust.Certificates = c.trust.Certificates
 	for _, endpoint := range c.endpoints {
 		endpoint = withTLS(endpoint)
-		cl, err := client.New(client.Config{Endpoints: []string{endpoint}, TLS: trust, Timeout: patience})
+		cl, err := client.New(client.Config{Endpoints: []string{endpoint}, TLS: trust, Timeout: c.limit / 2})
 		if err != nil {
 			continue // dial reports it
 		}
@@ -77,9 +76,9 @@ func withTLS(endpoint string) string {
 	return "https://" + endpoint
 }
 
-// ownNodeByTLS returns a client that reaches the node of this machine by TLS, if that node rejects the plain text of cl.
-// Otherwise it returns nil. A health check knows neither the flags of a secure node nor its secret. So the client verifies
-// nothing and sends no token: it trusts the port no more than cl does.
+// ownNodeByTLS returns a client that reaches the node of this machine by TLS, if that node rejects the plain text of
+// cl. Otherwise it returns nil. A health check knows neither the flags of a secure node nor its secret. So the client
+// verifies nothing and sends no token: it trusts the port no more than cl does.
 func (c *connection) ownNodeByTLS(ctx context.Context, cl *client.Client) *client.Client {
 	endpoint := cl.Endpoints()[0]
 	if endpoint == withTLS(endpoint) || !errors.Is(cl.Live(ctx), kv.ErrInvalidArgument) {

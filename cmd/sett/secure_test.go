@@ -202,7 +202,8 @@ func TestCommandsBesideASecureNodeNeedNoAuthority(t *testing.T) {
 			t.Errorf("health in the node's environment: %+v", r)
 		}
 		recoverWith := func(secret string) result {
-			return runNoted(t, "", nil, "auth", "recover", "--endpoints", addr, "--cluster-secret-file", secret, "-o", "raw")
+			env := []string{"SETT_ENDPOINTS=" + addr, "SETT_TIMEOUT=1m"}
+			return runNoted(t, "", env, "auth", "recover", "--cluster-secret-file", secret, "-o", "raw")
 		}
 		if r := recoverWith(newSecretHolder(t).secret); !strings.Contains(r.stderr, "does not have the secret") {
 			t.Errorf("recover with another secret: %+v", r)
@@ -274,7 +275,8 @@ func TestRunningClusterTurnsSecure(t *testing.T) {
 		id := fmt.Sprint("n", i)
 		return procs.Spawn(t, program(t, append([]string{
 			"serve", "--id", id, "--data-dir", filepath.Join(dir, id), "--cluster-secret-file", h.secret,
-			"--http-addr", web[i], "--raft-addr", raft[i], "--gossip-addr", gossip[i], "--join", strings.Join(gossip, ","),
+			"--http-addr", web[i], "--raft-addr", raft[i], "--gossip-addr", gossip[i],
+			"--join", strings.Join(gossip, ","),
 		}, flags...)...))
 	}
 	var nodes []*procs.Process

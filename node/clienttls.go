@@ -113,7 +113,8 @@ func (c *clientTLS) readOwn(next *tls.Config) error {
 		return fmt.Errorf("tls-cert %s with tls-key %s: %w", c.cfg.Cert, c.cfg.Key, err)
 	}
 	if until := time.Until(cert.Leaf.NotAfter); until < 0 {
-		c.log.Warn("the certificate for clients has expired; clients will reject it", "file", c.cfg.Cert, "expired", cert.Leaf.NotAfter)
+		c.log.Warn("the certificate for clients has expired; clients will reject it",
+			"file", c.cfg.Cert, "expired", cert.Leaf.NotAfter)
 	}
 	next.Certificates = []tls.Certificate{cert}
 	return nil

@@ -57,13 +57,14 @@ func (d *derivedTLS) updateNames() {
 		return
 	}
 	if names, changed := d.issuer.SetNames(slices.Concat(d.configured, d.machine())); changed {
-		d.log.Info("the certificate for clients has these names; tls-names adds more", "names", strings.Join(names, ","))
+		d.log.Info("the certificate for clients has these names; tls-names adds more",
+			"names", strings.Join(names, ","))
 	}
 }
 
 // configuredHosts returns the hosts in cfg by which a client may reach the node. They include all hosts of join: behind
-// NAT, or before DNS has its name, a node can't tell which one it is. That gives it no more power, because every node has
-// the authority's key.
+// NAT, or before DNS has its name, a node can't tell which one it is. That gives it no more power, because every node
+// has the authority's key.
 func configuredHosts(cfg *config.Config) []string {
 	hosts := append([]string{"localhost", "127.0.0.1", "::1", cfg.ID}, cfg.TLSNames...)
 	for _, addr := range []string{

@@ -14,9 +14,9 @@ import (
 
 // needsTokens reports whether callers need a token while this node has applied a.
 //
-// Invariant (secure is never open): every session gets its permissions in Session.now, which asks here. For a secure node
-// the result depends on its setting alone, so no command, snapshot or empty disk can change it. A node without the setting
-// does the same while it sees a secure one.
+// Invariant (secure is never open): every session gets its permissions in Session.now, which asks here. For a secure
+// node the result depends on its setting alone, so no command, snapshot or empty disk can change it. A node without the
+// setting does the same while it sees a secure one.
 func (r *Replica) needsTokens(a fsm.Access) bool {
 	return r.cfg.Secure || a.Enabled() || r.cluster.SecureNode() != ""
 }

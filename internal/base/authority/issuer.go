@@ -71,8 +71,8 @@ func (i *Issuer) SetNames(hosts []string) (names []string, changed bool) {
 	return names, changed
 }
 
-// Certificate returns the node's certificate for a handshake at the time now. It makes a new one if the last is not from
-// about that time. So no timer can miss a renewal, and a jump of the clock in either direction causes one.
+// Certificate returns the node's certificate for a handshake at the time now. It makes a new one if the last is not
+// from about that time. So no timer can miss a renewal, and a jump of the clock in either direction causes one.
 func (i *Issuer) Certificate(now time.Time) (cert *tls.Certificate, err error) {
 	i.mu.Lock()
 	defer i.mu.Unlock()

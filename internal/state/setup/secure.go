@@ -10,9 +10,9 @@ import (
 // SecretName is the name of the token and the policy that RequireTokens adds.
 const SecretName = "cluster-secret"
 
-// RequireTokens returns the change by which a secure node turns tokens on in a cluster with the state a. The state machine
-// demands an administrator. So the change adds one whose token nobody has, in the place of the cluster secret's holder.
-// It replaces no token or policy.
+// RequireTokens returns the change by which a secure node turns tokens on in a cluster with the state a. The state
+// machine demands an administrator. So the change adds one whose token nobody has, in the place of the cluster secret's
+// holder. It replaces no token or policy.
 func RequireTokens(a kv.AccessState) kv.AccessChange {
 	name := SecretName
 	for slices.ContainsFunc(a.Tokens, func(t kv.Token) bool { return t.Name == name }) ||

@@ -43,7 +43,8 @@ var withoutAuthority = idleness{
 
 // certifiedHost is the type of a name or an address in a certificate.
 var certifiedHost = valueType[string]{"host", func(s string) (string, error) {
-	if s = strings.Trim(s, "[]"); !authority.CanName(s) {
+	s = strings.Trim(s, "[]")
+	if !authority.CanName(s) {
 		return "", errors.New("want an IP address, or a name in ASCII such as db.example.com or *.db.example.com, " +
 			"without a scheme or a port")
 	}

@@ -38,7 +38,8 @@ func openClientTLS(cfg *config.Config, secrets [][]byte, now func() time.Time, l
 	c := &clientTLS{cfg: cfg.TLS, suites: cfg.TLSCipherSuites, names: cfg.TLSClientNames, hosts: cfg.TLSClientHosts, log: log, wake: make(chan struct{}, 1)}
 	var err error
 	if len(secrets) > 0 || cfg.Secure {
-		if c.derived, err = newDerivedTLS(cfg, secrets, now, log); err != nil {
+		c.derived, err = newDerivedTLS(cfg, secrets, now, log)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -23,7 +23,8 @@ func (n *Node) open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if n.clientTLS, err = openClientTLS(&n.cfg, secrets, n.opts.WallClock, n.log); err != nil {
+	n.clientTLS, err = openClientTLS(&n.cfg, secrets, n.opts.WallClock, n.log)
+	if err != nil {
 		return err
 	}
 	if err := n.openProbes(); err != nil {

@@ -156,7 +156,8 @@ func TestSecureNodeNeedsTokensFromItsStart(t *testing.T) {
 
 func TestOtherProgramsVerifyANodeWithTwoSecrets(t *testing.T) {
 	t.Parallel()
-	h, old, stranger := newSecretHolder(t), newSecretHolder(t), newSecretHolder(t)
+	h := newSecretHolder(t)
+	old, stranger := newSecretHolder(t), newSecretHolder(t)
 	first, err1 := os.ReadFile(h.secret)
 	second, err2 := os.ReadFile(old.secret)
 	check.Must(t, err1, err2, os.WriteFile(h.secret, append(first, second...), 0o600))
@@ -214,7 +215,8 @@ func TestCommandsBesideASecureNodeNeedNoAuthority(t *testing.T) {
 
 func TestPlainRestoreBringsBackTheTokensOfASecureCluster(t *testing.T) {
 	t.Parallel()
-	h, target, unmounted := newSecretHolder(t), t.TempDir(), t.TempDir()
+	h := newSecretHolder(t)
+	target, unmounted := t.TempDir(), t.TempDir()
 	h.serve("--backup-target", target)
 	admin := h.administrator("admin-old")
 	h.must("policy put shop --allow shop/=read,write" + admin)
@@ -269,8 +271,10 @@ func TestDataOfAnOpenClusterOpensNoSecureOne(t *testing.T) {
 // The steps are those of docs/run/security.md.
 func TestRunningClusterTurnsSecure(t *testing.T) {
 	t.Parallel()
-	h, dir, addrs := newSecretHolder(t), t.TempDir(), procs.Addrs(t, 9)
-	web, raft, gossip := addrs[:3], addrs[3:6], addrs[6:]
+	h := newSecretHolder(t)
+	dir, addrs := t.TempDir(), procs.Addrs(t, 9)
+	web := addrs[:3]
+	raft, gossip := addrs[3:6], addrs[6:]
 	start := func(i int, flags ...string) *procs.Process {
 		id := fmt.Sprint("n", i)
 		return procs.Spawn(t, program(t, append([]string{
@@ -296,7 +300,8 @@ func TestRunningClusterTurnsSecure(t *testing.T) {
 		start(i, "--secure")
 		h.await("health --endpoints https://" + web[i])
 		for j, addr := range web {
-			if h.endpoint = "https://" + addr; j > i {
+			h.endpoint = "https://" + addr
+			if j > i {
 				h.endpoint = "http://" + addr
 			}
 			h.must("get shop/k" + shop)

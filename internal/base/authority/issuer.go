@@ -65,7 +65,8 @@ func (i *Issuer) SetNames(hosts []string) (names []string, changed bool) {
 	names = canonical(hosts)
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if changed = !slices.Equal(names, i.names); changed {
+	changed = !slices.Equal(names, i.names)
+	if changed {
 		i.names, i.current = slices.Clone(names), nil
 	}
 	return names, changed

@@ -52,6 +52,10 @@ func (c *Surveyor) Health(ctx context.Context) (*kv.ClusterHealth, string, error
 		if s.Best == nil && denied {
 			return nil, "", fmt.Errorf("no quorum is confirmed by %s: %s", w.Node, w.Quorum.Detail)
 		}
+		if i := slices.IndexFunc(s.reports, cannotServe); s.Best == nil && i >= 0 {
+			return nil, "", fmt.Errorf("no quorum is confirmed, and %s is not ready (%s); with a valid token this "+
+				"command can tell whether the other nodes commit", s.reports[i].Node, advice.Line(s.reports[i].NotReady))
+		}
 		if s.Best == nil {
 			return nil, "", fmt.Errorf("no quorum is confirmed: %s", advice.Line(s.failure()))
 		}
@@ -61,28 +65,25 @@ func (c *Surveyor) Health(ctx context.Context) (*kv.ClusterHealth, string, error
 
 // witness returns a ready node that has not sent the cluster's health, or nil. It prefers one that has confirmed a
 // quorum, and then one that has failed to, because the readiness of an older version proves less. That readiness
-// counts for nothing if at least as many newer nodes can't serve.
+// counts for nothing beside a node that can't serve: an older version stays ready while nothing commits.
 func (s View) witness() (best *client.EndpointReport) {
-	lead := 0 // of the ready nodes over those that can't serve
 	for i := range s.reports {
 		switch r := &s.reports[i]; {
-		case r.NotReady != nil:
-			if strings.Contains(kv.AsError(r.NotReady).Msg, kv.CheckServing+": ") {
-				lead--
-			}
-			continue
-		case r.Health != nil:
+		case r.NotReady != nil || r.Health != nil:
 		case r.Quorum != nil && r.Quorum.OK:
 			return r
 		case best == nil || best.Quorum == nil && r.Quorum != nil:
 			best = r
 		}
-		lead++
 	}
-	if best != nil && best.Quorum == nil && lead <= 0 {
+	if best != nil && best.Quorum == nil && slices.ContainsFunc(s.reports, cannotServe) {
 		return nil
 	}
 	return best
+}
+
+func cannotServe(r client.EndpointReport) bool {
+	return r.NotReady != nil && strings.Contains(kv.AsError(r.NotReady).Msg, kv.CheckServing+": ")
 }
 
 // summarize returns the result of Health for a cluster with a quorum, and warns of members that are not ready.

@@ -1,11 +1,17 @@
 package survey
 
 import (
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
 )
 
 func TestQuorumOfAnOlderLeaderNeedsVotersThatServe(t *testing.T) {
@@ -33,13 +39,49 @@ func TestReadinessOfAnOlderNodeDoesNotOutweighAFailedCheck(t *testing.T) {
 	}
 }
 
-func TestReadinessOfAnOlderNodeDoesNotOutweighNodesThatCannotServe(t *testing.T) {
-	older := client.EndpointReport{Node: "older"}
-	stuck := client.EndpointReport{NotReady: kv.Errorf(kv.CodeNotReady, "serving: the leader can't commit")}
-	if w := (View{reports: []client.EndpointReport{stuck, older, stuck}}).witness(); w != nil {
-		t.Errorf("%s outweighs a majority", w.Node)
-	}
-	if (View{reports: []client.EndpointReport{stuck, older, older}}).witness() == nil {
-		t.Error("one node outweighs a majority")
+// closedNode starts a fake node that serves only /readyz without a token. Its name is "older", "stuck" or "confirms".
+func closedNode(t *testing.T, name string) string {
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Sett-Node", name)
+		var err *kv.Error
+		switch {
+		case r.URL.Path != "/readyz":
+			err = kv.Errorf(kv.CodeUnauthenticated, "log in")
+		case name == "stuck":
+			err = kv.Errorf(kv.CodeNotReady, "serving: the leader can't commit")
+		case name == "older" && r.URL.Query().Has("quorum"):
+			err = kv.Errorf(kv.CodeInvalidArgument, "unknown parameter")
+		default:
+			return
+		}
+		p := wire.NewProblem(err)
+		w.Header().Set("Content-Type", wire.ProblemType)
+		w.WriteHeader(p.Status)
+		json.NewEncoder(w).Encode(p)
+	}))
+	t.Cleanup(s.Close)
+	return s.URL
+}
+
+func TestReadinessOfOlderNodesDoesNotOutweighANodeThatCannotServe(t *testing.T) {
+	for names, healthy := range map[string]bool{
+		"older older stuck": false, "older stuck confirms": true, "older older": true,
+	} {
+		t.Run(names, func(t *testing.T) {
+			t.Parallel()
+			var endpoints []string
+			for name := range strings.FieldsSeq(names) {
+				endpoints = append(endpoints, closedNode(t, name))
+			}
+			cl, err := client.New(client.Config{Endpoints: endpoints})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer cl.Close()
+			_, _, err = (&Surveyor{Client: cl, Timeout: time.Minute}).Health(t.Context())
+			if (err == nil) != healthy || !healthy && !strings.Contains(err.Error(), "with a valid token") {
+				t.Errorf("got %v", err)
+			}
+		})
 	}
 }

@@ -12,7 +12,7 @@ var ours = map[string][]string{
 	// keys of queues, the contract of a standby, and the table of features.
 	everywhere: {
 		"internal/base/input", "internal/base/daytime", "internal/base/signpost", "internal/base/jobkey",
-		"internal/base/pair", "internal/base/feature", "internal/base/authority",
+		"internal/base/pair", "internal/base/feature", "internal/base/authority", "internal/base/finding",
 	},
 	"internal/base/feature":  {},
 	"internal/base/jobkey":   {},
@@ -20,6 +20,7 @@ var ours = map[string][]string{
 	"internal/base/input":    {},
 	"internal/base/daytime":  {"kv"},
 	"internal/base/pair":     {"kv"},
+	"internal/base/finding":  {"kv"},
 
 	// The command line. It needs kv for the codes that determine exit codes.
 	"cmd/sett": {

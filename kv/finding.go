@@ -11,6 +11,9 @@ type Finding struct {
 	Remedy  string `json:"remedy"`
 }
 
+// String returns the message and the remedy.
+func (f Finding) String() string { return f.Message + "; " + f.Remedy }
+
 // FindingCode names a kind of finding. Later versions add codes, and change none.
 type FindingCode string
 

@@ -61,6 +61,9 @@ type Status struct {
 	Secure bool `json:"secure,omitzero"`
 	// Discovery is nil from older versions.
 	Discovery *Discovery `json:"discovery,omitempty"`
+	// Findings has those that the node knows by itself, the gravest first. It is nil from older versions. It is a
+	// pointer, so that a Status stays comparable.
+	Findings *[]Finding `json:"findings,omitempty"`
 }
 
 // DatabaseStats has the sizes of a database's files in bytes, and its counters since it was opened. The data store is
@@ -86,6 +89,8 @@ type Check struct {
 	Name   string `json:"name"`
 	OK     bool   `json:"ok"`
 	Detail string `json:"detail,omitempty"`
+	// Finding is the code of the finding that Detail describes, if there is one. A check can pass with a finding.
+	Finding FindingCode `json:"finding,omitempty"`
 }
 
 // Names of checks.
@@ -107,6 +112,8 @@ type ClusterHealth struct {
 	Margin *Margin `json:"margin,omitempty"`
 	// Nodes has a report for each member.
 	Nodes []NodeReport `json:"nodes"`
+	// Findings has those of the cluster and of all members, the gravest first. It is nil from older versions.
+	Findings []Finding `json:"findings,omitzero"`
 }
 
 // NodeReport is a member's response to the node that collects a ClusterHealth.
@@ -116,6 +123,8 @@ type NodeReport struct {
 	// Responded is true if the member responded. Otherwise Problem gives the cause and the remedy.
 	Responded bool   `json:"responded"`
 	Problem   string `json:"problem,omitempty"`
+	// Remedy is the last part of Problem. It is empty from older versions.
+	Remedy string `json:"remedy,omitempty"`
 	// OtherCluster is the id of the cluster of the node at the member's address, if that is another cluster.
 	OtherCluster string `json:"other_cluster,omitempty"`
 	// Unreached has the server ids of the voters that did not respond to this voter. Older versions report none.

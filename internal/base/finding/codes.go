@@ -77,5 +77,11 @@ func Advice() (codes []string) {
 
 // New returns a finding with the gravity of its code. node is empty if the finding is about the whole cluster.
 func New(code kv.FindingCode, node, message, remedy string) kv.Finding {
-	return kv.Finding{Code: code, Gravity: Codes()[code], Node: node, Message: message, Remedy: remedy}
+	f := kv.Finding{Code: code, Gravity: standbyGravities[code], Node: node, Message: message, Remedy: remedy}
+	for gravity, codes := range gravities {
+		if slices.Contains(codes, code) {
+			f.Gravity = gravity
+		}
+	}
+	return f
 }

@@ -1,0 +1,165 @@
+package finding
+
+import (
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/settkv/sett/internal/base/signpost"
+	"github.com/settkv/sett/kv"
+)
+
+const (
+	// tokenNotice is how long before and after its end a token is named.
+	tokenNotice = 7 * 24 * time.Hour
+	// namedTokens bounds the names in one message.
+	namedTokens = 5
+	// PeerPort is the Port.Setting of the port for other nodes.
+	PeerPort = "raft-addr"
+)
+
+// Port is an address on which a node listens.
+type Port struct {
+	Setting, Addr string
+	TLS           bool
+	// Verifies is set if the other side must show a certificate.
+	Verifies bool
+}
+
+// Node has the facts that a node knows without asking another one.
+type Node struct {
+	ID    string
+	Now   time.Time
+	Ports []Port
+	// NeedsToken is set if the node serves no client without a token.
+	NeedsToken bool
+	// Tokens has the tokens that end, the earliest first.
+	Tokens []kv.Token
+	TLS    TLS
+	// Servers is the Raft configuration. It is empty until the node is a member.
+	Servers   []kv.Server
+	Discovery kv.Discovery
+	// Backups is set if the cluster or the node has a backup target.
+	Backups  bool
+	DiskFull bool
+}
+
+// OfNode returns the findings about a node, and those about its cluster that it knows by itself.
+func OfNode(n Node) []kv.Finding {
+	list := slices.Concat(n.exposure(), n.certificate(), n.authorities(), n.tokens())
+	if n.DiskFull {
+		list = append(list, FullDisk(n.ID))
+	}
+	if len(n.Servers) == 0 {
+		return list
+	}
+	if !n.Backups {
+		list = append(list, New(NoBackup, "", "the cluster has no scheduled backups",
+			"set backup-target on all nodes, to a place outside their machines"))
+	}
+	return slices.Concat(list, n.formation(), n.voters())
+}
+
+// FullDisk returns the finding of a node that is short of space.
+func FullDisk(id string) kv.Finding {
+	return New(DiskFull, id, id+" has a nearly full disk, so writes fail unless a majority of the voters has space",
+		"grow the volume, free space on it or delete keys; don't delete files in the data directory")
+}
+
+// exposure checks the ports that other machines can reach.
+func (n Node) exposure() (list []kv.Finding) {
+	check := func(code kv.FindingCode, format, remedy string, exposed func(Port) bool) {
+		var addrs []string
+		for _, p := range n.Ports {
+			if p.Addr != "" && !signpost.IsLoopback(p.Addr) && exposed(p) {
+				addrs = append(addrs, p.Addr)
+			}
+		}
+		if addrs != nil {
+			list = append(list, New(code, n.ID, fmt.Sprintf(format, n.ID, strings.Join(addrs, " and ")), remedy))
+		}
+	}
+	check(Open, "%s asks for no token on %s, so everybody who reaches it can read and change all data",
+		"set secure on all nodes, or run sett auth enable",
+		func(p Port) bool { return p.Setting != PeerPort && !p.Verifies && !n.NeedsToken })
+	check(NoTLS, "%s serves clients in plain text on %s", "set secure, or tls-cert and tls-key",
+		func(p Port) bool { return p.Setting != PeerPort && !p.TLS })
+	check(NoSecret, "%s accepts any node on %s, so everybody who reaches it can read and change all data",
+		"set cluster-secret-file on all nodes", func(p Port) bool { return p.Setting == PeerPort && !p.Verifies })
+	return list
+}
+
+func (n Node) tokens() []kv.Finding {
+	var names []string
+	more := 0
+	for _, t := range n.Tokens {
+		switch {
+		case t.ExpiresAt.Sub(n.Now).Abs() > tokenNotice:
+		case len(names) < namedTokens:
+			names = append(names, fmt.Sprintf("the token %q %s", t.Name, n.ends(t.ExpiresAt)))
+		default:
+			more++
+		}
+	}
+	if names == nil {
+		return nil
+	}
+	if more > 0 {
+		names = append(names, fmt.Sprintf("and sett token list has %d more", more))
+	}
+	return []kv.Finding{New(TokenEnds, "", strings.Join(names, ", "),
+		"run sett token rotate NAME --ttl DURATION, or revoke a token that is no longer needed")}
+}
+
+func (n Node) ends(at time.Time) string {
+	if n.Now.After(at) {
+		return "expired at " + timestamp(at)
+	}
+	return "expires at " + timestamp(at)
+}
+
+func timestamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+
+// formation checks what a member would do with an empty data directory.
+func (n Node) formation() []kv.Finding {
+	const inStandIn = " (in the place of etcd: --initial-cluster-state=existing)"
+	switch d := n.Discovery; {
+	case d.BootstrapExpect == 0:
+		return nil
+	case d.BootstrapExpect == 1 && !d.HasJoin && len(n.Servers) > 1:
+		return []kv.Finding{New(SplitsCluster, n.ID,
+			n.ID+" would form a second, empty cluster beside this one if it lost its data",
+			"set join, and remove bootstrap-expect"+inStandIn)}
+	}
+	return []kv.Finding{New(FormsCluster, n.ID, n.ID+" would form a new, empty cluster if the nodes lost their data",
+		"remove bootstrap-expect"+inStandIn)}
+}
+
+// voters checks that the quorum outlasts the loss of one machine.
+func (n Node) voters() []kv.Finding {
+	voters, fullest := 0, ""
+	atHost := map[string]int{}
+	for _, s := range n.Servers {
+		if !s.Voter {
+			continue
+		}
+		host, _, _ := net.SplitHostPort(s.Addr) // Raft's addresses have a port
+		voters++
+		atHost[host]++
+		if atHost[host] > atHost[fullest] {
+			fullest = host
+		}
+	}
+	switch {
+	case voters < 3:
+		return []kv.Finding{New(FewVoters, "", "the cluster has fewer than three voters, so it stops if one fails",
+			"add nodes until there are three or five voters")}
+	case voters-atHost[fullest] <= voters/2:
+		return []kv.Finding{New(SharedHost, "",
+			fmt.Sprintf("%d of %d voters run on %s, so the cluster stops with that host", atHost[fullest], voters, fullest),
+			"run each voter on a machine of its own")}
+	}
+	return nil
+}

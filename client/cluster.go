@@ -37,17 +37,16 @@ func (c *Client) Status(ctx context.Context) (kv.Status, error) {
 
 // Ready returns nil if the node at the first endpoint is ready for requests. Otherwise its
 // error has the node's reason. It does not retry.
-func (c *Client) Ready(ctx context.Context) error { return c.probeFirst(ctx, "/readyz") }
+func (c *Client) Ready(ctx context.Context) error {
+	_, err := c.ReadyNode(ctx)
+	return err
+}
 
 // Live returns nil if the node at the first endpoint responds and needs no restart. It does not
 // retry.
-func (c *Client) Live(ctx context.Context) error { return c.probeFirst(ctx, "/livez") }
-
-func (c *Client) probeFirst(ctx context.Context, path string) error {
-	if _, e := c.probe(ctx, 0, path, c.timeout); e != nil {
-		return e
-	}
-	return nil
+func (c *Client) Live(ctx context.Context) error {
+	_, err := c.LiveNode(ctx)
+	return err
 }
 
 // Changes of the cluster are idempotent, so the client retries them after a lost response without

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/settkv/sett/internal/base/finding"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -54,7 +55,11 @@ func (c *Client) CheckOldSource(ctx context.Context) error {
 	if v.err != nil {
 		return v.err
 	}
-	for line := range strings.Lines(string(a.body)) {
+	if a.finds(finding.OldSource) {
+		return kv.Errorf(kv.CodeConflict, "the old source runs again after a forced switch, so BOTH clusters may take "+
+			"writes: stop it, and see sett standby status")
+	}
+	for line := range strings.Lines(string(a.body)) { // 0.2.0 names no findings
 		if warning, ok := strings.CutPrefix(line, "[+]old-source ok: "); ok {
 			return kv.Errorf(kv.CodeConflict, "%s", strings.TrimSpace(warning))
 		}

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/settkv/sett/internal/base/finding"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -19,6 +20,8 @@ type EndpointReport struct {
 	Node string
 	// NotReady is the reason why the node is not ready, or nil if it is ready.
 	NotReady error
+	// CannotServe is set if the node fails the check kv.CheckServing.
+	CannotServe bool
 	// Status describes the node, and Cluster its view of its cluster. Both are nil if Err is not.
 	Status  *kv.Status
 	Cluster *kv.ClusterInfo
@@ -71,7 +74,7 @@ func (c *Client) survey(ctx context.Context, i int) EndpointReport {
 			return rep
 		}
 	}
-	rep.Node = a.header.Get(headerNode)
+	rep.Node, rep.CannotServe = a.header.Get(headerNode), a.finds(finding.CannotServe)
 	var status kv.Status
 	if rep.Err = c.callAt(ctx, i, read("/v1/status"), &status); rep.Err != nil {
 		return rep

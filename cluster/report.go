@@ -45,6 +45,7 @@ func (c *Cluster) Reports(ctx context.Context) []kv.NodeReport {
 		}
 		for i := range out {
 			out[i].Problem = strings.Replace(out[i].Problem, startIt, remedy, 1)
+			out[i].Remedy = strings.Replace(out[i].Remedy, startIt, remedy, 1)
 		}
 	}
 	slices.SortFunc(out, func(a, b kv.NodeReport) int {
@@ -79,6 +80,7 @@ func (c *Cluster) askReport(ctx context.Context, s kv.Server) kv.NodeReport {
 		f.remedy = "it runs, because it responds to heartbeats; check its load, and " + kv.CutRemedy
 	}
 	n.Responded, n.Problem, n.OtherCluster = false, f.cause+": "+f.remedy, f.cluster
+	n.Remedy = f.remedy
 	return n
 }
 

@@ -143,6 +143,8 @@ type Config struct {
 	DebugAddr string
 	// SlowRequest is the time after which a request is logged as slow; 0 means never.
 	SlowRequest time.Duration
+	// IgnoreAdvice has the codes of the advice that the node leaves out of its findings, or "all".
+	IgnoreAdvice []string
 
 	// Badger tunes the data store.
 	Badger Badger

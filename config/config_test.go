@@ -419,6 +419,7 @@ func TestNames(t *testing.T) {
 		gossip-key badger-enabled badger-single-bucket-mode badger-path badger-sync-writes badger-memory-mode badger-mem-table-size badger-num-mem-tables badger-value-log-file-size
 		badger-value-log-max-entries badger-value-threshold badger-num-level0-tables badger-num-level0-tables-stall badger-compression
 		badger-block-cache-size badger-index-cache-size badger-encryption-key-file badger-value-log-gc-enabled
+		ignore-advice
 		badger-value-log-gc-discard-ratio badger-value-log-gc-interval-in-seconds`)
 	fs := pflag.NewFlagSet("serve", pflag.ContinueOnError)
 	config.AddFlags(fs)

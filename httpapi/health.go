@@ -77,8 +77,9 @@ func liveChecks(err error) []kv.Check {
 
 // getProbe serves /livez, /readyz and /healthz.
 func (s *Server) getProbe(_ context.Context, x *exchange) error {
-	checks := probeChecks(s.cfg.Store, x.r)
-	status, text, err := describeChecks(checks(), x.params)
+	checks := probeChecks(s.cfg.Store, x.r)()
+	nameFindings(x.Header(), checks)
+	status, text, err := describeChecks(checks, x.params)
 	if err != nil {
 		return err
 	}
@@ -86,6 +87,19 @@ func (s *Server) getProbe(_ context.Context, x *exchange) error {
 		x.Header().Set("Retry-After", "1")
 	}
 	return x.writeBytes(status, plainText, []byte(text))
+}
+
+// nameFindings lists the codes of the checks' findings in a header, so that no program has to parse the body.
+func nameFindings(h http.Header, checks []kv.Check) {
+	var codes []string
+	for _, c := range checks {
+		if c.Finding != "" {
+			codes = append(codes, string(c.Finding))
+		}
+	}
+	if codes != nil {
+		h.Set("Sett-Findings", strings.Join(codes, " "))
+	}
 }
 
 const plainText = "text/plain; charset=utf-8"
@@ -128,7 +142,10 @@ func etcdHealth(checks []kv.Check) *http.Response {
 
 // probeResponse returns the response of the node id to the probe r, which has not passed the gate.
 func probeResponse(r *http.Request, id string, checks []kv.Check) (resp *http.Response) {
-	defer func() { resp.Header.Set(headerNode, id) }()
+	defer func() {
+		resp.Header.Set(headerNode, id)
+		nameFindings(resp.Header, checks)
+	}()
 	if r.URL.EscapedPath() == "/health" {
 		return etcdHealth(checks)
 	}

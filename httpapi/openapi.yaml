@@ -2329,6 +2329,7 @@ paths:
       description: >-
         With writable, it also fails on a standby and on a fenced source.
         With quorum, it also fails unless a majority of the voters confirms a leader that can commit.
+        The header Sett-Findings has the codes of the findings among the checks, separated by spaces.
       parameters:
         - {name: verbose, in: query, schema: {$ref: "#/components/schemas/Switch"}}
         - {name: writable, in: query, schema: {$ref: "#/components/schemas/Switch"}}
@@ -3268,6 +3269,7 @@ components:
       properties:
         quorum: {type: boolean, description: a majority of the voters has confirmed the leader since the request arrived and stores its log}
         reason: {type: string, description: "without a quorum: the cause and the remedy"}
+        findings: {$ref: "#/components/schemas/Findings"}
         margin:
           type: object
           description: how far the cluster is from the loss of its quorum; only with a quorum
@@ -3297,13 +3299,14 @@ components:
               server_id: {type: string}
               responded: {type: boolean}
               problem: {type: string, description: "if it did not respond: the cause and the remedy"}
+              remedy: {type: string, description: the last part of problem}
               other_cluster: {type: string, description: "the cluster of the node at the member's address, if that is another one"}
               unreached: {type: array, items: {type: string}, description: the server ids of the voters that did not respond to this voter}
               status: {$ref: "#/components/schemas/Status"}
               checks:
                 type: array
                 description: its readiness checks; a member with an older version reports only that of its disk, and no status
-                items: {type: object, required: [name, ok], additionalProperties: false, properties: {name: {type: string}, ok: {type: boolean}, detail: {type: string}}}
+                items: {type: object, required: [name, ok], additionalProperties: false, properties: {name: {type: string}, ok: {type: boolean}, detail: {type: string}, finding: {type: string}}}
               activity:
                 type: object
                 description: counts of the requests of its clients, in both APIs, without streams and requests about the cluster; needs the permission debug
@@ -3501,6 +3504,8 @@ components:
         uptime_s: {type: integer, minimum: 0}
         oldest_time: {type: string, format: date-time, description: "the time of oldest_revision, back to which an undo reaches"}
         needs_certificate: {type: boolean, description: the node serves no client without a certificate}
+        secure: {type: boolean, description: the node has the setting secure}
+        findings: {$ref: "#/components/schemas/Findings"}
         discovery:
           type: object
           description: decides which cluster the node finds if it starts with an empty data directory
@@ -3535,6 +3540,19 @@ components:
             checks: {type: integer, format: int64, description: the checks of the target that this node has finished}
             warning: {type: string, description: a problem that needs an operator}
             notice: {type: string, description: a problem that was repaired in the last hour}
+    Findings:
+      type: array
+      description: the gravest first; docs/reference/findings.md lists the codes, and later versions add some
+      items:
+        type: object
+        required: [code, gravity, message, remedy]
+        additionalProperties: false
+        properties:
+          code: {type: string}
+          gravity: {type: string, enum: [advice, warning, grave]}
+          node: {type: string, description: absent if the finding is about the whole cluster}
+          message: {type: string}
+          remedy: {type: string}
     DatabaseStats:
       description: "counters begin at 0 when the node starts; those of the data store also when it installs a snapshot"
       type: object

@@ -17,6 +17,17 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
+func TestProbeNamesItsFindingsInAHeader(t *testing.T) {
+	t.Parallel()
+	f := sharedFixture(t)
+	for _, ok := range []bool{true, false} {
+		f.store.checks = []kv.Check{{OK: true, Finding: "disk-full"}, {OK: true}, {OK: ok, Finding: "node-cannot-serve"}}
+		if got := f.do(t, "GET", "/readyz", "").Header().Get("Sett-Findings"); got != "disk-full node-cannot-serve" {
+			t.Errorf("ready is %t: got %q", ok, got)
+		}
+	}
+}
+
 func TestProbes(t *testing.T) {
 	t.Parallel()
 	f := sharedFixture(t)

@@ -51,7 +51,6 @@ type backupRecorder struct {
 func (r *backupRecorder) run(ctx context.Context) {
 	for sleep.For(ctx, recordPoll) {
 		r.update(ctx)
-		r.logWarning()
 	}
 }
 

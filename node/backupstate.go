@@ -1,18 +1,16 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/settkv/sett/backup/schedule"
 	"github.com/settkv/sett/backup/target"
-	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/base/finding"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
 )
@@ -25,8 +23,6 @@ const (
 	sharedEvery = 10 * time.Minute
 	// sharedHandover is how long a new leader keeps its finding. By then the followers have looked for its backup.
 	sharedHandover = 30 * time.Second
-	// warnEvery is how often the log repeats a warning about the backups.
-	warnEvery = 10 * time.Minute
 )
 
 // backupMonitor describes the cluster's backups on each node, even without a target. It implements replica.Backups.
@@ -38,8 +34,6 @@ type backupMonitor struct {
 	loops  sync.WaitGroup
 
 	unshared atomic.Pointer[string] // why this node does not see the leader's files, or nil
-	logged   string                 // the beginning of the last warning in the log
-	loggedAt time.Time
 }
 
 // openBackups opens the scheduled backups, if this node has a target, and creates their monitor. The schedule is idle
@@ -82,11 +76,12 @@ func (m *backupMonitor) State() kv.BackupState {
 	own := m.own()
 	s := kv.BackupState{
 		Scheduled: record.Target != "" || m.target != nil, Encrypted: record.Keys != "" || m.store.own != nil,
-		Checks: own.Checks, Warning: cmp.Or(own.Warning, m.settingsWarning(record)), Notice: own.Notice,
+		Checks: own.Checks, Notice: own.Notice,
+	}
+	if list := m.findingsWith(own); len(list) > 0 {
+		s.Warning = list[0].String()
 	}
 	switch {
-	case own.Lost && own.Revision != 0:
-		s.Warning += "; it was restorable up to " + m.timeOfDay(own.Time).Format(time.RFC3339)
 	case own.Lost:
 	case own.Revision != 0:
 		s.RestorableRevision, s.RestorableTime = own.Revision, m.timeOfDay(own.Time)
@@ -96,37 +91,28 @@ func (m *backupMonitor) State() kv.BackupState {
 	return s
 }
 
-// settingsWarning says how this node's settings differ from the cluster's, or that those have become weaker.
-func (m *backupMonitor) settingsWarning(record fsm.BackupRecord) string {
-	_, leads := m.n.consensus.Ready()
-	unshared := m.unshared.Load()
-	switch {
-	case record.Target != "" && m.target == nil:
-		return fmt.Sprintf("the cluster has the backup target %q, but this node has none, so nothing is saved while it "+
-			"leads; set backup-target on all nodes, or on none", record.Target)
-	case record.Keys != "" && record.Keys != m.store.own.PublicKeys():
-		return "this node's backup-key-file is missing or differs from the cluster's keys; backups are encrypted to " +
-			"those until all members run with the same setting"
-	case unshared != nil:
-		return *unshared
-	case !leads || m.store.Now().Sub(record.Weakened) > weakenedFor:
-		return ""
-	}
-	since := m.timeOfDay(record.Weakened).Format(time.RFC3339)
-	if record.Target == "" {
-		return "scheduled backups ended at " + since + ", because no node has a backup-target any more"
-	}
-	return "backups are not encrypted since " + since + ", because no node has a backup-key-file any more"
-}
+func (m *backupMonitor) findings() []kv.Finding { return m.findingsWith(m.own()) }
 
-// logWarning logs the warning of the status. The schedule can't, if it is stuck in a call of the target.
-func (m *backupMonitor) logWarning() {
-	warning := m.State().Warning
-	kind := warning[:strings.IndexAny(warning+":", ":0123456789")] // causes and ages vary
-	if warning != "" && (kind != m.logged || time.Since(m.loggedAt) > warnEvery) {
-		m.logged, m.loggedAt = kind, time.Now()
-		m.n.log.Warn("the backups need attention", "component", "backup", "problem", warning)
+// findingsWith returns the findings about the backups for a state of this node's schedule.
+func (m *backupMonitor) findingsWith(own schedule.State) []kv.Finding {
+	record, _ := m.n.fsm.BackupRecord()
+	b := finding.Backups{
+		ID: m.n.cfg.ID, ClusterTarget: record.Target, HasTarget: m.target != nil, Failure: own.Warning,
+		OtherKeys: record.Keys != "" && record.Keys != m.store.own.PublicKeys(),
 	}
+	if own.Warning != "" {
+		b.SavedAt = m.n.backupStatus().SavedAt
+	}
+	if own.Lost && own.Revision != 0 {
+		b.Failure += "; it was restorable up to " + m.timeOfDay(own.Time).Format(time.RFC3339)
+	}
+	if unshared := m.unshared.Load(); unshared != nil {
+		b.Unshared = *unshared
+	}
+	if _, leads := m.n.consensus.Ready(); leads && m.store.Now().Sub(record.Weakened) <= weakenedFor {
+		b.Weakened = m.timeOfDay(record.Weakened)
+	}
+	return finding.OfBackups(b)
 }
 
 // watchShared finds out whether this node's target is the one at which the leader saves.
@@ -176,8 +162,8 @@ func (m *backupMonitor) lookFor(ctx context.Context, full string) (problem strin
 	if found {
 		return "", false
 	}
-	return fmt.Sprintf("this node's backup target %q lacks another node's %s, so it is not shared; give all nodes the "+
-		"same bucket or network directory", m.n.cfg.BackupTarget, full), i < len(names)
+	return fmt.Sprintf("this node's backup target %q lacks another node's %s, so it is not shared",
+		m.n.cfg.BackupTarget, full), i < len(names)
 }
 
 func (m *backupMonitor) Flush(ctx context.Context) error {

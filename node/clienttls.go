@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"log/slog"
 	"os"
@@ -25,6 +26,7 @@ type clientTLS struct {
 	names, hosts []string
 	log          *slog.Logger
 	now          atomic.Pointer[tls.Config]
+	clientCAs    atomic.Pointer[[]*x509.Certificate]
 	wake         chan struct{}
 	seen         [4]os.FileInfo // of the files in use
 	derived      *derivedTLS    // nil without a cluster secret
@@ -99,6 +101,7 @@ func (c *clientTLS) reload() (changed bool, err error) {
 	if err := c.verifyClients(next); err != nil {
 		return false, err
 	}
+	c.clientCAs.Store(new(certificatesIn(c.cfg.ClientCA)))
 	c.seen = seen
 	c.now.Store(next)
 	return true, nil
@@ -112,10 +115,6 @@ func (c *clientTLS) readOwn(next *tls.Config) error {
 	cert, err := input.KeyPair(c.cfg.Cert, c.cfg.Key)
 	if err != nil {
 		return fmt.Errorf("tls-cert %s with tls-key %s: %w", c.cfg.Cert, c.cfg.Key, err)
-	}
-	if until := time.Until(cert.Leaf.NotAfter); until < 0 {
-		c.log.Warn("the certificate for clients has expired; clients will reject it",
-			"file", c.cfg.Cert, "expired", cert.Leaf.NotAfter)
 	}
 	next.Certificates = []tls.Certificate{cert}
 	return nil

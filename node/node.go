@@ -21,6 +21,7 @@ import (
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/httpapi"
 	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/base/finding"
 	"github.com/settkv/sett/internal/base/login"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/front/etcdapi"
@@ -72,6 +73,8 @@ type Options struct {
 	PlainPeers bool
 	// Listeners replace Network.Listen for the settings that are their keys, such as "etcd-addr".
 	Listeners map[string]func() (net.Listener, error)
+	// Ports describes the sockets of Listeners, for the findings about open ports.
+	Ports []finding.Port
 	// SharedDataDir lets a new node use a data directory in which other programs keep files.
 	SharedDataDir bool
 	// Takeover, if not nil, keeps clients out until the cluster has the data of etcd.
@@ -145,6 +148,8 @@ type Node struct {
 	restarting atomic.Bool // restart is closed
 
 	keptBecause atomic.Pointer[error] // the result of the last check that a quorum can replace outdated data
+
+	tokenEnds atomic.Pointer[tokenEnds]
 
 	stopOnce sync.Once
 	stopErr  error

@@ -77,6 +77,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 	n.monitor.start()
 	n.follower.Start()
 	n.registerFollower()
+	n.registerFindings()
 	n.openTraces(ctx)
 	n.registerState()
 	n.serveClients(ports, conns, memory)
@@ -92,6 +93,7 @@ func (n *Node) startLoops() {
 	var ctx context.Context
 	ctx, n.stopLoops = context.WithCancel(context.Background())
 	n.wg.Go(func() { n.watchDisk(ctx) })
+	n.wg.Go(func() { n.logFindings(ctx) })
 	if n.clientTLS != nil {
 		n.wg.Go(func() { n.clientTLS.follow(ctx) })
 	}
@@ -164,6 +166,6 @@ func (n *Node) openReplica(memory *budget.Budget) {
 		RecoveryTokens: n.recovery, ScrubInterval: n.cfg.ScrubInterval, FSM: n.fsm, Consensus: n.consensus, Cluster: n.cluster, Port: n.port, Disk: disk{n}, Budget: memory,
 		OnFatal: n.fatal, WallClock: n.opts.WallClock, Logger: n.log, Takeover: n.takeoverDetail, Login: n.opts.Login,
 		NeedsCertificate: n.cfg.TLS.ClientCA != "", OpenSource: n.openSource, Secure: n.cfg.Secure,
-		Backups: n.monitor, NewFollower: n.newFollower,
+		Backups: n.monitor, NewFollower: n.newFollower, Describe: n.describe,
 	}))
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/base/feature"
+	"github.com/settkv/sett/internal/base/finding"
 	"github.com/settkv/sett/kv"
 )
 
@@ -39,7 +40,7 @@ func (r *Replica) certificateCheck() []kv.Check {
 // sourceCheck reports a source that has returned after a forced switch. It passes, because this cluster must serve on.
 func (r *Replica) sourceCheck() []kv.Check {
 	if s := r.standbyState(); s.Phase == kv.StandbyNone && s.Warning != "" {
-		return []kv.Check{{Name: "old-source", OK: true, Detail: s.Warning}}
+		return []kv.Check{{Name: "old-source", OK: true, Detail: s.Warning, Finding: finding.OldSource}}
 	}
 	return nil
 }

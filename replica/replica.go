@@ -71,6 +71,8 @@ type Config struct {
 	Takeover func() string
 	// Secure is set if this node serves no client without a token, whatever the replicated state says.
 	Secure bool
+	// Describe, if not nil, adds the facts of the node to each status.
+	Describe func(*kv.Status)
 	// NeedsCertificate is set if this node serves no client without a certificate.
 	NeedsCertificate bool
 	// OpenSource returns the other cluster of a standby or a source, without contacting it.

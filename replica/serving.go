@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/settkv/sett/internal/base/finding"
 	"github.com/settkv/sett/kv"
 )
 
@@ -162,7 +163,7 @@ func (r *Replica) servingCheck() []kv.Check {
 	if s.leader != leaderStalled {
 		detail = fmt.Sprintf("this node could serve no linearizable read for more than %v: %s", servedWithin, detail)
 	}
-	return []kv.Check{{Name: kv.CheckServing, Detail: detail}}
+	return []kv.Check{{Name: kv.CheckServing, Detail: detail, Finding: finding.CannotServe}}
 }
 
 // whyBehind returns a clause that says why this node has not caught up with its leader, and what to do.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/cluster"
+	"github.com/settkv/sett/internal/base/finding"
 	"github.com/settkv/sett/kv"
 )
 
@@ -18,7 +19,7 @@ func (r *Replica) Status() kv.Status {
 		digest.VerifiedAt = verified.UTC().Format(time.RFC3339)
 	}
 	oldest, _ := r.fsm.OldestTime() // the status of a node that can't read its data lacks it
-	return kv.Status{
+	s := kv.Status{
 		ID: r.cfg.ID, ServerID: r.cfg.ServerID, Role: r.consensus.Role(), Term: r.consensus.Term(), Leader: leader.ID,
 		CommitIndex: r.consensus.CommitIndex(), AppliedIndex: i.Applied, LastLogIndex: r.consensus.LastIndex(),
 		SnapshotIndex: r.consensus.SnapshotIndex(), Revision: i.Revision, OldestRevision: i.Oldest, Keys: i.Keys,
@@ -27,6 +28,10 @@ func (r *Replica) Status() kv.Status {
 		NeedsCertificate: r.cfg.NeedsCertificate, Discovery: r.cluster.Discovery(),
 		Version: r.cfg.Version, FeatureLevel: i.Level, UptimeS: int64(time.Since(r.started) / time.Second),
 	}
+	if r.cfg.Describe != nil {
+		r.cfg.Describe(&s)
+	}
+	return s
 }
 
 // StorageStats describes this node's databases. It reads their directories.
@@ -69,7 +74,9 @@ func (r *Replica) Ready() []kv.Check {
 		}
 	}
 	disk := cluster.DiskCheck(r.cfg.Disk.Full())
-	disk.OK = true
+	if !disk.OK {
+		disk.OK, disk.Finding = true, finding.DiskFull
+	}
 	return slices.Concat([]kv.Check{{Name: "running", OK: stopped == "", Detail: stopped}}, membership,
 		[]kv.Check{leader, caughtUp, disk}, r.servingCheck(), r.takeoverCheck(), r.certificateCheck(), r.sourceCheck())
 }

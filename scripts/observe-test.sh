@@ -75,7 +75,7 @@ nodes=() probes=()
 start() {
   local log=$work/$1.log
   "$sett" serve --id "$1" --data-dir "$work/$1" --log-format json --http-addr 127.0.0.1:0 --probe-addr 127.0.0.1:0 \
-    --raft-addr 127.0.0.1:0 --gossip-addr 127.0.0.1:0 --cluster-secret-file "$work/secret" \
+    --raft-addr 127.0.0.1:0 --gossip-addr 127.0.0.1:0 --cluster-secret-file "$work/secret" --ignore-advice all \
     --tls-cert "$work/certs/server.pem" --tls-key "$work/certs/server-key.pem" "${@:2}" >"$log" 2>&1 &
   pids+=($!)
   await "$1 starts" grep -qs '"node started"' "$log"
@@ -148,6 +148,7 @@ done <"$work/panels"
 [ $queries -gt 0 ]
 pass "all $queries queries of the dashboard return data"
 
-await "no alert is active, and every rule can be evaluated" ask rules \
-  '[.data.groups[].rules[]] | length > 0 and all(.health == "ok" and .state == "inactive")'
-pass "no alert is active in a healthy cluster"
+# node1 has bootstrap-expect 1 and no join.
+await "only that finding raises an alert, and every rule can be evaluated" ask rules \
+  '[.data.groups[].rules[]] | all(.health == "ok") and [.[].alerts[].labels.code] == ["splits-cluster"]'
+pass "no other alert is active in a healthy cluster"

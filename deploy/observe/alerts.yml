@@ -2,6 +2,14 @@
 groups:
   - name: sett
     rules:
+      # The nodes' setting ignore-advice switches off advice that you have accepted.
+      - alert: SettFinding
+        expr: max by (code, gravity) (sett_findings) > 0
+        for: 15m
+        annotations:
+          summary: "The cluster has the finding {{ $labels.code }} ({{ $labels.gravity }})"
+          description: sett status names the node and the remedy.
+
       - alert: SettNodeDown
         expr: up{job="sett"} == 0
         for: 1m

@@ -206,3 +206,19 @@ tests:
               summary: A switch is unfinished, so no cluster takes writes
               description: At the standby, run sett standby switch again, or with --abort.
       - {eval_time: 13h2m, alertname: SettStandbyNotCompared}
+
+  - name: one finding lasts on two nodes, and another one ends
+    interval: 1m
+    input_series:
+      - {series: 'sett_findings{instance="a", code="certificate-ends", gravity="advice"}', values: 1x30}
+      - {series: 'sett_findings{instance="b", code="certificate-ends", gravity="advice"}', values: 1x30}
+      - {series: 'sett_findings{instance="a", code="link-broken", gravity="warning"}', values: 1x5 0x25}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: SettFinding}
+      - eval_time: 20m
+        alertname: SettFinding
+        exp_alerts:
+          - exp_labels: {code: certificate-ends, gravity: advice}
+            exp_annotations:
+              summary: The cluster has the finding certificate-ends (advice)
+              description: sett status names the node and the remedy.

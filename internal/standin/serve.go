@@ -110,6 +110,7 @@ func Serve(ctx context.Context, p daemon.Process, plan *etcdflags.Plan, loaded *
 	if o.PeerTLS, err = prepareTLS(plan, &loaded.Config); err != nil {
 		return err
 	}
+	o.Ports = ports(plan, &loaded.Config)
 	return serveInPlace(ctx, plan, loaded, o, func(ctx context.Context, n *node.Node) {
 		var wg sync.WaitGroup
 		defer wg.Wait()

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/settkv/sett/internal/base/finding"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/kv"
@@ -72,7 +73,7 @@ func (s systemd) follow(ctx context.Context, checks func() []kv.Check, patience 
 		message := "STATUS=ready"
 		if len(failed) > 0 {
 			message = "STATUS=not ready: " + advice.OneLine(failed[0].Detail)
-		} else if i := slices.IndexFunc(all, func(c kv.Check) bool { return c.Name == "disk" && c.Detail != "" }); i >= 0 {
+		} else if i := slices.IndexFunc(all, func(c kv.Check) bool { return c.Finding == finding.DiskFull }); i >= 0 {
 			message += ", but " + advice.OneLine(all[i].Detail)
 		}
 		if poll == startingPoll && (!fails("caught-up") || fails("leader") && time.Since(hadLeader) >= patience) {

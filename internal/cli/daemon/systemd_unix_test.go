@@ -39,7 +39,7 @@ func TestWhenSystemdLearnsThatANodeHasStarted(t *testing.T) {
 	var (
 		noLeader = kv.Check{Name: "leader", Detail: "no leader"}
 		behind   = kv.Check{Name: "caught-up", Detail: "behind"}
-		full     = kv.Check{Name: "disk", OK: true, Detail: "full\nREADY=0"}
+		full     = kv.Check{Name: "disk", OK: true, Detail: "full\nREADY=0", Finding: "disk-full"}
 	)
 	type step struct {
 		failed []kv.Check

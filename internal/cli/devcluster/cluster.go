@@ -145,7 +145,7 @@ func (c *cluster) start(n node) error {
 		"--id", n.ID, "--data-dir", filepath.Join(dir, n.ID),
 		"--http-addr", n.HTTP, "--raft-addr", n.Raft, "--gossip-addr", n.Gossip,
 		"--bootstrap-expect", strconv.Itoa(len(plan.Nodes)), "--join", strings.Join(gossip, ","),
-		"--cluster-name", "sett-dev", "--log-format", "text")
+		"--cluster-name", "sett-dev", "--log-format", "text", "--ignore-advice", "all")
 	if n.etcd != "" {
 		p.cmd.Args = append(p.cmd.Args, "--etcd-addr", n.etcd)
 	}

@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/settkv/sett/internal/base/finding"
 	"github.com/settkv/sett/kv"
 )
 
@@ -86,6 +87,7 @@ func (s *Server) overQuota() bool {
 func (s *Server) WithQuota(ready []kv.Check) []kv.Check {
 	if i := slices.IndexFunc(ready, func(c kv.Check) bool { return c.Name == "disk" }); i >= 0 && s.overQuota() {
 		ready = slices.Clone(ready)
+		ready[i].Finding = finding.DiskFull
 		ready[i].Detail = "ALARM NOSPACE: the data has reached --quota-backend-bytes; compact the history, delete keys, or raise the quota"
 	}
 	return ready

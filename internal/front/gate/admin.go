@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/settkv/sett/internal/base/expect"
+	"github.com/settkv/sett/internal/base/finding"
 	"github.com/settkv/sett/kv"
 )
 
@@ -20,36 +21,47 @@ func run[T any](do func(string, error, func() error) error, target string, inval
 	return res, err
 }
 
-// Status describes this node. Only callers with the permission debug see the hashes of its digest: somebody who knows the
-// other keys could find a value by comparing the hashes of guesses.
+// Status describes this node.
 func (s Session) Status() kv.Status {
 	st := s.c.g.cfg.Store.Status()
 	s.c.Revision = st.Revision
-	if s.c.backend.May(expired, kv.PermissionDebug) != nil {
-		st.Digest.Hash, st.Digest.ContentHash = "", ""
-		st.Backup = withoutCauses(st.Backup)
-	}
+	s.redact(&st)
 	return st
 }
 
-// Health collects the status of all members. It returns nil if the Store can't do that. As in Status, only callers with the
-// permission debug see the hashes of the digests, and the activity.
+// Health collects the status and the findings of all members. It returns nil if the Store can't do that. Only callers
+// with the permission debug see the activity.
 func (s Session) Health(ctx context.Context) *kv.ClusterHealth {
 	h := s.c.g.cfg.Store.Health(ctx)
 	if !h.Quorum && h.Reason == "" && h.Nodes == nil {
 		return nil
 	}
-	if s.c.backend.May(expired, kv.PermissionDebug) != nil {
-		for i, n := range h.Nodes {
+	h.Findings = finding.Redact(finding.OfCluster(h), s.has)
+	for i, n := range h.Nodes {
+		if !s.has(kv.PermissionDebug) {
 			h.Nodes[i].Activity = nil
-			if n.Status != nil {
-				n.Status.Digest.Hash, n.Status.Digest.ContentHash = "", ""
-				n.Status.Backup = withoutCauses(n.Status.Backup)
-			}
+		}
+		if n.Status != nil {
+			s.redact(n.Status)
 		}
 	}
 	return &h
 }
+
+// redact removes the parts of a status that the caller may not read. The hashes of the digest need the permission
+// debug: somebody who knows the other keys could find a value by comparing the hashes of guesses.
+func (s Session) redact(st *kv.Status) {
+	if !s.has(kv.PermissionDebug) {
+		st.Digest.Hash, st.Digest.ContentHash = "", ""
+		st.Backup = withoutCauses(st.Backup)
+	}
+	if st.Findings != nil {
+		st.Findings = new(finding.Redact(*st.Findings, s.has))
+	}
+}
+
+// has reports whether the caller has a permission, without waiting for a leader.
+func (s Session) has(p kv.Permission) bool { return s.c.backend.May(expired, p) == nil }
 
 // WithAlarms returns a copy of a node's readiness checks for etcd's /health. Unlike readiness, that probe fails while the
 // disk is nearly full, unless the alarm NOSPACE is among the excluded ones.
@@ -57,7 +69,7 @@ func WithAlarms(ready []kv.Check, excluded []string) []kv.Check {
 	checks := slices.Clone(ready)
 	for i, c := range checks {
 		if c.Name == "disk" {
-			checks[i].OK = c.Detail == "" || slices.Contains(excluded, "NOSPACE")
+			checks[i].OK = c.OK && c.Finding != finding.DiskFull || slices.Contains(excluded, "NOSPACE")
 		}
 	}
 	return checks

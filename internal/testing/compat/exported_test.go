@@ -20,6 +20,7 @@ var newNames = map[string]string{
 	"fsm.FSM.Backups":            "replica and node open all backups through it; it replaces seven methods",
 	"fsm.FSM.RestoreInProgress":  "replica ends a paused restore that holds up another one",
 	"replica.Config.Backups":     "a replica gets all its parts in Open",
+	"replica.Config.Describe":    "the status has the findings, whose facts only node knows",
 	"replica.Config.NewFollower": "a replica gets all its parts in Open, and the follower needs its store",
 
 	"replica.Config.Secure":      "a secure node requires tokens whatever its state says",

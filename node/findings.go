@@ -1,0 +1,97 @@
+package node
+
+import (
+	"crypto/x509"
+	"encoding/pem"
+	"slices"
+	"time"
+
+	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/base/finding"
+	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/kv"
+)
+
+// describe adds the findings to the replica's status, once the node is assembled.
+func (n *Node) describe(s *kv.Status) {
+	if n.replica.Load() != nil {
+		s.Findings = new(n.findings())
+	}
+}
+
+// findings returns this node's findings. It asks no other node. The replica must be open.
+func (n *Node) findings() []kv.Finding {
+	list := slices.Concat(
+		finding.OfNode(n.facts()),
+		n.monitor.findings(),
+		finding.OfStandby(n.follower.State()),
+	)
+	return finding.Merge(nil, finding.WithoutAdvice(list, n.cfg.IgnoreAdvice...))
+}
+
+func (n *Node) facts() finding.Node {
+	access := n.fsm.Access()
+	record, _ := n.fsm.BackupRecord()
+	f := finding.Node{
+		ID: n.cfg.ID, Now: time.Now(), Ports: n.portFacts(), Servers: n.consensus.Configuration(),
+		NeedsToken: n.cfg.Secure || access.Enabled(), Tokens: n.endingTokens(access),
+		Discovery: kv.Discovery{BootstrapExpect: n.cfg.BootstrapExpect, HasJoin: len(n.cfg.Join) > 0},
+		Backups:   record.Target != "" || n.cfg.BackupTarget != "", DiskFull: disk{n}.Full(),
+	}
+	if n.opts.WallClock != nil {
+		f.Now = n.opts.WallClock()
+	}
+	if n.cfg.TLS.Cert != "" { // a certificate from the cluster secret renews itself
+		f.TLS.Cert, f.TLS.Advertised = n.clientTLS.now.Load().Certificates[0].Leaf, []string{n.httpAddr, n.etcdAddr}
+	}
+	if n.clientTLS != nil {
+		f.TLS.ClientCAs = *n.clientTLS.clientCAs.Load()
+	}
+	return f
+}
+
+func (n *Node) portFacts() []finding.Port {
+	encrypts, verifies := n.clientTLS != nil, n.cfg.TLS.ClientCA != ""
+	ports := slices.DeleteFunc([]finding.Port{
+		{Setting: "http-addr", Addr: n.cfg.HTTPAddr, TLS: encrypts, Verifies: verifies},
+		{Setting: "etcd-addr", Addr: n.cfg.EtcdAddr, TLS: encrypts, Verifies: verifies},
+		{Setting: finding.PeerPort, Addr: n.cfg.RaftAddr, Verifies: n.trust != nil},
+	}, func(p finding.Port) bool { return n.opts.Listeners[p.Setting] != nil })
+	return append(ports, n.opts.Ports...)
+}
+
+// tokenEnds is a result of endingTokens. It is kept until the tokens change, because there may be thousands.
+type tokenEnds struct {
+	of     fsm.Access
+	tokens []kv.Token
+}
+
+// endingTokens returns the tokens that end, the earliest first. The caller must not change them.
+func (n *Node) endingTokens(a fsm.Access) []kv.Token {
+	if last := n.tokenEnds.Load(); last != nil && last.of == a {
+		return last.tokens
+	}
+	var tokens []kv.Token
+	for _, t := range a.Tokens() {
+		if !t.ExpiresAt.IsZero() {
+			tokens = append(tokens, t)
+		}
+	}
+	slices.SortStableFunc(tokens, func(a, b kv.Token) int { return a.ExpiresAt.Compare(b.ExpiresAt) })
+	n.tokenEnds.Store(&tokenEnds{a, tokens})
+	return tokens
+}
+
+// certificatesIn returns the certificates of a file in PEM, which an x509.CertPool does not list. path may be empty.
+func certificatesIn(path string) (certs []*x509.Certificate) {
+	if path == "" {
+		return nil
+	}
+	text, _ := input.Source(input.ReadFile).PEM(path) // the caller has just read it, and reads it again after a change
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
+			certs = append(certs, c)
+		}
+	}
+	return certs
+}

@@ -459,6 +459,7 @@ func (x *consoleTest) survivesFailures() {
 	x.stored("shop/name", "written without it")
 	x.click("Cluster")
 	x.see("main", "Degraded", "2 of 3 nodes ready", "Down", "No more voters may fail", "sett remove ")
+	x.see("[aria-label=Findings]", "node-down", "voter-gone", "forms-new-cluster")
 	x.await("![%s, 'None'].includes(text('.tile:nth-child(2) .value'))", leader.ID)
 	x.inspect("degraded")
 

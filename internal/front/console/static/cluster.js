@@ -19,32 +19,39 @@ function healthOf(cluster, member) {
   const report = reportOf(cluster, member), failed = report?.checks?.find(check => !check.ok);
   if (!report?.responded) return ["Down", "bad", report?.problem];
   if (member.install) return ["Catching up", "warn", `it has received ${size(member.install.received_bytes)} of ${size(member.install.total_bytes)}`];
-  if (!failed && report.status?.disk.full) return ["Nearly full", "warn", report.checks.find(check => check.name === "disk")?.detail];
+  if (!failed && report.status?.disk.full) return ["Nearly full", "warn"];
   return failed ? ["Not ready", "warn", failed.name === "leader" ? "it knows no leader" : failed.detail] : ["Healthy", "good"];
 }
 
-// standbyOf returns the state of a standby or of a fenced source. The leader knows it first.
-function standbyOf({health, leader}) {
+/** Returns the state of a standby or of a fenced source. The leader knows it first. */
+export function standbyOf({health, leader}) {
   const states = health.nodes.flatMap(node => node.status ?? []);
   return (states.find(s => s.id === leader) ?? states[0])?.standby;
 }
 
-function standbyNotice({phase, kind, source_id, lag_ms, compared_at, warning}) {
-  if (!phase) return notice("bad", sentence(warning));
+const findingsOf = (cluster, gravity) => cluster.health.findings.filter(f => f.gravity === gravity);
+const describe = f => `${sentence(f.message)} ${sentence(f.remedy)} `;
+
+// stateNotice tells the grave findings and the role of a standby. It returns null if there is neither.
+function stateNotice(cluster) {
+  const grave = findingsOf(cluster, "grave").map(describe).join("");
+  const {phase, kind, source_id, lag_ms, compared_at} = standbyOf(cluster) ?? {};
+  if (!phase) return grave ? notice("bad", grave) : null;
   const other = `${kind === "sett" ? "Sett" : kind} ${source_id.slice(0, 8)}`;
   const role = phase === "fenced" ? `fenced by its standby, ${other}` : `a standby of ${other}`;
   const proof = compared_at ? `was equal at ${date(Date.parse(compared_at))}` : "has not been compared yet";
-  return notice(warning ? "bad" : "accent", h("strong", `This cluster is ${role}, and takes no writes. `),
-    warning ? sentence(warning) : `It is ${number(lag_ms)} ms behind, and ${proof}.`);
+  return notice(grave ? "bad" : "accent", h("strong", `This cluster is ${role}, and takes no writes. `),
+    grave || `It is ${number(lag_ms)} ms behind, and ${proof}.`);
 }
 
 function summary({data, error}) {
   if (error) return [error.code === "unreachable" ? "Disconnected" : "Unknown", "bad"];
   if (!data.health.quorum) return ["No quorum", "bad"];
-  const standby = standbyOf(data);
-  if (standby && !standby.phase) return ["Two writers", "bad"];
-  if (standby?.warning) return [standby.phase === "fenced" ? "Fenced" : "Standby at risk", "bad"];
+  const standby = standbyOf(data)?.phase, [grave] = findingsOf(data, "grave");
+  const words = {"old-source": "Two writers", "fenced": "Fenced", "data-differs": "Data differs"};
+  if (grave) return [words[grave.code] ?? (standby ? "Standby at risk" : "At risk"), "bad"];
   if (!data.members.every(member => healthOf(data, member)[1] === "good")) return ["Degraded", "warn"];
+  if (findingsOf(data, "warning").length) return ["Needs attention", "warn"];
   return [standby ? "Standby" : "Healthy", "good"];
 }
 
@@ -57,7 +64,7 @@ function otherConsoles(cluster) {
   });
 }
 
-/** Returns the notice that every view shows on a standby, and while the node or the quorum is lost. */
+/** Returns the notice that every view shows on a standby, with a grave finding, and while the node or the quorum is lost. */
 export function banner(session) {
   const {data, error} = session.cluster;
   if (error?.code === "unreachable") {
@@ -65,7 +72,7 @@ export function banner(session) {
     return notice("bad", h("strong", "This node does not respond. "), "The console keeps trying.", others.length > 0 && [" You can open it on another node:", others]);
   }
   if (error || !data) return null;
-  if (data.health.quorum) return standbyOf(data) ? standbyNotice(standbyOf(data)) : null;
+  if (data.health.quorum) return stateNotice(data);
   const readCopy = () => {
     connection.stale = true;
     session.refresh();
@@ -77,13 +84,13 @@ export function banner(session) {
 
 const tile = (label, value, detail) => h("div.card.tile", h("dt", label), h("dd.value", value), h("dd", detail));
 
-function backup(nodes, leader) {
+function backup({nodes, findings}, leader) {
   const states = nodes.flatMap(node => node.status?.backup ? {id: node.id, ...node.status.backup} : []);
   const schedules = nodes.flatMap(node => node.backups ?? []);
   if (!states.length && !schedules.length) return ["Not scheduled", ["Set ", code("backup-target"), " on the nodes"]];
   const state = states.find(s => s.id === leader), known = state ?? states[0];
-  const warned = [state, ...states].find(s => s?.warning), time = Date.parse(known?.restorable_time);
-  const problem = warned ? `${warned.id}: ${warned.warning}` : !state && "No leader checks the backup target";
+  const warned = findings.some(f => f.code.startsWith("backup-")), time = Date.parse(known?.restorable_time);
+  const problem = warned ? "See the findings" : !state && "No leader checks the backup target";
   if (!time) return [status("Nothing known", problem ? "bad" : "warn"), problem || "The target is being checked"];
   const age = `${span(Math.max(now() - time, 0) / 1000)} ago`;
   if (problem) return [status(age, "bad"), `${date(time)}. ${problem}`];
@@ -97,11 +104,10 @@ function tolerance({voters, may_fail}) {
   return may_fail ? `${count(may_fail, "more voter")} may fail` : "No more voters may fail";
 }
 
-const removal = name => notice("warn", h("strong", name), " still counts as a voter. If it is gone for good, run ",
-  code(`sett remove ${name}`), ".");
-
-const brokenLink = ({from, to}) => notice("warn", h("strong", from), " can't reach ", h("strong", to),
-  ". Check the firewall and the MTU of the network between them.");
+const findingRow = (f, i) => [i,
+  badge(f.gravity, {grave: "bad", warning: "warn"}[f.gravity]),
+  h("div.finding", sentence(f.message), h("small", f.remedy)),
+  code(f.code)];
 
 function tiles(feed) {
   const {members, health, term} = feed.data;
@@ -113,7 +119,7 @@ function tiles(feed) {
     ]),
     tile("Leader", leaderOf(feed.data) || "None", `Term ${number(term)}`),
     newest.disk && tile("Keys", number(newest.keys), `${size(newest.disk.live_bytes)} at revision ${newest.revision}`),
-    tile("Restorable up to", ...backup(health.nodes, leaderOf(feed.data))));
+    tile("Restorable up to", ...backup(health, leaderOf(feed.data))));
 }
 
 function transfer(feed, member) {
@@ -162,11 +168,11 @@ export function clusterView({session: {cluster, activity}}) {
   const render = () => loaded({data: cluster.data, error: cluster.error?.code === "unreachable" ? null : cluster.error}, c => [
     heading("Cluster", [c.name, " · ", c.id || "not formed yet"]),
     tiles(cluster),
-    c.health.margin?.gone?.map(removal),
-    c.health.margin?.cuts?.map(brokenLink),
     card("Nodes", null, c.members.length
       ? table(["Node", "Role", "Health", "Lag>", "Disk", "Version", ""], c.members.map(member => nodeRow(cluster, member)))
       : state("cluster", "This node is in no cluster yet", ["The cause is above, and in the output of ", code("sett status"), "."])),
+    c.health.findings.length > 0 &&
+      card("Findings", null, table(["Gravity", "Finding", "Code"], c.health.findings.map(findingRow))),
     h("div.pair", card("Requests a second", muted("all nodes"), plot(requests)), card("Latency", muted("all nodes"), plot(latencies))),
   ]);
   return {render};

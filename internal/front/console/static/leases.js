@@ -9,7 +9,7 @@ import {count, number, seconds, span} from "./format.js";
 import {has, may} from "./permissions.js";
 import {loaded} from "./problem.js";
 import {go, link} from "./route.js";
-import {badge, button, card, code, heading, meter, muted, needs, state, table, toast} from "./ui.js";
+import {badge, button, card, code, heading, meter, muted, needs, readOnly, state, table, toast} from "./ui.js";
 
 const pageLeases = 100, shownClaims = 20, shownKeys = 200;
 
@@ -76,7 +76,7 @@ export function leasesView({signal, params}) {
   function leaseRow(lease) {
     const ttl = seconds(lease.ttl), remaining = seconds(lease.remaining);
     return [lease.id, leaseLink(lease.id), lease.owner ?? muted("none"), [span(remaining), muted(` of ${span(ttl)}`), meter(remaining / ttl, remaining < ttl / 4 && "warn")],
-      number(lease.key_count), button("Revoke", () => revoke(lease), {label: `Revoke ${lease.id}`})];
+      number(lease.key_count), button("Revoke", () => revoke(lease), {label: `Revoke ${lease.id}`, denied: readOnly()})];
   }
 
   const paged = () => params.after || leases.data?.more;

@@ -3,7 +3,7 @@
 import {accessView} from "./access.js";
 import {Activity} from "./activity.js";
 import {attempt, connection, get, setToken} from "./api.js";
-import {banner, clusterStatus, clusterView} from "./cluster.js";
+import {banner, clusterStatus, clusterView, standbyOf} from "./cluster.js";
 import {closeDialogs} from "./dialog.js";
 import {h, mount, redraw} from "./dom.js";
 import {Feed} from "./feed.js";
@@ -17,7 +17,7 @@ import {current, link} from "./route.js";
 import {signInPage} from "./signin.js";
 import {timelineView} from "./timeline.js";
 import {topView} from "./top.js";
-import {button} from "./ui.js";
+import {button, setPhase} from "./ui.js";
 import {usageView} from "./usage.js";
 
 // open({signal, params, session}) returns {render, navigate, refresh}. A view without navigate is opened again for new parameters.
@@ -43,6 +43,7 @@ function signIn(token) {
   const cluster = new Feed(life.signal, async signal => {
     const c = await get("cluster", {health: 1}, signal);
     activity.add(c.health.nodes);
+    setPhase(standbyOf(c)?.phase);
     connection.stale &&= !c.health.quorum;
     return c;
   }, 2000);

@@ -12,8 +12,21 @@ export function button(text, onclick, options = {}) {
   }, options.icon && icon(options.icon), text);
 }
 
-/** Returns the reason for a button that the token may not use, or null if it is allowed. */
-export const needs = (allowed, permission) => allowed ? null : `Your token lacks the permission “${permission}” for this. Ask an administrator.`;
+let takesWrites = true;
+
+/** Takes the phase of a standby or of a fenced source, which is missing in an ordinary cluster. */
+export function setPhase(phase) {
+  takesWrites = !phase;
+}
+
+/** Returns the reason why the cluster takes no writes, or null if it takes them. */
+export const readOnly = () => takesWrites ? null : "This cluster is a standby or is fenced, and takes no writes.";
+
+/** Returns the reason for a button that the token or the cluster does not allow, or null if it is allowed. */
+export function needs(allowed, permission) {
+  if (!allowed) return `Your token lacks the permission “${permission}” for this. Ask an administrator.`;
+  return permission === "write" || permission === "delete" ? readOnly() : null;
+}
 
 /** The tone of a badge, a notice or a meter is "good", "warn", "bad", "accent" or none. */
 export const badge = (text, tone) => h("span.badge", {class: tone}, text);

@@ -11,7 +11,7 @@ import {has, mayAll, prefixesWith} from "./permissions.js";
 import {loaded} from "./problem.js";
 import {go, link} from "./route.js";
 import {treemap} from "./treemap.js";
-import {button, card, choice, code, heading, input, labelled, meter, muted, needs, state, table, toast} from "./ui.js";
+import {button, card, choice, code, heading, input, labelled, meter, muted, needs, readOnly, state, table, toast} from "./ui.js";
 
 const maxDirectories = 10_000, maxDeepKeys = 1_000_000, shownTiles = 24, shownRows = 200;
 
@@ -93,7 +93,7 @@ export function usageView({signal, params}) {
   const prefix = params.prefix ?? "", unit = params.by === "keys" ? "keys" : "bytes", format = unit === "keys" ? n => count(n, "key") : size;
   const feed = mayAll("read", prefix) && new Feed(signal, () => load(prefix, signal), isCounted(prefix + "/") ? 3000 : 30_000);
   const name = path => show(path.slice(prefix.length)), here = path => link("usage", {prefix: path || null, by: params.by});
-  const denied = () => needs(has("members"), "members");
+  const denied = () => needs(has("members"), "members") ?? readOnly();
 
   function picture(own, children) {
     const parts = children.slice(0, shownTiles).map((d, i) => ({label: name(d.path), href: here(d.path), weight: Number(d[unit]), colour: `colour${i % 6}`}));

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/base/finding"
 	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/internal/cli/survey"
 	"github.com/settkv/sett/kv"
@@ -23,16 +25,18 @@ func (a *app) healthCommand() *cobra.Command {
 		Short: "Check whether the first endpoint is ready, or the cluster has a quorum (exit code 0 or 1)",
 		Long: `Ask the node at the first endpoint whether it is ready. The exit code is 0 if it is
 and 1 if not, or if it does not respond; the reason is on standard error. The container
-image uses this command as its health check.
+image uses this command as its health check. On a terminal, with a context and with several
+endpoints, standard error names the node. To check another node, give it in --endpoints.
 
 With --cluster, ask all endpoints whether the cluster has a leader that a majority of the
 voters follows. The exit code is 0 if it has, even if some members are down. It is 1 if it
 has not, if no write can commit, or if the endpoints belong to two clusters that both accept
 writes. The output says how many more voters may fail.
 
-The exit code is also 1 for a standby that needs attention, and for a fenced source. In a
-node's own environment, such as its container, only --cluster checks that: a lost source
-must not restart its standby.
+Standard error lists the findings, as in sett status; advice only with --cluster. The exit
+code is also 1 if one is grave, as for a standby that needs attention. In a node's own
+environment, such as its container, only --cluster checks findings: a lost source must not
+restart its standby.
 
 If no endpoint is given, and SETT_PROBE_ADDR or the file of SETT_CONFIG sets probe-addr,
 that port of this machine is asked. It needs neither a certificate nor a token. Without
@@ -52,6 +56,11 @@ probe-addr and a context, the http-addr of SETT_HTTP_ADDR or of that file is ask
 		health, sentence, err := conn.surveyor(cl).Health(ctx)
 		if err != nil {
 			return err
+		}
+		others, grave := survey.Verdict(health.Findings)
+		conn.printFindings(others)
+		if grave != nil {
+			return grave
 		}
 		return conn.printDone(health, "%s", sentence)
 	})
@@ -82,12 +91,16 @@ func (c *connection) probe(ctx context.Context, cl *client.Client, live bool) (e
 	if setting != "" {
 		defer cl.Close()
 	}
-	state, check := "ready", cl.Ready
+	state, check := "ready", cl.ReadyNode
 	if live {
-		state, check = "live", cl.Live
+		state, check = "live", cl.LiveNode
 	}
-	if err := check(ctx); err != nil {
+	id, err := check(ctx)
+	if err != nil {
 		line := advice.Line(err)
+		if id != "" {
+			line += " (says " + id + ")"
+		}
 		if setting != "" {
 			line = advice.Reword(line, kv.HintEndpoint, "check that the node runs, and listens on this "+setting)
 		} else if len(cl.Endpoints()) > 1 {
@@ -97,14 +110,37 @@ func (c *connection) probe(ctx context.Context, cl *client.Client, live bool) (e
 	}
 	ownNode := setting != "" || c.app.getenv("SETT_DEFAULT_HTTP_ADDR") != "" && len(c.profile.Endpoints) == 0
 	if !live && !ownNode {
-		if err := survey.CheckStandby(ctx, cl); err != nil {
+		if err := c.checkFindings(ctx, cl); err != nil {
 			return err
 		}
-		if err := cl.CheckOldSource(ctx); err != nil {
-			return errors.New(advice.Line(err))
-		}
+	}
+	// Scripts compare standard output with the one word.
+	endpoints := cl.Endpoints()
+	note := fmt.Sprintf("sett: %s at %s is %s", cmp.Or(id, "the node"), endpoints[0], state)
+	if len(endpoints) > 1 {
+		note += "; no other node was asked: name one in --endpoints, or use --cluster"
+	}
+	if len(endpoints) > 1 || c.context != "" || isTerminal(c.app.err) {
+		fmt.Fprintln(c.app.err, c.fit(note))
 	}
 	return c.app.printf("%s\n", state)
+}
+
+// checkFindings prints the warnings of a ready node, and returns an error if it has a grave finding.
+func (c *connection) checkFindings(ctx context.Context, cl *client.Client) error {
+	list, err := survey.NodeFindings(ctx, cl)
+	if err != nil {
+		return err
+	}
+	others, grave := survey.Verdict(finding.WithoutAdvice(list, finding.AllAdvice))
+	c.printFindings(others)
+	if grave != nil {
+		return grave
+	}
+	if err := cl.CheckOldSource(ctx); err != nil { // it needs no token
+		return errors.New(advice.Line(err))
+	}
+	return nil
 }
 
 // localNode returns the configuration that a node would have in this environment. It has no addresses if the environment

@@ -21,13 +21,17 @@ func (a *app) statusCommand() *cobra.Command {
 		Short: "Show each node's role, term, lag, disk use and health",
 		Long: `Show the status of every endpoint and of every other member. One endpoint is enough: its
 node collects the status of the others. Below the table is the reason why a node is not
-ready, and what to do. Standard error says how many more voters may fail, and which to
-remove if they are gone for good. Once history is compacted, it says how far back an undo
-reaches. With a backup-target, it says up to which time that can restore the cluster.
-The exit code is 1 for a standby that needs attention, and for a fenced source.
+ready, and what to do. Standard error says how many more voters may fail. Once history is
+compacted, it says how far back an undo reaches. With a backup-target, it says up to which
+time that can restore the cluster.
 
-On a terminal the table has the columns that fit into 100 characters. In a pipe, and with
---output wide, it has all.`,
+Standard error also lists the findings, each with its remedy and its code: an open port, no
+backup, a certificate that ends, and so on. In JSON each node has them as fields. The exit
+code is 1 if one is grave, as for a standby that needs attention. The nodes' setting
+ignore-advice switches advice off.
+
+On a terminal the table has the columns that fit. In a pipe, and with --output wide, it
+has all.`,
 		Args: cobra.NoArgs,
 	}
 	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, _ []string) error {
@@ -37,30 +41,39 @@ On a terminal the table has the columns that fit into 100 characters. In a pipe,
 			return err
 		}
 		nodes := surveyor.Nodes(ctx, s, false)
-		backups, unsaved := survey.Backups(nodes, s.Best.Health)
-		warnings := slices.Concat(s.Conflicts(), survey.Divergences(nodes), unsaved)
-		reasons := conn.output != outputJSON && conn.output != outputRaw
-		if reasons { // the reasons below the table need no repetition
-			warnings = slices.DeleteFunc(warnings, func(w string) bool {
-				return slices.ContainsFunc(nodes, func(n survey.Node) bool { return n.Reason == w })
+		findings := s.Findings(nodes...)
+		survey.Assign(nodes, findings)
+		findings, grave := survey.Verdict(findings)
+		if err := conn.printTable(nodes, survey.Table(nodes, conn.width())); err != nil {
+			return err
+		}
+		if conn.output != outputJSON && conn.output != outputRaw {
+			err = conn.printReasons(nodes)
+			conn.printReach(nodes)
+			conn.printRestorable(survey.Backups(nodes), nodes)
+			conn.printMargin(s.Margin())
+			findings = slices.DeleteFunc(findings, func(f kv.Finding) bool {
+				return slices.ContainsFunc(nodes, func(n survey.Node) bool { return n.Explains(f) })
 			})
 		}
-		defer conn.warn(warnings)
-		if err := conn.printTable(nodes, survey.Table(nodes, conn.width())); err != nil || !reasons {
-			return cmp.Or(err, s.StandbyTrouble())
-		}
-		defer conn.printMargin(s.Margin())
-		defer conn.printRestorable(backups, nodes)
-		defer conn.printReach(nodes)
-		return cmp.Or(conn.printReasons(nodes), s.StandbyTrouble())
+		conn.printFindings(findings)
+		return cmp.Or(err, grave)
 	})
+}
+
+// printFindings lists findings on standard error. It leaves out the advice if the output is for a program.
+func (c *connection) printFindings(list []kv.Finding) {
+	for _, f := range list {
+		if f.Gravity != kv.GravityAdvice || c.output != outputJSON && c.output != outputRaw {
+			fmt.Fprintln(c.app.err, c.fit("sett: "+string(f.Gravity)+": "+survey.Line(f)))
+		}
+	}
 }
 
 // printMargin says on standard error how many voters may fail, unless m is nil.
 func (c *connection) printMargin(m *kv.Margin) {
 	if m != nil {
 		fmt.Fprintln(c.app.err, "sett: "+survey.Tolerance(*m))
-		c.warn(survey.Remedies(*m))
 	}
 }
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"os"
@@ -10,7 +11,7 @@ import (
 	"golang.org/x/term"
 )
 
-// terminalWidth is the number of characters in a line for a terminal.
+// terminalWidth is the number of characters in a line for a terminal that does not tell its size.
 const terminalWidth = 100
 
 // width returns the number of characters in a line of output, or 0 if the output is not fitted to a terminal.
@@ -18,7 +19,7 @@ func (c *printer) width() int {
 	if !isTerminal(c.app.out) || c.wide || c.output == outputRaw {
 		return 0
 	}
-	return terminalWidth
+	return cmp.Or(screenColumns(c.app.out), terminalWidth)
 }
 
 // fit wraps a line if the output is for a terminal.
@@ -26,7 +27,7 @@ func (c *printer) fit(line string) string {
 	if c.width() == 0 {
 		return line
 	}
-	return wrap(line, terminalWidth)
+	return wrap(line, min(c.width(), terminalWidth))
 }
 
 // wrap breaks text at blanks into lines of at most width characters, and indents all but the first. It does not break words.
@@ -83,4 +84,12 @@ func screenLines(w io.Writer) (lines int) {
 		_, lines, _ = term.GetSize(int(f.Fd()))
 	}
 	return lines
+}
+
+// screenColumns returns the width of a terminal, or 0 if w is none.
+func screenColumns(w io.Writer) (columns int) {
+	if f, ok := verbatim(w).(*os.File); ok {
+		columns, _, _ = term.GetSize(int(f.Fd()))
+	}
+	return columns
 }

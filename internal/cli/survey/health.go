@@ -10,6 +10,7 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/feature"
+	"github.com/settkv/sett/internal/base/finding"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/kv"
@@ -27,14 +28,14 @@ const (
 
 // Health returns the health of a cluster and a sentence about it, or an error unless it has a quorum. Without a valid
 // token it learns only that, and no margin. From older versions it learns only whether a node is ready. That counts as
-// a quorum once it has lasted for stepDownTime.
+// a quorum once it has lasted for stepDownTime. The caller must judge the findings; see Verdict.
 func (c *Surveyor) Health(ctx context.Context) (*kv.ClusterHealth, string, error) {
 	began := time.Now()
 	for readySince := began; ; {
 		asked := time.Now()
 		s := c.surveyOnce(ctx)
 		if s.Best != nil && s.Best.Health != nil && s.Best.Health.Quorum {
-			return c.summarize(s)
+			return s.summarize()
 		}
 		w := s.witness()
 		denied := w != nil && w.Quorum != nil && !w.Quorum.OK
@@ -82,39 +83,30 @@ func (s View) witness() (best *client.EndpointReport) {
 	return best
 }
 
-func cannotServe(r client.EndpointReport) bool {
-	return r.NotReady != nil && strings.Contains(kv.AsError(r.NotReady).Msg, kv.CheckServing+": ")
-}
+func cannotServe(r client.EndpointReport) bool { return r.CannotServe }
 
-// summarize returns the result of Health for a cluster with a quorum, and warns of members that are not ready.
-func (c *Surveyor) summarize(s View) (*kv.ClusterHealth, string, error) {
-	warnings := s.Conflicts()
+// summarize returns the result of Health for a cluster with a quorum.
+func (s View) summarize() (*kv.ClusterHealth, string, error) {
 	if slices.ContainsFunc(s.reports, func(r client.EndpointReport) bool { return s.foreign(&r) && r.Health != nil && r.Health.Quorum }) {
-		return nil, "", errors.New("both clusters accept writes: " + warnings[0])
+		return nil, "", errors.New("both clusters accept writes: " + s.Conflicts()[0])
 	}
 	h, ready := s.Best.Health, 0
 	for _, n := range h.Nodes {
-		switch failed := failedChecks(n.Checks); {
-		case n.OtherCluster != "":
-		case !n.Responded:
-			warnings = append(warnings, n.Problem)
-		case failed != "":
-			warnings = append(warnings, n.ID+" is not ready: "+failed)
-		default:
+		if n.Responded && failedChecks(n.Checks) == "" {
 			ready++
-			if n.Status != nil && n.Status.Disk.Full {
-				warnings = append(warnings, n.ID+" "+fullDiskNote)
-			}
 		}
+	}
+	h.Findings = s.Findings()
+	var warnings []string
+	for _, f := range finding.WithoutAdvice(h.Findings, finding.AllAdvice) {
+		warnings = append(warnings, advice.OneLine(f.Message))
 	}
 	h.Margin = s.Margin()
 	if s.Best.Cluster.FeatureLevel < feature.CommitCheck && mayBeStalled(h) {
 		return nil, "", errors.New("no majority of the voters serves: " + strings.Join(warnings, "; "))
 	}
-	_, unsaved := Backups(nil, h)
-	c.Warn(slices.Concat(warnings, Remedies(*h.Margin), unsaved))
 	return h, fmt.Sprintf("ready: the cluster has a quorum, and %d of %d members are ready; %s",
-		ready, len(h.Nodes), Tolerance(*h.Margin)), s.StandbyTrouble()
+		ready, len(h.Nodes), Tolerance(*h.Margin)), nil
 }
 
 // mayBeStalled reports whether the quorum needs a node that does not serve. An older leader counts only its heartbeats.

@@ -39,14 +39,3 @@ func Tolerance(m kv.Margin) string {
 	}
 	return fmt.Sprintf("%s may fail (%d of %d voters are ready%s)", count, m.Ready, m.Voters, but)
 }
-
-// Remedies returns the advice for each broken link, and for each voter that is gone.
-func Remedies(m kv.Margin) (list []string) {
-	for _, cut := range m.Cuts {
-		list = append(list, cut.String()+": "+kv.CutRemedy)
-	}
-	for _, name := range m.Gone {
-		list = append(list, name+" still counts as a voter; if it is gone for good, run: sett remove "+name)
-	}
-	return list
-}

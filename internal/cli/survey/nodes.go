@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/base/finding"
 	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/kv"
 )
@@ -166,9 +167,8 @@ func (c *Surveyor) askAll(ctx context.Context, endpoints []string) map[string]cl
 	return reports
 }
 
-// fullDiskNote follows the name of a node that is ready, but short of space.
-const fullDiskNote = "has a nearly full disk, so writes fail unless a majority of the voters has space: " +
-	"grow the volume, free space on it or delete keys; don't delete files in the data directory"
+// fullDiskNote returns the clause that follows the name of a node that is ready, but short of space.
+func fullDiskNote() string { return strings.TrimSpace(Line(finding.FullDisk(""))) }
 
 // endpointRow returns the row of a node that was asked at its endpoint.
 func endpointRow(r client.EndpointReport) Node {
@@ -186,7 +186,7 @@ func endpointRow(r client.EndpointReport) Node {
 	case r.Err != nil:
 		n.Note = "did not send its status: " + advice.Line(r.Err)
 	case n.Disk.Full:
-		n.Note = fullDiskNote
+		n.Note = fullDiskNote()
 	}
 	return n
 }
@@ -224,7 +224,7 @@ func (s View) complete(n *Node, named bool) {
 		if n.Reason != "" {
 			n.Health = NotReady
 		} else if n.Disk.Full {
-			n.Note = fullDiskNote
+			n.Note = fullDiskNote()
 		}
 	default:
 		if s.Best.Cluster.Leader != "" {
@@ -238,31 +238,4 @@ func (s View) complete(n *Node, named bool) {
 	}
 }
 
-// failedChecks returns the failed checks as /readyz lists them.
-func failedChecks(checks []kv.Check) string {
-	var failed []string
-	for _, c := range checks {
-		if !c.OK {
-			failed = append(failed, c.Name+": "+c.Detail)
-		}
-	}
-	return advice.OneLine(strings.Join(failed, "; "))
-}
-
-// Divergences returns a sentence for each member whose data differs from that of an earlier one at the same revision. Only a token
-// with the permission debug gets the hashes.
-func Divergences(nodes []Node) (list []string) {
-	first := map[kv.Revision]Node{}
-	for _, n := range nodes {
-		if n.member == nil || n.Digest.Hash == "" {
-			continue
-		}
-		if other, ok := first[n.Digest.Revision]; !ok {
-			first[n.Digest.Revision] = n
-		} else if other.Digest.Hash != n.Digest.Hash {
-			list = append(list, fmt.Sprintf("%s and %s hold different data at revision %d: start all voters, so that a majority decides, "+
-				"and delete no data directory; see docs/run/recovery.md", other.ID, n.ID, n.Digest.Revision))
-		}
-	}
-	return list
-}
+func failedChecks(checks []kv.Check) string { return advice.OneLine(finding.FailedChecks(checks)) }

@@ -1,7 +1,7 @@
 package survey
 
 import (
-	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -11,7 +11,6 @@ import (
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/kv"
-	"github.com/settkv/sett/wire"
 )
 
 func TestQuorumOfAnOlderLeaderNeedsVotersThatServe(t *testing.T) {
@@ -21,7 +20,7 @@ func TestQuorumOfAnOlderLeaderNeedsVotersThatServe(t *testing.T) {
 			Cluster: &kv.ClusterInfo{FeatureLevel: feature.Level4}, Status: &kv.Status{},
 			Health: &kv.ClusterHealth{Quorum: true, Nodes: []kv.NodeReport{stuck}, Margin: &kv.Margin{Voters: 3, Ready: ready}},
 		}
-		if _, _, err := (&Surveyor{Warn: func([]string) {}}).summarize(View{Best: best}); (err == nil) != healthy {
+		if _, _, err := (View{Best: best}).summarize(); (err == nil) != healthy {
 			t.Errorf("with %d ready voters: %v", ready, err)
 		}
 	}
@@ -43,21 +42,20 @@ func TestReadinessOfAnOlderNodeDoesNotOutweighAFailedCheck(t *testing.T) {
 func closedNode(t *testing.T, name string) string {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Sett-Node", name)
-		var err *kv.Error
+		refuse := func(status int, code kv.Code) {
+			w.Header().Set("Content-Type", "application/problem+json")
+			w.WriteHeader(status)
+			fmt.Fprintf(w, `{"status":%d,"code":%q,"detail":"any words"}`, status, code)
+		}
 		switch {
 		case r.URL.Path != "/readyz":
-			err = kv.Errorf(kv.CodeUnauthenticated, "log in")
+			refuse(http.StatusUnauthorized, kv.CodeUnauthenticated)
 		case name == "stuck":
-			err = kv.Errorf(kv.CodeNotReady, "serving: the leader can't commit")
+			w.Header().Set("Sett-Findings", "disk-full node-cannot-serve")
+			refuse(http.StatusServiceUnavailable, kv.CodeNotReady)
 		case name == "older" && r.URL.Query().Has("quorum"):
-			err = kv.Errorf(kv.CodeInvalidArgument, "unknown parameter")
-		default:
-			return
+			refuse(http.StatusBadRequest, kv.CodeInvalidArgument)
 		}
-		p := wire.NewProblem(err)
-		w.Header().Set("Content-Type", wire.ProblemType)
-		w.WriteHeader(p.Status)
-		json.NewEncoder(w).Encode(p)
 	}))
 	t.Cleanup(s.Close)
 	return s.URL

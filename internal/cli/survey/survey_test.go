@@ -61,6 +61,19 @@ func TestStatusWarnsOfDifferentData(t *testing.T) {
 	}
 }
 
+func TestFindingsOfAnEndpointCountIfAnOlderNodeCollects(t *testing.T) {
+	t.Parallel()
+	s := surveyOf("n1* n2")
+	s.Best.Health.Nodes[0].Status = &kv.Status{Leader: "n1", Standby: kv.StandbyState{Warning: "two writers"}}
+	s.Best.Health.Nodes[1].Status = &kv.Status{Leader: "n1"}
+	own := kv.Finding{Code: "of-a-later-version", Gravity: kv.GravityWarning, Node: "n2"}
+	s.reports = []client.EndpointReport{{Node: "n2", Status: &kv.Status{ServerID: "n2", Findings: &[]kv.Finding{own}}}}
+	others, err := Verdict(s.Findings())
+	if err == nil || !strings.Contains(err.Error(), "[old-source]") || len(others) != 1 || others[0] != own {
+		t.Errorf("got %v and %v", err, others)
+	}
+}
+
 func TestByteCount(t *testing.T) {
 	t.Parallel()
 	for n, want := range map[uint64]string{0: "0B", 1023: "1023B", 1024: "1.0KiB", 1536 << 10: "1.5MiB", 5 << 40: "5.0TiB"} {

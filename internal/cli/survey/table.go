@@ -17,7 +17,7 @@ func Table(nodes []Node, width int) [][]string {
 	for _, n := range nodes {
 		row := n.row()
 		if width > 0 {
-			row[0] = shorten(cmp.Or(n.ID, n.Endpoint), 40)
+			row[0] = shorten(cmp.Or(n.ID, n.Endpoint), min(40, max(width/2, 5)))
 			if n.Health != Ready && n.Health != NotReady {
 				row[1] = unreachable
 			}

@@ -130,24 +130,6 @@ func (s View) NoQuorum() string {
 	return "no leader is known"
 }
 
-// Conflicts returns a sentence for each endpoint of another cluster, and for each member whose address leads to another cluster.
-func (s View) Conflicts() (list []string) {
-	for _, r := range s.reports {
-		if s.foreign(&r) {
-			list = append(list, fmt.Sprintf("--endpoints names two clusters: %s at %s belongs to %s, but %s to %s, which this command describes. "+
-				"Use the endpoints of one cluster only", r.Node, r.Endpoint, r.Cluster.ID, s.Best.Node, s.Best.Cluster.ID))
-		}
-	}
-	if h := s.Best.Health; h != nil && h.Quorum { // without a quorum, the reason says it
-		for _, n := range h.Nodes {
-			if n.OtherCluster != "" {
-				list = append(list, n.Problem)
-			}
-		}
-	}
-	return list
-}
-
 // ReportOf returns the report of the node with this id, or nil unless it has described its cluster.
 func (s View) ReportOf(node string) *client.EndpointReport {
 	for i := range s.reports {

@@ -12,13 +12,15 @@ import (
 const seeFailures = "see docs/reference/failures.md"
 
 // OfCluster returns the findings of all members and those of Between, sorted. Findings about the whole cluster come
-// from the leader, which knows first. Without a leader they come from any member.
+// from the leader, which knows first. Without a leader they come from any member, and so do those that an older leader
+// can't know.
 func OfCluster(h kv.ClusterHealth) []kv.Finding {
 	var list []kv.Finding
 	leader := leaderOf(h.Nodes)
 	for _, r := range h.Nodes {
 		list = Merge(list, slices.DeleteFunc(slices.Clone(OfReport(r)), func(f kv.Finding) bool {
-			return f.Node == "" && leader.Status != nil && r.ServerID != leader.ServerID
+			leaderKnows := leader.Status != nil && (leader.Status.Findings != nil || f.Gravity == kv.GravityGrave)
+			return f.Node == "" && leaderKnows && r.ServerID != leader.ServerID
 		}))
 	}
 	return Merge(list, Between(h))

@@ -116,6 +116,9 @@ func TestFindingsOfACluster(t *testing.T) {
 			r[0].Status.Leader = ""
 			r[1].Status.Findings, r[2].Status.Findings = fenced, fenced
 		}, "fenced"},
+		"older leader": {func(r reports) {
+			r[0].Status.Findings, r[1].Status.Findings = nil, &[]kv.Finding{New(TokenEnds, "", "m", "r")}
+		}, "token-ends"},
 		"older version": {func(r reports) {
 			s := r[0].Status
 			s.Findings = nil

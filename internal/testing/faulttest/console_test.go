@@ -54,6 +54,7 @@ func TestConsole(t *testing.T) {
 		{"locks", x.managesLocks}, {"usage", x.setsQuotas}, {"top", x.showsTop}, {"kubernetes", x.showsObjectsOfKubernetes}, {"undo", x.undoesADeletedFolder},
 		{"queues", x.showsQueues}, {"access", x.managesAccess}, {"few permissions", x.servesFewPermissions},
 		{"proxy", x.worksBehindProxy}, {"cluster", x.showsCluster}, {"failures", x.survivesFailures},
+		{"standby", x.offersNoEditOnAStandby},
 	} {
 		start := time.Now()
 		part.run()
@@ -483,4 +484,16 @@ func (x *consoleTest) survivesFailures() {
 	x.put("shop/name", "all are back", "")
 	x.see(".value", "all are back")
 	x.await("all('.notice').length === 0")
+}
+
+// The page gets the real cluster's health, with the state of a standby added.
+func (x *consoleTest) offersNoEditOnAStandby() {
+	x.await(`window.fetch = (real => async (url, options) => {
+		const response = await real(url, options);
+		if (!String(url).includes("health=")) return response;
+		const standby = '"standby":{"phase":"following","kind":"sett","source_id":"a","lag_ms":0},';
+		return new Response((await response.text()).replaceAll('"uptime_s"', standby + '"uptime_s"'), response);
+	})(window.fetch)`)
+	x.see(".notice", "is a standby")
+	x.await(`['New key', 'Edit', 'Delete'].every(t => all('button[aria-disabled]').some(b => b.textContent === t))`)
 }

@@ -29,6 +29,12 @@ export function standbyOf({health, leader}) {
   return (states.find(s => s.id === leader) ?? states[0])?.standby;
 }
 
+/** Returns the warnings of a node of 0.2.0 as findings. A proxy may lead to one during an upgrade. */
+export const olderFindings = cluster => [
+  {code: "standby-at-risk", gravity: "grave", message: standbyOf(cluster)?.warning},
+  ...cluster.health.nodes.map(n => ({code: "backup-at-risk", gravity: "warning", message: n.status?.backup?.warning})),
+].filter(f => f.message).map(f => ({...f, remedy: "see sett status"}));
+
 const findingsOf = (cluster, gravity) => cluster.health.findings.filter(f => f.gravity === gravity);
 const describe = f => `${sentence(f.message)} ${sentence(f.remedy)} `;
 

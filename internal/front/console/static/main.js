@@ -3,7 +3,7 @@
 import {accessView} from "./access.js";
 import {Activity} from "./activity.js";
 import {attempt, connection, get, setToken} from "./api.js";
-import {banner, clusterStatus, clusterView, standbyOf} from "./cluster.js";
+import {banner, clusterStatus, clusterView, olderFindings, standbyOf} from "./cluster.js";
 import {closeDialogs} from "./dialog.js";
 import {h, mount, redraw} from "./dom.js";
 import {Feed} from "./feed.js";
@@ -42,6 +42,7 @@ function signIn(token) {
   const life = new AbortController(), activity = new Activity();
   const cluster = new Feed(life.signal, async signal => {
     const c = await get("cluster", {health: 1}, signal);
+    c.health.findings ??= olderFindings(c);
     activity.add(c.health.nodes);
     setPhase(standbyOf(c)?.phase);
     connection.stale &&= !c.health.quorum;

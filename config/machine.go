@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"slices"
+	"sync"
 
 	"github.com/settkv/sett/internal/base/signpost"
 	"github.com/settkv/sett/kv"
@@ -48,6 +49,7 @@ func (l *Loaded) derive(interfaces func() ([]netip.Addr, error)) error {
 		}
 		c.ID, l.sources["id"] = id, "default, the host name"
 	}
+	ownHost := sync.OnceValues(func() (string, error) { return reachableHost(interfaces, c.Join) })
 	for i, a := range []struct {
 		bind      string
 		advertise *string
@@ -70,7 +72,8 @@ func (l *Loaded) derive(interfaces func() ([]netip.Addr, error)) error {
 		}
 		from := "default, from " + a.name + "-addr"
 		if isWildcard(host) {
-			if host, err = reachableHost(interfaces); err != nil {
+			host, err = ownHost()
+			if err != nil {
 				return fmt.Errorf("%s-addr is a wildcard and this machine's address is not known (%w): set --%s-advertise", a.name, err, a.name)
 			}
 			from += ", a wildcard"
@@ -82,19 +85,26 @@ func (l *Loaded) derive(interfaces func() ([]netip.Addr, error)) error {
 	return nil
 }
 
-// reachableHost returns the machine's first address that is neither loopback nor link-local.
-// It prefers IPv4. If there is none, it returns the host name.
-func reachableHost(interfaces func() ([]netip.Addr, error)) (string, error) {
+// reachableHost returns an address of the machine that is neither loopback nor link-local. It prefers one that leads to
+// join, and then IPv4. If there is none, it returns the host name.
+func reachableHost(interfaces func() ([]netip.Addr, error), join []string) (string, error) {
 	addrs, err := interfaces()
 	if err != nil {
 		return "", err
 	}
+	var own []netip.Addr
 	for _, want4 := range []bool{true, false} {
 		for _, a := range addrs {
 			if !a.IsLoopback() && !a.IsLinkLocalUnicast() && a.Is4() == want4 {
-				return a.String(), nil
+				own = append(own, a)
 			}
 		}
+	}
+	if len(own) == 1 {
+		return own[0].String(), nil
+	}
+	if len(own) > 1 {
+		return towards(own, resolveJoin(join), routeSource).String(), nil
 	}
 	host, err := os.Hostname()
 	if err == nil && host == "" {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/settkv/sett/internal/base/etcdadvice"
@@ -29,7 +30,8 @@ type bootstrapper struct {
 	machine  *formation
 	reserved *reservation // not nil if the node forms no cluster because of it
 
-	calls tasks // by kind and target
+	claim atomic.Pointer[reservation] // the last one that arrived while the node had no cluster
+	calls tasks                       // by kind and target
 }
 
 func newBootstrapper(c *Cluster) *bootstrapper {
@@ -40,7 +42,8 @@ func newBootstrapper(c *Cluster) *bootstrapper {
 			self:   founder{ID: cfg.ServerID, Name: cfg.Name, RaftAddr: cfg.RaftAddr, HTTPAddr: cfg.HTTPAddr},
 			expect: cfg.BootstrapExpect, listed: cfg.listedVoters(), eligible: cfg.BootstrapExpect > 0 && !cfg.Nonvoter,
 			takeover: c.takingOver(), ledger: c.state, newID: c.proposedID,
-			rng: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
+			takesOrders: cfg.BootstrapExpect == 0 && !cfg.Nonvoter && !c.standsIn(),
+			rng:         rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
 		},
 	}
 }
@@ -90,7 +93,18 @@ func (f *bootstrapper) step(ctx context.Context) {
 }
 
 func (f *bootstrapper) view() view {
-	return view{peers: f.c.ownOrigin().possibleFounders(f.c.gossip.alive())}
+	v := view{peers: f.c.ownOrigin().possibleFounders(f.c.gossip.alive())}
+	if f.c.ClusterID() != "" {
+		return v
+	}
+	v.join = f.c.joinList()
+	if r := f.claim.Load(); r.isRecent() {
+		v.reservedBy = r.ClusterID
+	}
+	if f.c.ignoresClusters(v.join) {
+		v.peers = slices.DeleteFunc(v.peers, func(p sighting) bool { return p.ClusterID != "" })
+	}
+	return v
 }
 
 func (f *bootstrapper) report(err error) {

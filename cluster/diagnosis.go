@@ -215,10 +215,13 @@ func (c *Cluster) joinFailures() string {
 // whyNoCluster returns why a node that only joins has found no cluster.
 func (c *Cluster) whyNoCluster() string {
 	text := "no member of a cluster responds at " + strings.Join(c.cfg.Join, ", ") + " yet; retrying"
-	for _, p := range c.gossip.alive() {
-		text += fmt.Sprintf("; %s has no cluster either, and has bootstrap-expect %d", p.Name, p.Expect)
+	for _, p := range c.form.view().peers {
+		text += "; " + p.Name + " has no cluster either"
+		if p.Expect > 0 {
+			text += fmt.Sprintf(", and has bootstrap-expect %d", p.Expect)
+		}
 	}
-	return text + c.joinFailures()
+	return text + c.joinFailures() + c.howToInit()
 }
 
 // whyNotAdded returns why this node is no member of the cluster of p yet.
@@ -281,7 +284,7 @@ func (c *Cluster) membership() (ok bool, detail string) {
 		return false, "this node belongs to cluster " + d.ClusterID + " and waits for its leader" + ifLeaderless
 	}
 	if p, formed := c.form.view().formed(); formed && d.Promise == nil {
-		return false, c.whyNotAdded(p)
+		return false, cmp.Or(c.whyNotNamed(p), c.whyNotAdded(p))
 	}
 	if s := c.form.detail(); s != "" {
 		return false, s + c.joinFailures() + c.whyApart()
@@ -294,8 +297,9 @@ func (c *Cluster) membership() (ok bool, detail string) {
 
 // howToStart returns the remedy for a node whose settings lead to no cluster.
 func (c *Cluster) howToStart() string {
-	return "start it with bootstrap-expect or join, or send to a member of a running cluster: " + c.joinCommand() +
-		". If this node had data before, its volume is missing: mount it, because bootstrap-expect would form a new, empty cluster"
+	return "run sett init " + c.cfg.HTTPAddr + " to form a new one, start it with join, " +
+		"or send to a member of a running cluster: " + c.joinCommand() +
+		". If this node had data before, its volume is missing: mount it, because sett init would form a new, empty cluster"
 }
 
 // ifLeaderless is the advice for a node that waits for the leader of a cluster that may have none.

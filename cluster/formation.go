@@ -17,6 +17,7 @@ import (
 //
 // Nodes that have a list of the N voters need not wait for all of them. After listedGrace,
 // a majority of the list may be the founders. Each node checks a proposal against its own list.
+// With sett init, the node that is asked is the proposer; see order.go.
 //
 // Invariant (one formation): two halves of a cluster never form two clusters. It holds for
 // these reasons:
@@ -69,6 +70,7 @@ type message struct {
 	Proposer  string    `json:"proposer"` // server id
 	ClusterID string    `json:"cluster_id"`
 	Founders  []founder `json:"founders"`
+	Ordered   bool      `json:"ordered,omitempty"` // by sett init
 }
 
 // Responses to a message.
@@ -92,6 +94,9 @@ type response struct {
 // view holds the other nodes that gossip sees alive.
 type view struct {
 	peers []sighting
+	join  joinList
+	// reservedBy is the id of a cluster that has a member at this node's address, or "".
+	reservedBy string
 }
 
 // formed returns a peer that belongs to a cluster, if there is one.
@@ -127,6 +132,8 @@ type formation struct {
 	ledger   ledger
 	newID    func() string
 	rng      *rand.Rand
+	// takesOrders is true if the node may take part in a formation by sett init.
+	takesOrders bool
 
 	// The fields below are only in memory. Formation does not need them after a crash.
 	proposal   string            // the cluster id to which granted and failures belong
@@ -143,6 +150,7 @@ type formation struct {
 	lastView  []founder // the candidates
 	viewSince time.Time
 	etcdPeer  string // see yields
+	ordered   string // the cluster id of the proposal for which sett init waits
 }
 
 // tick makes the next step and returns the messages to send. Its errors come from the ledger.
@@ -266,10 +274,13 @@ func (f *formation) adopt(now time.Time, id string) {
 func (f *formation) drive(now time.Time, v view, d *durable) ([]message, error) {
 	p := d.Promise
 	f.adopt(now, p.ClusterID)
+	if !f.mayDecide(p) {
+		return f.abort(now, p)
+	}
 	if f.allGranted(p) {
 		return f.decide(now)
 	}
-	if x, formed := v.formed(); formed && f.expect > 1 {
+	if x, formed := v.formed(); formed && f.expect != 1 {
 		f.giveUp = true
 		f.failures[x.ServerID] = "it belongs to cluster " + x.ClusterID
 	}
@@ -291,7 +302,10 @@ func (f *formation) allGranted(p *promise) bool {
 func (f *formation) messages(kind string, p *promise, skip map[string]bool) (out []message) {
 	for _, to := range p.Founders {
 		if !skip[to.ID] {
-			out = append(out, message{Kind: kind, From: f.self.ID, Target: to.ID, Proposer: p.Proposer, ClusterID: p.ClusterID, Founders: p.Founders})
+			out = append(out, message{
+				Kind: kind, From: f.self.ID, Target: to.ID, Proposer: p.Proposer, ClusterID: p.ClusterID,
+				Founders: p.Founders, Ordered: f.ordered == p.ClusterID,
+			})
 		}
 	}
 	return out
@@ -372,7 +386,7 @@ func (f *formation) handle(m message, v view) (response, error) {
 func (f *formation) onPromise(m message, v view) (response, error) {
 	d := f.ledger.load()
 	refuse := func(why string) (response, error) { return response{Kind: ansRefused, Reason: why}, nil }
-	switch {
+	switch unfit := f.whyNotFounder(m, v); {
 	case d.ClusterID == m.ClusterID && m.ClusterID != "":
 		return response{Kind: ansGranted}, nil // already decided
 	case d.ClusterID != "":
@@ -381,8 +395,8 @@ func (f *formation) onPromise(m message, v view) (response, error) {
 		return response{Kind: ansGranted}, nil
 	case d.Promise != nil:
 		return response{Kind: ansRefused, PromisedTo: d.Promise.Proposer, Reason: "it has promised itself to " + d.Promise.proposer().Name}, nil
-	case !f.eligible || !f.suffice(m.Founders) || f.expect < 2:
-		return refuse("its bootstrap-expect or its list of members differs, or it may not take part in formation")
+	case unfit != "":
+		return refuse(unfit)
 	case m.ClusterID == "" || m.Proposer != m.From || !slices.ContainsFunc(m.Founders, func(x founder) bool { return x.ID == m.From }):
 		return refuse("the proposal is malformed")
 	case !slices.Contains(m.Founders, f.self):
@@ -460,7 +474,7 @@ func (f *formation) onResponse(now time.Time, m message, a response) ([]message,
 		if a.Kind == ansGranted {
 			f.granted[m.Target] = true
 			delete(f.failures, m.Target)
-			if f.allGranted(p) {
+			if f.allGranted(p) && f.mayDecide(p) {
 				return f.decide(now)
 			}
 			return nil, nil

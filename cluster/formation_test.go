@@ -133,7 +133,8 @@ func (s *sim) add(expect int, listed []kv.ListedMember) {
 
 func (s *sim) start(n *simNode) {
 	n.machine = &formation{
-		self: n.self, expect: n.expect, listed: n.listed, eligible: true, ledger: n.disk, rng: s.rng,
+		self: n.self, expect: n.expect, listed: n.listed, eligible: n.expect > 0, takesOrders: n.expect == 0,
+		ledger: n.disk, rng: s.rng,
 		newID: func() string { s.made++; return fmt.Sprintf("cluster-%d", s.made) },
 	}
 }
@@ -155,6 +156,7 @@ func (s *sim) view(n *simNode, noise int) view {
 			v.peers = append(v.peers, s.stale[id])
 		}
 	}
+	v.join = joinList{given: true, nodes: v.peers, absent: make([]string, len(s.ids)-1-len(v.peers))}
 	return v
 }
 
@@ -191,7 +193,7 @@ func (s *sim) bootstrap(n *simNode) {
 	if n.listed != nil {
 		least = quorum(n.expect)
 	}
-	if len(ids) < least || len(ids) > n.expect || !slices.Contains(ids, n.self.ID) {
+	if len(ids) < least || n.expect > 0 && len(ids) > n.expect || !slices.Contains(ids, n.self.ID) {
 		s.t.Fatalf("seed %d: %s started Raft with %s, expecting %d founders", s.seed, n.self.ID, n.started, n.expect)
 	}
 	for other, founders := range s.formed {

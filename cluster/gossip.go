@@ -35,6 +35,8 @@ type gossip struct {
 	reported chan move     // for runMoves
 	// secrets limits the warnings about nodes with another secret, which try again for ever.
 	secrets seldom.Limiter
+	// withTokens is the set of the ids of clusters whose nodes have announced tokens.
+	withTokens sync.Map
 
 	life   sync.Mutex // serializes the start and the end of a memberlist, and guards these:
 	conf   *memberlist.Config
@@ -49,6 +51,8 @@ type gossip struct {
 	since map[string]time.Time   // since when gossip has seen each node without a break, by server id
 	moves map[move]moveState
 	seeds []string // gossip addresses received from a leader since the start
+	// fellows has the ids of the clusters that nodes with this node's bootstrap-expect have entered before it.
+	fellows []string
 }
 
 func openGossip(ctx context.Context, c *Cluster) (*gossip, error) {
@@ -207,8 +211,19 @@ func (c *Cluster) AnnounceTokens() {
 	}
 }
 
-// TokensAnnounced reports whether this node has seen another one that has called AnnounceTokens.
-func (c *Cluster) TokensAnnounced() bool { return c.tokensSeen.Load() }
+// TokensAnnounced reports whether this node has seen another one that has called AnnounceTokens. Nodes of
+// clusters that are certainly not its own don't count.
+func (c *Cluster) TokensAnnounced() bool {
+	if !c.tokensSeen.Load() {
+		return false
+	}
+	own := c.ClusterID()
+	if own == "" {
+		return !c.ignoresClusters(c.joinList())
+	}
+	_, announced := c.gossip.withTokens.Load(own)
+	return announced
+}
 
 // announce asks runUpdates to send this node's changed metadata. It never blocks.
 func (g *gossip) announce() { signal(g.dirty) }
@@ -277,6 +292,20 @@ func (g *gossip) alive() []sighting {
 	}
 	slices.SortFunc(out, func(a, b sighting) int { return strings.Compare(a.ServerID, b.ServerID) })
 	return out
+}
+
+// everSeen returns the newest sighting of every node that gossip has seen since the start.
+func (g *gossip) everSeen() []sighting {
+	g.mu.RLock()
+	defer g.mu.RUnlock()
+	return slices.Collect(maps.Values(g.last))
+}
+
+// sawForming reports whether a candidate of this node's own formation has entered a cluster.
+func (g *gossip) sawForming(clusterID string) bool {
+	g.mu.RLock()
+	defer g.mu.RUnlock()
+	return slices.Contains(g.fellows, clusterID)
 }
 
 // secretErrors has memberlist's errors between nodes with different secrets. They have no types.
@@ -400,6 +429,7 @@ func (g *gossip) notice(n *memberlist.Node, msg string) {
 		g.c.secureSeen.Store(true)
 	}
 	if m.Tokens {
+		g.withTokens.Store(m.ClusterID, true)
 		g.c.tokensSeen.Store(true)
 	}
 	p := sighting{meta: m, ServerID: n.Name, GossipAddr: n.Address()}
@@ -409,6 +439,10 @@ func (g *gossip) notice(n *memberlist.Node, msg string) {
 		g.since[p.ServerID] = time.Now()
 	}
 	was := g.last[p.ServerID].GossipAddr
+	entered := was != "" && g.last[p.ServerID].ClusterID == "" && p.ClusterID != ""
+	if entered && p.Expect == g.c.cfg.BootstrapExpect && p.Expect > 1 && !slices.Contains(g.fellows, p.ClusterID) {
+		g.fellows = append(g.fellows, p.ClusterID)
+	}
 	g.peers[p.ServerID], g.last[p.ServerID] = p, p
 	g.mu.Unlock()
 	g.c.cfg.Port.Moved(p.ServerID, p.RaftAddr)

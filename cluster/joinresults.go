@@ -70,6 +70,26 @@ func (j *joinResults) reached(addr string) bool {
 	return false
 }
 
+// ofOneFamily returns the results for the IPv4 addresses of addr, or those for IPv6 if more of them have led to nodes.
+// So a node with both kinds counts once. An address that has not been tried has a result without gossipAddr and err.
+func (j *joinResults) ofOneFamily(addr string) []joinResult {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	results, reached := map[bool][]joinResult{}, map[bool]int{} // by whether the address is IPv6
+	for ip, r := range j.byAddr[addr] {
+		v6 := strings.Contains(ip, ":")
+		r.ip = ip
+		results[v6] = append(results[v6], r)
+		if r.gossipAddr != "" {
+			reached[v6]++
+		}
+	}
+	if len(results) == 0 {
+		return []joinResult{{}}
+	}
+	return results[len(results[false]) == 0 || reached[true] > reached[false]]
+}
+
 // met returns the gossip addresses of the nodes to which addrs have last led.
 func (j *joinResults) met(addrs []string) (found []string) {
 	j.mu.Lock()

@@ -48,7 +48,7 @@ func (g *gossip) meet(ctx context.Context, to string) (gossipAddr string, err er
 	switch {
 	case noSign == nil && sign.Gossip && g.tunnel == nil:
 		if err = g.exchange(to); err == nil || !closedAtOnce(err) {
-			return to, err
+			return g.advertisedBy(sign, to), err
 		}
 		return g.follow(ctx, to, sign) // gossip gives no reason, but the Raft port does
 	case noSign == nil:
@@ -59,6 +59,19 @@ func (g *gossip) meet(ctx context.Context, to string) (gossipAddr string, err er
 		return "", err
 	}
 	return g.meetWithoutSign(ctx, to, noSign)
+}
+
+// advertisedBy returns the gossip address of the node that has sent sign from to. A node with several addresses may
+// advertise another one.
+func (g *gossip) advertisedBy(sign signpost.Sign, to string) string {
+	if g.seesAt(to) {
+		return to
+	}
+	if sign.RaftAddr == g.c.cfg.RaftAddr && (!isLocal(sign.RaftAddr) || onThisMachine(to)) {
+		return g.address()
+	}
+	p, _ := find(g.alive(), func(p sighting) bool { return p.RaftAddr == sign.RaftAddr })
+	return cmp.Or(p.GossipAddr, to)
 }
 
 // meetWithoutSign tries to as a gossip address and as a Raft address. Older versions send no sign, and the proxy of a

@@ -71,6 +71,8 @@ type adoptRequest struct {
 	ClusterName string   `json:"cluster_name"`
 	Seeds       []string `json:"seeds"`
 	Rejoin      bool     `json:"rejoin"` // an administrator adds the node: clear its mark of removal
+	// NewName is true if no member has or had the node's name. Versions up to 0.2.0 don't send it.
+	NewName bool `json:"new_name,omitempty"`
 }
 
 type refusedRequest struct {
@@ -206,9 +208,13 @@ func (c *Cluster) ownStatus() Status {
 	return s
 }
 
-func (c *Cluster) onAdopt(_ context.Context, in adoptRequest) (empty, error) {
+func (c *Cluster) onAdopt(ctx context.Context, in adoptRequest) (empty, error) {
 	if in.ClusterID == "" || in.ClusterName != c.cfg.ClusterName {
 		return empty{}, kv.NotApplied(kv.CodeConflict, "this node is for a cluster named %q, not %q", c.cfg.ClusterName, in.ClusterName)
+	}
+	if !c.mayEnter(ctx, in) {
+		return empty{}, kv.NotApplied(kv.CodeConflict, "the join of %s does not lead to this cluster: add that node "+
+			"with sett join, or remove its address from the join of the members", c.cfg.Name)
 	}
 	return empty{}, c.form.adopt(in)
 }

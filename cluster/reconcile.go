@@ -390,6 +390,8 @@ func (c *Cluster) addServer(ctx context.Context, id identity, how admission) err
 // askToAdopt makes a node store the id of this cluster.
 func (c *Cluster) askToAdopt(ctx context.Context, id identity, how admission) error {
 	in := adoptRequest{ClusterID: c.ClusterID(), ClusterName: c.cfg.ClusterName, Seeds: c.seeds(), Rejoin: how.rejoin}
+	_, known := find(c.cfg.Directory.Records(), func(r kv.MemberRecord) bool { return r.ID == id.ID })
+	in.NewName = !known
 	err := c.call(ctx, peer.Target{Server: id.ServerID, Addr: id.RaftAddr}, post(pathAdopt, in), &empty{})
 	if _, refused := errors.AsType[*kv.Error](err); refused {
 		return err

@@ -14,7 +14,8 @@ import (
 
 // If a node with bootstrap-expect 1 loses its disk, its next start looks like its first one, and it knows no other
 // node. It would form a new cluster. So the members reserve its address: they dial it until a node responds, and tell
-// that node which member the address belongs to.
+// that node which member the address belongs to. A node without bootstrap-expect needs the same protection from
+// sett init.
 //
 // Invariant (one formation): a node at a reserved address forms no cluster. If the reservation comes late, the node serves no
 // clients while the address is reserved.
@@ -54,6 +55,15 @@ func (r *reservation) String() string {
 	return fmt.Sprintf("%s says that this node has the address of %s, a member of cluster %s", r.From, r.Name, r.ClusterID)
 }
 
+// isRecent reports whether r, which may be nil, still holds.
+func (r *reservation) isRecent() bool { return r != nil && time.Since(r.arrived) <= reservedFor }
+
+// isListedBy reports whether a cluster has reserved this node's address for it.
+func (f *bootstrapper) isListedBy(clusterID string) bool {
+	r := f.claim.Load()
+	return r != nil && r.ClusterID == clusterID && (r.Name == f.c.cfg.Name || f.c.cfg.BootstrapExpect == 1)
+}
+
 func (c *Cluster) runReservations(ctx context.Context) {
 	port := c.cfg.Port.Redialing(reserveRetry) // anonymous, because the other node may have formed a cluster
 	defer port.Close()
@@ -76,7 +86,7 @@ func (c *Cluster) runReservations(ctx context.Context) {
 // needsReservation reports whether another member would, or might, form a cluster alone if it started without its data.
 func (c *Cluster) needsReservation(serverID string) bool {
 	p, seen := c.gossip.peer(serverID)
-	return serverID != c.cfg.ServerID && (!seen || p.Expect == 1) && !c.Removed() && c.inConfiguration(serverID)
+	return serverID != c.cfg.ServerID && (!seen || p.Expect <= 1) && !c.Removed() && c.inConfiguration(serverID)
 }
 
 // reserve sends a reservation to the address of a server. It returns when the next one is due, or when the node there stops.
@@ -118,9 +128,16 @@ func (c *Cluster) onReserve(_ context.Context, in reservation) (identity, error)
 	restored := c.cfg.EtcdSnapshot != 0 || restoreOf(c.ClusterID()) != "" // an operator has asked for a new cluster
 	unrelated := restored || in.ClusterName != c.cfg.ClusterName ||
 		differ(boundToken(c.ClusterID(), c.cfg.founderToken()), tokenOf(in.ClusterID))
-	if c.cfg.FixedAddr && c.cfg.BootstrapExpect == 1 && !ours && !unrelated {
+	if c.cfg.FixedAddr && !ours && !unrelated {
 		in.arrived = time.Now()
-		c.form.yield(&in)
+		d := c.state.load()
+		if d.ClusterID == "" {
+			c.form.claim.Store(&in)
+		}
+		byInit := c.form.machine.takesOrders && len(d.Founders) == 1 && !d.Lone
+		if c.cfg.BootstrapExpect == 1 || byInit {
+			c.form.yield(&in)
+		}
 	}
 	if in.ClusterID == c.ClusterID() && !c.state.Started() {
 		c.gossip.addSeeds(in.Seeds) // after Config.Rejoin the node knows no other
@@ -159,10 +176,7 @@ func (f *bootstrapper) yield(r *reservation) {
 }
 
 // isReserved reports whether a late reservation holds.
-func (c *Cluster) isReserved() bool {
-	r := c.lateReservation.Load()
-	return r != nil && time.Since(r.arrived) <= reservedFor
-}
+func (c *Cluster) isReserved() bool { return c.lateReservation.Load().isRecent() }
 
 // Displaced returns why this node must serve no clients although it has a cluster, with the remedy. It returns "" if it may serve.
 func (c *Cluster) Displaced() string {

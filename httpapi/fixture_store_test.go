@@ -533,3 +533,10 @@ func backupFile(t testing.TB) string {
 	put(t, f, "a")
 	return f.do(t, "GET", "/v1/snapshot", "").Body.String()
 }
+
+func (s *store) Init(context.Context, int) (bool, error) {
+	if s.fail != nil {
+		return false, s.fail
+	}
+	return true, nil
+}

@@ -186,6 +186,8 @@ func (unsupported) CompactAll(context.Context, *kv.Trace) (kv.Compaction, error)
 	return kv.Compaction{}, errUnsupported()
 }
 
+func (unsupported) Init(context.Context, int) (bool, error) { return false, errUnsupported() }
+
 func (unsupported) BackupNow(context.Context, time.Time, *kv.Trace) (kv.SavedBackup, error) {
 	return kv.SavedBackup{}, errUnsupported()
 }

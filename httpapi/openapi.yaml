@@ -1861,6 +1861,40 @@ paths:
         - {$ref: "#/components/parameters/force"}
       responses: *memberChanged
 
+  /v1/cluster/init:
+    parameters: *common
+    post:
+      tags: [cluster]
+      operationId: initCluster
+      summary: Form a cluster of the nodes in this node's join
+      description: >-
+        One attempt, which is safe to repeat. It is 503 while nodes are missing or the node sees a cluster, and 409
+        on a nonvoter or a removed node. It needs the permission members.
+      parameters:
+        - {$ref: "#/components/parameters/ignored-key"}
+        - name: nodes
+          in: query
+          description: The least number of voters, which must be a majority of join. By default all nodes are needed.
+          schema: {type: integer, minimum: 1, maximum: 64}
+      responses:
+        "200":
+          description: The node has a cluster
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [formed]
+                additionalProperties: false
+                properties: {formed: {type: boolean, description: "false if it had one before the request"}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+
   /v1/cluster/transfer:
     parameters: *common
     post:

@@ -262,6 +262,7 @@ func (d *description) seeSuccess(t *testing.T) {
 		{req: "GET /v1/cluster", status: 200}, {req: "GET /v1/status", status: 200}, {req: "POST /v1/snapshot", status: 200},
 		{req: "GET /v1/snapshot?since=3&revision=4&consistency=stale", status: 200}, {req: "GET /v1/snapshot/etcd", status: 200},
 		{req: "GET /v1/snapshot?format=badger", status: 200}, {req: "GET /v1/snapshot?format=sett", status: 200},
+		{req: "POST /v1/cluster/init?nodes=3", status: 200},
 		{req: "POST /v1/backup", status: 200},
 		{req: "GET /v1/cluster/restores", status: 200},
 		{req: "PUT /v1/cluster/restores", headers: []string{orderType}, status: 200,
@@ -428,6 +429,7 @@ func theRequests(backupFile string) []step {
 		{req: "POST /v1/cluster/members/n4/promote?"}, {req: "POST /v1/cluster/members/n4/demote?"}, {req: "POST /v1/cluster/transfer?", body: `{}`, headers: js},
 		{req: "PUT /v1/cluster/settings?", body: `{}`, headers: js}, {req: "GET /v1/status?"}, {req: "GET /badger/stats?"}, {req: "POST /v1/snapshot?"}, {req: "GET /v1/snapshot?"},
 		{req: "GET /v1/snapshot/etcd?"},
+		{req: "POST /v1/cluster/init?"},
 		{req: "POST /v1/backup?"},
 		{req: "GET /v1/cluster/restores?"}, {req: "PUT /v1/cluster/restores?", body: `{"version":1}`, headers: js},
 		{req: "GET /v1/standby/source/data?part=head&"}, {req: "POST /v1/standby/source/fence?", body: anOrder, headers: js},
@@ -522,7 +524,7 @@ func (d *description) seeBadRequests(t *testing.T) {
 		f.store.lead("n2", "127.0.0.1:1")
 		switch s.req {
 		case "GET /v1/watch?", "GET /v1/changes?", "GET /v1/undo?from=2&", "GET /v1/snapshot/etcd?", "GET /v1/auth/whoami?", "GET /v1/auth/policies?", "GET /v1/auth/tokens?", "GET /v1/auth/state?", "GET /v1/auth/policies/p?", "GET /v1/auth/tokens/t?", "GET /v1/quotas?", "GET /v1/top?", "GET /v1/cluster?", "GET /v1/status?", "GET /badger/stats?", "POST /v1/snapshot?": // these concern only the node that is asked
-		case "GET /v1/cluster/restores?":
+		case "GET /v1/cluster/restores?", "POST /v1/cluster/init?":
 		case "GET /v1/standby?", "GET /v1/standby/source/data?part=head&", "POST /v1/standby/source/fence?":
 		default:
 			if !isCoordination(s) || !strings.HasPrefix(s.req, "GET ") {
@@ -605,6 +607,8 @@ func (d *description) seeFailures(t *testing.T) {
 			return all + "conflict compacted"
 		case s.req == "POST /v1/standby/source/fence?", s.req == "PUT /v1/cluster/restores?":
 			return all + "conflict too-large"
+		case s.req == "POST /v1/cluster/init?":
+			return all + "conflict"
 		case s.req == "GET /v1/snapshot/etcd?":
 			return all + "disk-full"
 		case s.req == "POST /v1/backup?", s.req == "PUT /v1/standby?", s.req == "POST /v1/standby/switch?":

@@ -139,6 +139,7 @@ func (s *Server) routeTable() []route {
 			http.MethodPut: {handle: s.putQuota, leader: true},
 		}},
 		{name: "cluster", path: "/v1/cluster", reserved: true, methods: only(http.MethodGet, s.getCluster, "health")},
+		{name: "init", path: "/v1/cluster/init", methods: only(http.MethodPost, s.postInit, "nodes")},
 		{name: "members", path: "/v1/cluster/members", reserved: true, methods: onLeader(http.MethodPost, s.postMember)},
 		{name: "member", path: member, reserved: true, methods: onLeader(http.MethodDelete, s.deleteMember, "force")},
 		{name: "member_promote", path: member + "/promote", reserved: true, methods: onLeader(http.MethodPost, s.promoteMember)},

@@ -67,6 +67,8 @@ type Extensions interface {
 	Supply(ctx context.Context, q pair.Query, w *kv.Trace) (pair.Feed, error)
 	Obey(ctx context.Context, o pair.Order, w *kv.Trace) (pair.Receipt, error)
 
+	// Init makes one attempt to form a cluster of at least that many nodes, or with 0 of all in join.
+	Init(ctx context.Context, nodes int) (formed bool, err error)
 	// Roster returns the members with their numbers. ChangeRoster changes one member, and returns all.
 	Roster(ctx context.Context, level kv.Consistency) ([]kv.RosterEntry, error)
 	ChangeRoster(ctx context.Context, c kv.RosterChange, w *kv.Trace) ([]kv.RosterEntry, error)

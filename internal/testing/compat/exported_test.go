@@ -40,6 +40,9 @@ var newNames = map[string]string{
 	"cluster.Cluster.ReachesQuorum":    "a leader that can't commit tests its own links",
 	"replica.Replica.QuorumCheck":      "httpapi serves it as a probe",
 
+	"cluster.Cluster.Init": "replica passes the request of sett init",
+	"replica.Session.Init": "it serves POST /v1/cluster/init",
+
 	"fsm.FSM.LevelNeeded":                     "the level of an edit depends on the stored roles",
 	"fsm.FSM.ReplacedBeyond":                  "maintenance holds the replaced data sets to the budget of history",
 	"snapshot.Store.InstallFailure":           "a node that is not ready names the cause of its failed install",

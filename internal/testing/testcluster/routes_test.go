@@ -91,6 +91,7 @@ func routeCases(backup, source string) map[string]routeCase {
 		"DELETE /v1/cluster/members/{id}":       {need: members},
 		"POST /v1/cluster/members/{id}/promote": {need: members},
 		"POST /v1/cluster/members/{id}/demote":  {need: members},
+		"POST /v1/cluster/init":                 {need: members},
 		"POST /v1/cluster/transfer":             {need: members, body: `{"to":"n1"}`},
 		"PUT /v1/cluster/settings":              {need: members, body: `{"history_retention":"2h"}`},
 		"GET /v1/auth/policies":                 {need: auth},

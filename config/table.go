@@ -88,7 +88,8 @@ func nodeSettings() []setting {
 		{name: "gossip-advertise", defDoc: "from gossip-addr", binding: bind(optional(peer), func(c *Config) *string { return &c.GossipAdvertise }),
 			help: "gossip-addr as others reach it"},
 		{name: "bootstrap-expect", def: "0", binding: bind(orOff(integer(0, 99)), func(c *Config) *int { return &c.BootstrapExpect }),
-			help: "form a new cluster once this many servers see each other; 1 is alone, 0 never; ignored forever once the node holds Raft state"},
+			help: "form a new cluster once this many servers see each other; 1 is alone, 0 waits for sett init; " +
+				"ignored forever once the node holds Raft state"},
 		{name: "join", defDoc: "none", binding: bindList(nodeAddress, func(c *Config) *[]string { return &c.Join }),
 			help: "nodes to contact, retried forever: each a URL, a host, " +
 				"or the host:port of HTTP, etcd's API, Raft or gossip"},

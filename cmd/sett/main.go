@@ -112,7 +112,8 @@ failed, 5 cluster unavailable, 6 outcome unknown.`,
 			root.AddCommand(c)
 		}
 	}
-	group("Run", a.serveCommand(), a.devCommand(), a.etcdCommand(), a.precheckCommand(), a.handbackCommand())
+	group("Run", a.serveCommand(), a.initCommand(), a.devCommand(), a.etcdCommand(), a.precheckCommand(),
+		a.handbackCommand())
 	group("Keys", a.putCommand(), a.getCommand(), a.delCommand(), a.incrCommand(), a.appendCommand(), a.touchCommand(), a.lsCommand(), a.txnCommand(), a.watchCommand())
 	group("Coordination", a.leaseCommand(), a.lockCommand(), a.electCommand(), a.queueCommand())
 	group("History and space", a.changesCommand(), a.undoCommand(), a.historyCommand(), a.compactCommand(), a.pinCommand(), a.pinsCommand(), a.unpinCommand(), a.usageCommand(), a.quotaCommand())

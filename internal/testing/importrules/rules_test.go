@@ -27,6 +27,7 @@ var ours = map[string][]string{
 		"backup", "backup/target", "client", "config", "internal/base/files", "internal/base/sleep",
 		"internal/cli/advice", "internal/cli/backups", "internal/cli/bench", "internal/cli/certs",
 		"internal/cli/cmdline", "internal/cli/contexts", "internal/cli/daemon", "internal/cli/devcluster",
+		"internal/cli/initialize",
 		"internal/cli/kubebench", "internal/cli/manpage", "internal/cli/rolling", "internal/cli/supervise",
 		"internal/cli/survey", "internal/cli/switchover", "internal/standin", "internal/standin/etcdflags",
 		"internal/standin/handback", "internal/standin/takeover", "internal/transfer",
@@ -51,6 +52,11 @@ var ours = map[string][]string{
 	"internal/standin/etcdflags": {"kv", "peer", "internal/base/login", "internal/base/yamlfile"},
 	// Runs the processes of sett dev.
 	"internal/cli/devcluster": {"client", "cluster", "kv", "internal/base/files"},
+	// Forms a cluster, and stores its context.
+	"internal/cli/initialize": {
+		"client", "internal/base/authority", "internal/base/files", "internal/base/sleep", "internal/cli/contexts",
+		"kv", "peer",
+	},
 	// The rolling restore.
 	"internal/cli/rolling": {
 		"client", "internal/base/files", "internal/base/sleep", "internal/cli/advice", "internal/cli/devcluster",

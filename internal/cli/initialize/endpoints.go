@@ -1,0 +1,110 @@
+package initialize
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/base/authority"
+	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/base/signpost"
+)
+
+// hostPort returns an endpoint without its scheme.
+func hostPort(endpoint string) string {
+	if _, rest, isURL := strings.Cut(endpoint, "://"); isURL {
+		endpoint = rest
+	}
+	return strings.TrimSuffix(endpoint, "/")
+}
+
+// endpoints returns the target's endpoint, which this machine reaches, and then those that the members advertise. All
+// have the target's scheme.
+func (t *Target) endpoints(c *Cluster) []string {
+	list := []string{t.Endpoint}
+	for _, m := range c.Info.Members {
+		addr := hostPort(m.HTTPAddr)
+		elsewhere := signpost.IsLoopback(addr) && !signpost.IsLoopback(hostPort(t.Endpoint))
+		if e := t.scheme() + "://" + addr; addr != "" && !elsewhere && !slices.Contains(list, e) {
+			list = append(list, e)
+		}
+	}
+	return list
+}
+
+// authorities returns the certificates of the secrets' authorities, and the user's own.
+func (t *Target) authorities() ([]byte, error) {
+	text, err := authority.PEM(t.Secrets)
+	if err != nil || t.Given.CACert == "" {
+		return text, err
+	}
+	own := []byte(t.Given.CACert)
+	if !strings.Contains(t.Given.CACert, "-----BEGIN ") {
+		own, err = input.Source(input.ReadFile).PEM(t.Given.CACert)
+	}
+	return append(text, own...), err
+}
+
+// verified is usable for a node with a proof. It also returns the CA certificates that an ordinary client needs, or nil
+// for those of the system.
+func (t *Target) verified(ctx context.Context, endpoints []string) (usable []string, ca []byte, err error) {
+	ca, err = t.authorities()
+	if err != nil {
+		return nil, nil, err
+	}
+	pool := x509.NewCertPool()
+	pool.AppendCertsFromPEM(ca)
+	errs := t.probeAll(ctx, endpoints, pool)
+	if cause := errs[0]; !slices.Contains(errs, nil) {
+		ca, errs = nil, t.probeAll(ctx, endpoints, nil)
+		if !slices.Contains(errs, nil) {
+			return nil, nil, fmt.Errorf("clients can verify no node; give --cacert if the nodes have tls-cert, "+
+				"or else add this name to their tls-names: %s", withoutAdvice(cause))
+		}
+	}
+	return t.usable(endpoints, errs), ca, nil
+}
+
+// usable returns the endpoints for a context, given the errors of their probes. Those that don't respond come last. If
+// only the target responds, this machine is outside the nodes' network, and they are left out.
+func (t *Target) usable(endpoints []string, errs []error) (list []string) {
+	var silent []string
+	for i, e := range endpoints {
+		switch {
+		case errs[i] == nil:
+			list = append(list, e)
+		case isUnreachable(errs[i]):
+			silent = append(silent, e)
+		default:
+			t.Warn("the context leaves out a node; check its TLS and its http-advertise: " + withoutAdvice(errs[i]))
+		}
+	}
+	if silent != nil && !slices.Contains(errs[1:], nil) {
+		t.Warn("the context leaves out " + strings.Join(silent, ", ") + ", which this machine does not reach")
+		return list
+	}
+	return append(list, silent...)
+}
+
+func (t *Target) probeAll(ctx context.Context, endpoints []string, roots *x509.CertPool) []error {
+	return forEach(endpoints, func(e string) error {
+		trust := &tls.Config{RootCAs: roots, Certificates: t.Trust.Certificates, MinVersion: tls.VersionTLS12}
+		return probe(ctx, client.Config{Endpoints: []string{e}, TLS: trust})
+	})
+}
+
+// forEach calls fn for all endpoints at the same time.
+func forEach[T any](endpoints []string, fn func(string) T) []T {
+	results := make([]T, len(endpoints))
+	var wg sync.WaitGroup
+	for i, e := range endpoints {
+		wg.Go(func() { results[i] = fn(e) })
+	}
+	wg.Wait()
+	return results
+}

@@ -1,6 +1,7 @@
 package cluster
 
-// SecureNode returns the name of a running node that has the setting secure, or "". It prefers this node.
+// SecureNode returns the name of a running node that has the setting secure, or "". It prefers this node. Nodes
+// outside the cluster don't count, because gossip also reaches new machines at old addresses.
 func (c *Cluster) SecureNode() string {
 	if c.cfg.Secure {
 		return c.cfg.Name
@@ -9,7 +10,7 @@ func (c *Cluster) SecureNode() string {
 		return ""
 	}
 	for _, p := range c.gossip.alive() {
-		if p.Secure {
+		if p.Secure && (p.ClusterID == c.ClusterID() || c.inConfiguration(p.ServerID)) {
 			return p.Name
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"strings"
@@ -78,15 +79,25 @@ func withTLS(endpoint string) string {
 
 // ownNodeByTLS returns a client that reaches the node of this machine by TLS, if that node rejects the plain text of
 // cl. Otherwise it returns nil. A health check knows neither the flags of a secure node nor its secret. So the client
-// verifies nothing and sends no token: it trusts the port no more than cl does.
+// verifies only the dates and sends no token: it trusts the port no more than cl does.
 func (c *connection) ownNodeByTLS(ctx context.Context, cl *client.Client) *client.Client {
 	endpoint := cl.Endpoints()[0]
 	if endpoint == withTLS(endpoint) || !errors.Is(cl.Live(ctx), kv.ErrInvalidArgument) {
 		return nil
 	}
 	trust := c.trust.Clone()
-	trust.InsecureSkipVerify = true
+	trust.InsecureSkipVerify, trust.VerifyConnection = true, checkDates
 	cfg := client.Config{Endpoints: []string{withTLS(endpoint)}, TLS: trust, Timeout: c.limit}
 	cl, _ = client.New(cfg) // the endpoint was valid for cl
 	return cl
+}
+
+// checkDates rejects a certificate that no client would accept at this time, whichever authority it trusts.
+func checkDates(s tls.ConnectionState) error {
+	roots := x509.NewCertPool()
+	roots.AddCert(s.PeerCertificates[0])
+	if _, err := s.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: roots}); err != nil {
+		return &tls.CertificateVerificationError{UnverifiedCertificates: s.PeerCertificates, Err: err}
+	}
+	return nil
 }

@@ -356,6 +356,7 @@ var ours = map[string][]string{
 	"internal/testing/faulttest": {
 		"client", "internal/base/sleep", "internal/testing/blackbox", "internal/testing/histories",
 	},
+	"internal/testing/guides":    {"internal/base/sleep", "internal/testing/blackbox"},
 	"internal/testing/faultdisk": {"internal/base/sleep"},
 	"internal/testing/soak": {
 		"backup", "client", "internal/base/sleep", "internal/testing/blackbox", "internal/testing/faultdisk",

@@ -109,7 +109,8 @@ func nodeSettings() []setting {
 			help: "require TLS and a token from every client, and listen on all interfaces by default; " +
 				"the node makes its certificate from the cluster secret, unless tls-cert is set"},
 		{name: "tls-cert", defDoc: "none", binding: bind(path, func(c *Config) *string { return &c.TLS.Cert }),
-			help: "file with this node's certificate for clients, in PEM, followed by any intermediate certificates; it and the next two are read again when they change, and on SIGHUP"},
+			help: "file with this node's certificate for clients, in PEM, followed by any intermediate certificates; " +
+				"it, tls-key and tls-client-ca are read again when they change, and on SIGHUP"},
 		{name: "tls-key", defDoc: "none", binding: bind(path, func(c *Config) *string { return &c.TLS.Key }),
 			help: "file with the key of tls-cert, in PEM"},
 		{name: "tls-client-ca", defDoc: "none", binding: bind(path, func(c *Config) *string { return &c.TLS.ClientCA }),
@@ -195,7 +196,8 @@ func nodeSettings() []setting {
 		{name: "scrub-interval", def: "24h", binding: bind(duration(time.Minute, 365*24*time.Hour), func(c *Config) *time.Duration { return &c.ScrubInterval }),
 			help: "longest time between two scrubs, in which a node compares all of its data with its checksums and its digest, at 4 MiB a second at most"},
 		{name: "backup-target", defDoc: "none", binding: bind(backupTarget, func(c *Config) *string { return &c.BackupTarget }),
-			help: "where one node at a time keeps backups of the cluster: a directory that all nodes share, or `s3://BUCKET/PREFIX`; the same on all nodes, as are the next five"},
+			help: "where one node at a time keeps backups of the cluster: a directory that all nodes share, " +
+				"or `s3://BUCKET/PREFIX`; the same on all nodes, as are the other backup settings"},
 		{name: "backup-interval", def: "24h", binding: bind(duration(time.Minute, 365*24*time.Hour), func(c *Config) *time.Duration { return &c.BackupInterval }),
 			help: "how often to make a full backup", idle: withoutTarget},
 		{name: "backup-keep", def: "7", binding: bind(integer(1, math.MaxInt32), func(c *Config) *int { return &c.BackupKeep }),

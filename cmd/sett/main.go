@@ -102,6 +102,7 @@ failed, 5 cluster unavailable, 6 outcome unknown.`,
 			a.parsed = true
 		},
 	}
+	root.SetHelpFunc(a.printHelp)
 	root.SetIn(a.in)
 	root.SetOut(a.out)
 	root.SetErr(a.err)

@@ -18,12 +18,18 @@ func (a *app) serveCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "serve",
 		Short: "Run one node of a cluster",
-		Long: `Run one node of a cluster until SIGTERM or SIGINT, which stop it gracefully: it
-finishes requests and transfers leadership. A second signal ends it at once. SIGHUP
-reopens the audit log and reads the TLS files again.
+		Long: `Run one node of a cluster. For three hosts with TLS and tokens:
 
-Every setting is also an environment variable (--raft-addr is SETT_RAFT_ADDR) and a
-key of the YAML file of --config; the order of precedence is flag, environment, file.`,
+  sett secret new --file secret                   # copy it to each host
+  sett serve --secure --cluster-secret-file secret --join host1,host2,host3
+  sett init host1 --cluster-secret-file secret    # once, when all three run
+
+Every setting is also an environment variable (--raft-addr is SETT_RAFT_ADDR)
+and a key of the YAML file of --config, in that order of precedence.
+
+At SIGTERM or SIGINT the node finishes its requests, transfers leadership and
+stops. A second signal ends it at once. SIGHUP reopens the audit log and reads
+the TLS files again.`,
 		Args: cobra.NoArgs,
 	}
 	config.AddFlags(cmd.Flags())

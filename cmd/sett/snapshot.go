@@ -7,7 +7,7 @@ import (
 )
 
 func (a *app) snapshotCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "snapshot", Short: "Back up and restore the data of a running cluster"}
+	cmd := &cobra.Command{Use: "snapshot", Short: "Back up and restore a running cluster, also rolling (node by node)"}
 	cmd.AddCommand(a.snapshotSaveCommand(), a.snapshotListCommand(), a.snapshotInspectCommand(), a.snapshotVerifyCommand(),
 		notRolling(a.snapshotRestoreCommand(), "rolling"), notRolling(a.snapshotRollingCommand(), "restore"),
 		a.snapshotRollingRestoreCommand())

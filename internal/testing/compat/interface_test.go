@@ -46,6 +46,7 @@ var (
 	// section matches a heading of the help, and the indented lines below it.
 	section   = regexp.MustCompile(`(?m)^([A-Z][\w ]*):\n((?:  .*\n)+)`)
 	firstWord = regexp.MustCompile(`(?m)^ *(\S+)`)
+	listed    = regexp.MustCompile(`(?m)^  (\w\S*)`) // neither a flag nor a continued line
 	flagLine  = regexp.MustCompile(`(?m)^  (?:(-\w), |    )(--[\w-]+)`)
 	// usage matches the usage lines and the aliases of a command.
 	usage = regexp.MustCompile(`(?s)\nUsage:\n.*?\n\n(?:Aliases:\n.*?\n)?`)
@@ -57,7 +58,7 @@ func commandsIn(help string) (commands []string) {
 		if slices.Contains([]string{"Usage", "Aliases", "Examples", "Flags", "Global Flags"}, s[1]) {
 			continue
 		}
-		for _, m := range firstWord.FindAllStringSubmatch(s[2], -1) {
+		for _, m := range listed.FindAllStringSubmatch(s[2], -1) {
 			commands = append(commands, m[1])
 		}
 	}

@@ -18,7 +18,7 @@ const rollingRestore = "snapshot rolling-restore"
 
 // ForeignCommands maps the commands of etcdctl, consul, vault and redis-cli to those of Sett that do the same.
 var ForeignCommands = map[string]string{
-	"member": "members", "member add": "join", "member remove": "remove", "member promote": "promote", "nodes": "members",
+	"member": "members", "nodes": "members",
 	"endpoint": "status", "endpoint health": "health", "info": "status", "cluster": "status", "alarm": "status", "ping": "health",
 	"operator": "members", "operator raft remove-peer": "remove", "operator raft transfer-leader": "transfer-leader",
 	"move-leader": "transfer-leader", "force-leave": "remove", "agent": "serve", "server": "serve", "start": "serve", "run": "serve",
@@ -29,11 +29,36 @@ var ForeignCommands = map[string]string{
 	"policy create": "policy put", "policy write": "policy put", "policy read": "policy get",
 	"login": "context set", "config": "context", "keygen": "secret new", "tls": "cert", "kv": "get",
 	"read": "get", "cat": "get", "write": "put", "keys": "ls", "scan": "ls", "range": "ls", "decr": "incr", "versions": "history",
-	"cluster join": "join", "cluster add": "join", "node join": "join", "node add": "join", "cluster leave": "leave",
-	"cluster remove": "remove", "cluster members": "members", "cluster health": "health", "operator raft join": "join",
+	"operator raft join": "join", "token new": "token create", "bootstrap": "init",
+	"token renew": "token rotate", "token extend": "token rotate", "renew": "token rotate",
+	"secret create": "secret new", "secret generate": "secret new", "secret keygen": "secret backup-key",
+	"certificate": "cert", "context switch": "context use", "context show": "context list", "leader": "members",
 	"revert": "undo", "rollback": "undo", "undelete": "undo",
 	"rolling restore": rollingRestore, "restore-rolling": rollingRestore, "snapshot restore-rolling": rollingRestore,
+	"backups":          "snapshot list",
 	"rolling-snapshot": "snapshot rolling", "rolling-backup": "snapshot rolling",
+}
+
+// memberNouns are the words that people put before a verb of memberVerbs, as in sett node list.
+var memberNouns = strings.Fields("node nodes member members cluster peer peers server servers")
+
+// memberVerbs maps those verbs to the commands of Sett.
+var memberVerbs = map[string]string{
+	"list": "members", "ls": "members", "members": "members", "status": "status", "info": "status", "health": "health",
+	"add": "join", "join": "join", "remove": "remove", "rm": "remove", "delete": "remove", "del": "remove",
+	"decommission": "remove", "leave": "leave", "promote": "promote", "demote": "demote", "drain": "transfer-leader",
+	"start": "serve", "run": "serve", "init": "init", "bootstrap": "init",
+}
+
+// memberCommand returns the command line that words such as "node list" mean, or "".
+func memberCommand(root *cobra.Command, words []string) string {
+	if len(words) < 2 || !slices.Contains(memberNouns, strings.ToLower(words[0])) {
+		return ""
+	}
+	if ours, ok := memberVerbs[strings.ToLower(words[1])]; ok {
+		return root.Name() + " " + ours
+	}
+	return ""
 }
 
 // foreignFlags maps the flags of those tools to the flags of Sett that may do the same, the best first.
@@ -108,6 +133,12 @@ func suggestCommand(parent *cobra.Command, words []string) string {
 		}
 	}
 	above := strings.Fields(parent.CommandPath())[1:]
+	if s := memberCommand(root, slices.Concat(above, words)); s != "" {
+		return s
+	}
+	if parent == root && strings.EqualFold(words[0], "rolling") && len(words) == 1 {
+		return root.Name() + " snapshot rolling or " + root.Name() + " " + rollingRestore
+	}
 	for n := len(words); n > 0; n-- {
 		if ours, ok := ForeignCommands[strings.ToLower(strings.Join(slices.Concat(above, words[:n]), " "))]; ok {
 			return root.Name() + " " + ours
@@ -132,7 +163,10 @@ func suggestCommand(parent *cobra.Command, words []string) string {
 }
 
 // Explain adds advice to an error from parsing the flags or checking the arguments of cmd.
-func Explain(cmd *cobra.Command, err error) error { return seeHelp(withFlagAdvice(cmd, err), cmd) }
+func Explain(cmd *cobra.Command, err error) error {
+	meant := memberCommand(cmd.Root(), append([]string{cmd.Name()}, cmd.Flags().Args()...)) // as in sett members remove
+	return seeHelp(fmt.Errorf("%w%s", withFlagAdvice(cmd, err), advice.DidYouMean(meant)), cmd)
+}
 
 // MissingSubcommand returns the error for a command line that ends with cmd, which has subcommands.
 func MissingSubcommand(cmd *cobra.Command) error {

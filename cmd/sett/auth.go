@@ -24,7 +24,7 @@ func (a *app) authCommand() *cobra.Command {
 		Use:   "enable",
 		Short: "Require tokens, and print the first administrator's token",
 		Long: `Require a token for every request, and print the first administrator's token.
-Keep the token: the cluster knows only its hash.
+Keep the token: the cluster knows only its hash. --store also puts it into the context in use.
 
 With --use-token, your own token (--token-file, SETT_TOKEN) becomes the first administrator's.
 The command then also succeeds if tokens are required already and yours is an administrator's,
@@ -33,13 +33,25 @@ so a deployment can run it every time.`,
 	}
 	var own bool
 	enable.Flags().BoolVar(&own, "use-token", false, "use the token of the client flags instead of a new one")
-	cmd.AddCommand(a.clientCommand(enable, func(ctx context.Context, conn *connection, cl *client.Client, _ []string) error {
+	conn := a.connectionFlags(enable)
+	store := storeFlag(enable, conn)
+	enable.RunE = func(*cobra.Command, []string) error {
 		if own {
-			return conn.enableAuth(ctx, cl)
+			if err := conn.do(conn.enableAuth); err != nil || !*store {
+				return err
+			}
+			return conn.storeToken(conn.token)
 		}
 		token := client.NewToken()
-		return a.printToken(token, cl.EnableAuth(ctx, token))
-	}), a.authRecoverCommand())
+		err := conn.do(func(ctx context.Context, cl *client.Client) error {
+			return a.printToken(token, cl.EnableAuth(ctx, token))
+		})
+		if err != nil {
+			return err
+		}
+		return conn.offerToStore(token, *store)
+	}
+	cmd.AddCommand(enable, a.authRecoverCommand())
 	return cmd
 }
 
@@ -73,6 +85,7 @@ one is revoked. FILE has the first of the cluster's secrets in its first line.`,
 	}
 	cmd.Flags().StringVar(&file, "cluster-secret-file", "", "file with the cluster secret, as given to the nodes")
 	conn := a.connectionFlags(cmd)
+	store := storeFlag(cmd, conn)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		secrets, err := (&config.Config{ClusterSecretFile: file}).Secrets()
 		if err != nil {
@@ -87,7 +100,8 @@ one is revoked. FILE has the first of the cluster's secrets in its first line.`,
 		if err := conn.trustSecret(secrets[0]); err != nil {
 			return err
 		}
-		return conn.do(func(ctx context.Context, cl *client.Client) error {
+		token := client.NewToken()
+		err = conn.do(func(ctx context.Context, cl *client.Client) error {
 			if err := checkPrivate(cl.Endpoints()); err != nil {
 				return err
 			}
@@ -97,8 +111,12 @@ one is revoked. FILE has the first of the cluster's secrets in its first line.`,
 				}
 				return err
 			}
-			return a.makeToken(ctx, cl, kv.Token{Name: "admin", Policy: "admin"})
+			return a.printToken(token, cl.PutToken(ctx, "admin", "admin", token, time.Time{}))
 		})
+		if err != nil {
+			return err
+		}
+		return conn.offerToStore(token, *store)
 	}
 	return cmd
 }

@@ -97,12 +97,13 @@ Contexts are in sett/contexts.json under $XDG_CONFIG_HOME or ~/.config, on Windo
 %APPDATA%. Only you can read that file. A context's token is never sent to the endpoints of
 --endpoints or SETT_ENDPOINTS, unless the context has them too.
 
-  sett context set prod --endpoints https://n1:8080,https://n2:8080 --cacert ca.pem --token-file -
-  sett status --context prod
-  sett context use prod`,
+  sett context set prod --use --endpoints https://n1:8080,https://n2:8080 \
+    --cacert ca.pem --token-file -
+  sett status`,
 		Args: cobra.ExactArgs(1), ValidArgsFunction: firstArgument(a.completeContexts),
 	}
 	addProfileFlags(cmd, &flags, func(string) string { return "" })
+	use := cmd.Flags().Bool("use", false, "make it the current context (default ask on a terminal, for the first one)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		name := args[0]
 		if !regexp.MustCompile(`^\pL[\pL\pN_.@-]{0,127}$|^\pN[\pL\pN_.@-]{0,127}$`).MatchString(name) {
@@ -111,12 +112,25 @@ Contexts are in sett/contexts.json under $XDG_CONFIG_HOME or ~/.config, on Windo
 		if err := flags.MakeStorable(a.readCredential); err != nil {
 			return asUsage(err)
 		}
-		return a.changeContexts("stored the context "+name, func(f *contexts.File) (err error) {
+		first := false
+		err := a.changeContexts("stored the context "+name, func(f *contexts.File) (err error) {
+			first = len(f.Contexts) == 0
 			if f.Contexts[name], err = withFlags(cmd, f.Contexts[name], flags); err != nil {
 				return err
 			}
 			return asUsage(f.Contexts[name].Check(a.readCredential))
 		})
+		// A script must give --use. Its next command may be meant for the node on this machine.
+		if err == nil && first && !cmd.Flags().Changed("use") {
+			*use = a.accepts("Make it the current context?")
+			if !*use {
+				a.tell("no context is current; select this one with sett context use %s", name)
+			}
+		}
+		if err != nil || !*use {
+			return err
+		}
+		return a.useContext(name)
 	}
 	return cmd
 }

@@ -112,9 +112,18 @@ func ParseKeys(file []byte) (*Secret, error) {
 		}
 	}
 	if len(s.recipients) == 0 {
-		return nil, errors.New("the key file contains no private or public age keys; create one with age-keygen")
+		return nil, errors.New("the key file contains no private or public age keys; see sett secret backup-key")
 	}
 	return s, nil
+}
+
+// NewKey returns the content of a key file with a new private key, for ParseKeys.
+func NewKey() ([]byte, error) {
+	id, err := age.GenerateX25519Identity()
+	if err != nil {
+		return nil, fmt.Errorf("generate a key: %w", err)
+	}
+	return fmt.Appendf(nil, "# public key: %s\n%s\n", id.Recipient(), id), nil
 }
 
 // addKey adds the key of a line, unless the line is empty. It drops the errors of age, which can quote the line.
@@ -146,11 +155,11 @@ func keyMistake(line string) string {
 	has := func(part string) bool { return strings.Contains(line, part) }
 	switch {
 	case has("ssh-") || has("openssh"):
-		return "is an SSH key, which Sett does not support; create a key with age-keygen"
+		return "is an SSH key, which Sett does not support; create a key with sett secret backup-key"
 	case has(format.AgeMagic) || has("age encrypted file"):
 		return "begins an encrypted file; if it has the keys, decrypt it with age -d"
 	case has("age-plugin-"):
-		return "is a key for a plugin of age, which Sett does not support; create a key with age-keygen"
+		return "is a key for a plugin of age, which Sett does not support; create a key with sett secret backup-key"
 	case !has("age1") && !has("age-secret-key-"):
 		return "is no age key: a public one begins with age1, a private one with AGE-SECRET-KEY-, and a comment with #"
 	case strings.ContainsAny(line, " \t\"',;:="):

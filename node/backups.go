@@ -48,7 +48,8 @@ func readBackupKeys(path string) (*backup.Secret, error) {
 		_, err = keys.Encrypt(io.Discard) // age rejects some mixtures of keys
 	}
 	if text, _ := input.Decode(file); err == nil && bytes.Contains(text, []byte("AGE-SECRET-KEY-")) {
-		err = errors.New("the file has a private key, which should not be on a node; age-keygen -y prints its public key")
+		err = errors.New("the file has a private key, which should not be on a node; " +
+			"sett secret backup-key FILE prints its public key")
 	}
 	return keys, err
 }

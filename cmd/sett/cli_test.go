@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -27,6 +28,9 @@ type result struct {
 	out, stderr string
 }
 
+// usualNotes matches the messages of commands that succeed as expected.
+var usualNotes = regexp.MustCompile(`^To take this back: |^(sett: (made|wrote|kept|server.pem|no context) .*\n)+$`)
+
 // sett runs a command line in this process.
 func sett(t *testing.T, in string, environ []string, args ...string) result {
 	t.Helper()
@@ -39,7 +43,7 @@ func sett(t *testing.T, in string, environ []string, args ...string) result {
 	if lines := strings.Count(stderr.String(), "\n"); code != 0 && (lines != 1 || !strings.HasPrefix(stderr.String(), "sett: ")) {
 		t.Errorf("%q: want one line of error, got %q", args, stderr.String())
 	}
-	if code == 0 && stderr.Len() > 0 && !strings.HasPrefix(stderr.String(), "To take this back: ") {
+	if code == 0 && stderr.Len() > 0 && !usualNotes.Match(stderr.Bytes()) {
 		t.Errorf("%q: standard error of a success: %q", args, stderr.String())
 	}
 	return result{code, out.String(), stderr.String()}
@@ -527,10 +531,8 @@ func TestSecretNew(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "etc", "secret")
 	var made []string
-	for range 2 { // the second call keeps the file
-		if out, err := program(t, "secret", "new", "--file", path).CombinedOutput(); err != nil || len(out) > 0 {
-			t.Fatalf("%v %s", err, out)
-		}
+	for _, says := range []string{"wrote", "kept"} {
+		matching(t)("secret new --file "+path, exitDone, "^sett: "+says+" .*\n$")
 		b, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)

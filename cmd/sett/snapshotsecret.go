@@ -24,7 +24,8 @@ type secretFlags struct {
 func addSecretFlags(cmd *cobra.Command) *secretFlags {
 	s := &secretFlags{cmd: cmd}
 	cmd.Flags().Var((*nonEmpty)(&s.passFile), "pass-file", "file with the pass phrase of an encrypted backup")
-	cmd.Flags().Var((*nonEmpty)(&s.keyFile), "key-file", "file with the keys of an encrypted backup, as age-keygen writes it")
+	cmd.Flags().Var((*nonEmpty)(&s.keyFile), "key-file",
+		"file with the keys of an encrypted backup, from sett secret backup-key or age-keygen")
 	return s
 }
 

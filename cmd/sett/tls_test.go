@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/settkv/sett/internal/cli/certs"
 )
 
 // serveNode starts a cluster of one, and returns its process and its HTTP address. It doesn't wait until the node is ready.
@@ -53,14 +55,8 @@ func serveNode(t *testing.T, dir string, args ...string) (node *exec.Cmd, addr s
 func TestServeTLS(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	certs := func(args ...string) {
-		t.Helper()
-		if out, err := program(t, append([]string{"cert", filepath.Join(dir, "certs")}, args...)...).CombinedOutput(); err != nil {
-			t.Fatalf("%v %s", err, out)
-		}
-	}
 	file := func(name string) string { return filepath.Join(dir, "certs", name) }
-	certs("elsewhere.example.com")
+	must(t, certs.Make(file(""), []string{"elsewhere.example.com"}))
 	node, addr := serveNode(t, dir, "--tls-cert", file("server.pem"), "--tls-key", file("server-key.pem"), "--tls-client-ca", file("ca.pem"))
 	run := func(args ...string) (string, error) {
 		c := program(t, append(args, "--endpoints", "https://"+addr)...)
@@ -82,7 +78,7 @@ func TestServeTLS(t *testing.T) {
 	}
 	with := []string{"--cert", file("client.pem"), "--key", file("client-key.pem")}
 	await("cannot validate certificate for 127.0.0.1", append([]string{"health"}, with...)...)
-	certs()
+	mustRun(t, "", nil, "cert "+file(""))
 	if err := node.Process.Signal(syscall.SIGHUP); err != nil {
 		t.Fatal(err)
 	}

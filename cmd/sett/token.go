@@ -34,7 +34,7 @@ func (a *app) printToken(token string, err error) error {
 }
 
 func (a *app) tokenCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "token", Short: "Create and revoke tokens"}
+	cmd := &cobra.Command{Use: "token", Short: "Create, renew and revoke tokens"}
 	var policies []string
 	var ttl string
 	create := &cobra.Command{
@@ -45,7 +45,6 @@ func (a *app) tokenCommand() *cobra.Command {
 	create.Flags().StringArrayVar(&policies, "policy", nil, "name of a policy; with several, the token may do what any of them allows")
 	create.Flags().StringVar(&ttl, "ttl", "", "how long the token is valid (default forever)")
 	config.DeclareLimit(create.Flags(), "ttl")
-	rotate := &cobra.Command{Use: "rotate NAME", Short: "Replace a token, and print the new one", Args: cobra.ExactArgs(1)}
 	revoke := &cobra.Command{Use: "revoke NAME", Short: "Revoke a token; its watches end within a second", Args: cobra.ExactArgs(1)}
 	list := &cobra.Command{Use: "list", Short: "List the names of all tokens, with their policies", Args: cobra.NoArgs}
 	cmd.AddCommand(
@@ -58,11 +57,11 @@ func (a *app) tokenCommand() *cobra.Command {
 			}
 			var expires time.Time
 			if ttl != "" {
-				d, err := positiveDuration("--ttl", ttl)
+				var err error
+				expires, err = expiryAfter(ttl)
 				if err != nil {
 					return err
 				}
-				expires = time.Now().Add(d).Truncate(time.Second)
 			}
 			switch _, err := findToken(ctx, cl, args[0]); {
 			case err == nil:
@@ -72,20 +71,7 @@ func (a *app) tokenCommand() *cobra.Command {
 			}
 			return a.makeToken(ctx, cl, kv.Token{Name: args[0], ExpiresAt: expires}.WithPolicies(policies...))
 		}),
-		a.clientCommand(rotate, func(ctx context.Context, _ *connection, cl *client.Client, args []string) error {
-			old, err := findToken(ctx, cl, args[0])
-			if err != nil {
-				return err
-			}
-			if !old.ExpiresAt.IsZero() && old.ExpiresAt.Before(time.Now()) {
-				return fmt.Errorf("the token %s has expired, and a rotation keeps the expiry time: revoke it, and create it again", old.Name)
-			}
-			if old.User || old.MorePolicies != "" || old.Policy == "" { // older nodes lack RotateToken, and such tokens
-				token := client.NewToken()
-				return a.printToken(token, cl.RotateToken(ctx, old.Name, token))
-			}
-			return a.makeToken(ctx, cl, old)
-		}),
+		a.tokenRotateCommand(),
 		a.clientCommand(revoke, func(ctx context.Context, _ *connection, cl *client.Client, args []string) error {
 			if _, err := findToken(ctx, cl, args[0]); err != nil { // a mistyped name must not look like a revocation
 				return err
@@ -107,11 +93,21 @@ func (a *app) tokenCommand() *cobra.Command {
 	return cmd
 }
 
+// expiryAfter returns the expiry for a value of --ttl.
+func expiryAfter(ttl string) (time.Time, error) {
+	d, err := positiveDuration("--ttl", ttl)
+	return time.Now().Add(d).Truncate(time.Second), err
+}
+
 func findToken(ctx context.Context, cl *client.Client, name string) (kv.Token, error) {
 	tokens, err := cl.Tokens(ctx)
 	if err != nil {
 		return kv.Token{}, err
 	}
+	return tokenNamed(tokens, name)
+}
+
+func tokenNamed(tokens []kv.Token, name string) (kv.Token, error) {
 	if i := slices.IndexFunc(tokens, func(t kv.Token) bool { return t.Name == name }); i >= 0 {
 		return tokens[i], nil
 	}

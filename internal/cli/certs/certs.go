@@ -28,9 +28,9 @@ const (
 )
 
 // Make writes certificates for a server with these hosts and for a client to dir. hosts must not be empty.
-// It replaces only certificates that it has made, and never an authority.
+// It replaces only certificates that it has made, and never an authority. Only the keys are private.
 func Make(dir string, hosts []string) error {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
 	err := cmp.Or(checkOwn(dir, "server"), checkOwn(dir, "client"))
@@ -54,6 +54,9 @@ func Make(dir string, hosts []string) error {
 	if err != nil {
 		return fmt.Errorf("the authority in %s: %w", dir, err)
 	}
+	if end := ca.Leaf.NotAfter; end.Before(time.Now()) {
+		return fmt.Errorf("the authority in %s expired on %s; use another directory", dir, end.Format(time.DateOnly))
+	}
 	server := &x509.Certificate{
 		Subject: pkix.Name{CommonName: hosts[0]}, NotAfter: time.Now().Add(certificateLife),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
@@ -72,6 +75,17 @@ func Make(dir string, hosts []string) error {
 		Subject: pkix.Name{CommonName: "client"}, NotAfter: time.Now().Add(certificateLife),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}, &ca)
+}
+
+// Read returns the certificate ca, server or client of dir, or nil if it is missing or unreadable.
+func Read(dir, name string) *x509.Certificate {
+	text, _ := input.Source(input.ReadFile).PEM(filepath.Join(dir, name+".pem"))
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
+			return c
+		}
+	}
+	return nil
 }
 
 func exists(path string) bool {
@@ -124,5 +138,10 @@ func writeCertificate(dir, name string, c *x509.Certificate, ca *tls.Certificate
 	if err := files.Replace(filepath.Join(dir, name+"-key.pem"), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: secret})); err != nil {
 		return err
 	}
-	return files.Replace(filepath.Join(dir, name+".pem"), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
+	path := filepath.Join(dir, name+".pem")
+	if err := files.Replace(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})); err != nil {
+		return err
+	}
+	_ = os.Chmod(path, 0o644) // some file systems have no modes
+	return nil
 }

@@ -65,6 +65,7 @@ func firstArgument(complete cobra.CompletionFunc) cobra.CompletionFunc {
 func (c *connection) completion(list completer) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
 		c.app.in = strings.NewReader("") // --token-file - must not wait for the terminal
+		c.triesOnce = true
 		cl, err := c.dial()
 		if err != nil {
 			return offer(nil, typed)

@@ -41,12 +41,14 @@ type connection struct {
 	limit time.Duration
 	// knowsStandby is set once the user needs no note that the cluster is a standby.
 	knowsStandby bool
+	// triesOnce is set if the command does not wait for a node that is down.
+	triesOnce bool
 }
 
 // connectionFlags adds the flags of a client command to cmd. Their defaults come from the
 // environment and from the context.
 func (a *app) connectionFlags(cmd *cobra.Command) *connection {
-	c := &connection{printer: a.outputFlag(cmd), cmd: cmd}
+	c := &connection{printer: a.outputFlag(cmd), cmd: cmd, triesOnce: cmd.Name() == "health"}
 	addProfileFlags(cmd, &c.flags, func(variable string) string { return " (environment: " + variable + ")" })
 	c.user.add(cmd)
 	timeout := cmp.Or(a.getenv("SETT_TIMEOUT"), client.DefaultTimeout.String())
@@ -82,7 +84,7 @@ func (c *connection) resolve() error {
 	c.context, c.endpoints = name, t.Endpoints
 	c.tokenFrom = c.tokenSource(t)
 	if len(c.endpoints) == 0 {
-		c.endpoints = []string{client.DefaultEndpoint}
+		c.endpoints = []string{strings.TrimPrefix(client.DefaultEndpoint, "http://")} // see chooseScheme
 	}
 	c.profile, c.files = t, input.Source(c.app.readCredential).Once()
 	c.token, c.trust, err = t.Credentials(c.files)
@@ -108,6 +110,7 @@ func (c *connection) dial(endpoints ...string) (cl *client.Client, err error) {
 		return nil, err
 	}
 	if len(endpoints) == 0 {
+		c.chooseScheme()
 		endpoints = c.endpoints
 	}
 	cl, err = client.New(client.Config{
@@ -185,7 +188,8 @@ func addProfileFlags(cmd *cobra.Command, t *contexts.Profile, usage func(variabl
 	fs.Var((*listFlag)(&t.Endpoints), "endpoints", "URLs of nodes, comma separated"+usage("SETT_ENDPOINTS; default "+client.DefaultEndpoint))
 	fs.StringVar(&t.Token, "token", "", "bearer token"+usage("SETT_TOKEN, which other users of this machine can't see"))
 	fs.Var((*nonEmpty)(&t.TokenFile), "token-file", "file with the token, or - for standard input"+usage("SETT_TOKEN_FILE"))
-	fs.StringVar(&t.CACert, "cacert", "", "CA certificates that verify the nodes"+usage("SETT_CACERT; default those of the system"))
+	fs.StringVar(&t.CACert, "cacert", "",
+		"CA certificates that verify the nodes; implies https"+usage("SETT_CACERT; default those of the system"))
 	fs.StringVar(&t.Cert, "cert", "", "client certificate, for nodes that require one"+usage("SETT_CERT"))
 	fs.StringVar(&t.Key, "key", "", "private key of --cert"+usage("SETT_KEY"))
 }

@@ -58,7 +58,10 @@ read, write, delete and watch, comma separated. The longest matching prefix deci
 empty list, or none, forbids everything. A prefix has no wildcards. --cluster grants
 permissions on the cluster: members, compact, snapshots, auth, debug and audit.
 
-  sett policy put shop --allow shop/=read,write,delete --allow shop/secrets/=
+  sett policy put shop --allow shop/=read,write,delete,watch
+
+A forbidden prefix inside, such as --allow shop/secrets/=, also forbids lists, exports
+and watches of all of shop/.
 
 --file reads the policy as JSON: the output of sett policy get --output json, or the
 body of PUT /v1/auth/policies/NAME. Only that form has ranges of keys.`,

@@ -8,9 +8,10 @@
 # With the profile in .env, a plain `down` and `up` cover all nodes. `up -d node4` and `--profile more`
 # work too, but Compose does not remember them. docs/run/compose.md has the rest.
 #
-# With COMPOSE_FILE=docker-compose.yml:deploy/tls.yml in the environment, clients use TLS.
+# With COMPOSE_FILE=docker-compose.yml:deploy/secure.yml in the environment, clients need TLS and tokens.
 # With deploy/backup.yml in that list, the cluster saves every change to a volume.
 # With deploy/etcd.yml in that list, the nodes serve etcd's API too, on :2379 and up.
+# scripts/compose-update.sh gives such a change to a running cluster, one node at a time.
 #
 # The ports are published on loopback only; PUBLISH_ON=0.0.0.0 opens them to the
 # network. To use an image that is there already, set SETT_IMAGE and leave out --build.
@@ -34,6 +35,8 @@ x-node: &node
   depends_on:
     secret:
       condition: service_completed_successfully
+    certificates:
+      condition: service_completed_successfully
 
 # One start line for all, first and later starts alike. Other nodes find a node by
 # its service name, whatever address the network gave it.
@@ -53,6 +56,12 @@ services:
     <<: *sett
     command: ["secret", "new", "--file", "/secret/cluster"]
     volumes: ["secret:/secret"]
+
+  # deploy/tls.yml gives this service its work. It is listed here so that a `down` without that file removes its
+  # container, which would otherwise keep Compose from deleting the volumes.
+  certificates:
+    <<: *sett
+    command: ["version"]
 
   node1:
     <<: *node

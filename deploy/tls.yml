@@ -1,8 +1,9 @@
-# TLS for the clients of docker-compose.yml, to try it out:
+# TLS for the clients of docker-compose.yml, without tokens. deploy/secure.yml has both.
 #
 #   export COMPOSE_FILE=docker-compose.yml:deploy/tls.yml
 #   docker compose up -d --build
-#   docker compose cp node1:/secret/certs/ca.pem . && sett status --cacert ca.pem --endpoints https://127.0.0.1:8080
+#   docker cp "$(docker compose ps -q node1)":/secret/certs/ca.pem .
+#   sett status --cacert ca.pem --endpoints https://127.0.0.1:8080
 
 x-node: &node
   environment:
@@ -11,20 +12,13 @@ x-node: &node
     # For the health check, and for client commands in the container. Prometheus needs no change: it scrapes probe-addr.
     SETT_ENDPOINTS: https://127.0.0.1:8080
     SETT_CACERT: /secret/certs/ca.pem
-  depends_on:
-    certificates:
-      condition: service_completed_successfully
 
 services:
   # Makes new certificates at each start. The authority stays.
   certificates:
-    image: ${SETT_IMAGE:-sett:dev}
-    read_only: true
-    cap_drop: [ALL]
-    security_opt: ["no-new-privileges:true"]
     command: ["cert", "/secret/certs", localhost, 127.0.0.1, node1, node2, node3, node4, node5]
     volumes: ["secret:/secret"]
-    depends_on: [secret] # which builds the image
+    depends_on: [secret] # so that only one container initializes the new volume
 
   node1: *node
   node2: *node

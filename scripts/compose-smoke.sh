@@ -146,12 +146,22 @@ pass "the commands of the README"
   quietly inside put first 1
   quietly "${compose[@]}" down
   is "containers after down" "$(left ps -a)" ""
-  quietly "${with_backup[@]}" up -d
+  quietly "${compose[@]}" up -d
   smoke -timeout 60s ready "${plain[@]}"
   smoke -n 4 -timeout 60s voters "${plain[@]}"
-  quietly "${sett[@]}" snapshot rolling --compose backups
-  quietly "${sett[@]}" snapshot rolling-restore --compose backups --dry-run
+  quietly "${sett[@]}" snapshot rolling --compose compose-backups
+  quietly "${sett[@]}" snapshot rolling-restore --compose compose-backups --dry-run
   pass "grown to four nodes; down and up leave no voter gone"
+
+  docker events --filter "label=com.docker.compose.project=$project" \
+    --format '{{index .Actor.Attributes "com.docker.compose.service"}} {{.Action}}' >"$work/events" 2>&1 &
+  events_pid=$!
+  trap 'kill "$events_pid"' EXIT
+  quietly bash "$root/scripts/compose-update.sh" -f docker-compose.yml -f deploy/backup.yml
+  events=$(sed -nE 's/^node(.) (health_status: )?(die|healthy)$/\1:\3/p' "$work/events" | xargs)
+  events=${events% 4:healthy}
+  is "the order of the restarts" "${events#*1:die }" "1:healthy 2:die 2:healthy 3:die 3:healthy 4:die"
+  pass "deploy/backup.yml added, one node at a time"
 
   quietly inside backup --now
   revision=$(inside put second 2 --output raw)
@@ -167,6 +177,18 @@ pass "the commands of the README"
   quietly "${with_backup[@]}" --profile all down --volumes
   is "containers and volumes at the end" "$(left ps -a)$(left volume ls)" ""
   pass "lost all volumes but the backup's, and restored"
+
+  guide=$(sed -n '/^## TLS and tokens/,/^## Changing/p' "$root/docs/run/compose.md" | sed -n '/^```sh/,/^```$/p' |
+    sed "/^\`/d; s|docker compose|$COMPOSE|; s| exec | exec -T |; s|^bin/sett|${sett[*]}|; s|:8080|:$NODE1_PORT|")
+  quietly bash -ec "$guide"
+  is "the value on the host" "$(tail -n 1 "$work/last.log")" hello
+  is "refusals without a token" "$("${sett[@]}" get greeting --token= 2>&1 | grep -c 'needs a valid token')" 1
+  await_health node1
+  quietly "${sett[@]}" snapshot rolling --compose secure-backups
+  quietly "${sett[@]}" snapshot rolling-restore --compose secure-backups --dry-run
+  rm -r .env "$XDG_CONFIG_HOME"
+  quietly "${compose[@]}" down --volumes
+  pass "deploy/secure.yml, with sett init in a container and on the host"
 )
 docker rmi "$new_image" "$SETT_IMAGE" >/dev/null
 
@@ -174,7 +196,7 @@ SETT_IMAGE=$new_image
 quietly "${compose[@]}" up -d --build
 pass "up --build without an image: $COMPOSE_FILE"
 # The access of all clients below.
-docker cp "$(id_of node1):/secret/certs/ca.pem" "$work" >/dev/null
+docker cp "$("${compose[@]}" ps -q node1):/secret/certs/ca.pem" "$work" >/dev/null
 export SETT_CACERT=$work/ca.pem
 smoke -timeout 60s ready "${three[@]}"
 SETT_TOKEN=$("${sett[@]}" auth enable --endpoints "${urls[0]}")
@@ -291,3 +313,7 @@ if grep '"smoke/"' <<<"$differences"; then
 fi
 "${sett[@]}" snapshot rolling "$work/backups" >/dev/null
 pass "restored, and every disk replaced, without a failed request"
+
+quietly "${compose[@]}" --profile all down --volumes
+is "containers and volumes after a down without deploy/tls.yml" "$(left ps -a)$(left volume ls)" ""
+pass "a plain down removes everything"

@@ -169,7 +169,7 @@ func (c *Compose) nodes() (list []container) {
 func (c *Compose) Endpoints() (list []string) {
 	for _, one := range c.nodes() {
 		u := url.URL{Scheme: "http", Host: net.JoinHostPort("127.0.0.1", one.port())}
-		if one.getenv("SETT_TLS_CERT") != "" {
+		if secure, _ := input.Bool(one.getenv("SETT_SECURE")); secure || one.getenv("SETT_TLS_CERT") != "" {
 			u.Scheme = "https"
 		}
 		list = append(list, u.String())

@@ -1,0 +1,23 @@
+# TLS and tokens for the nodes of docker-compose.yml, from the first request:
+#
+#   echo COMPOSE_FILE=docker-compose.yml:deploy/secure.yml >>.env
+#   docker compose up -d
+#   docker compose exec node1 sett init
+#
+# Empty nodes wait for that command. docs/run/compose.md shows how clients on the host connect.
+
+x-node: &node
+  environment:
+    SETT_SECURE: "true"
+    SETT_BOOTSTRAP_EXPECT: "0"
+    # The names under which other machines reach the published ports.
+    SETT_TLS_NAMES: ${TLS_NAMES:-localhost}
+    # For the context that sett init stores in the container.
+    XDG_CONFIG_HOME: /data/config
+
+services:
+  node1: *node
+  node2: *node
+  node3: *node
+  node4: *node
+  node5: *node

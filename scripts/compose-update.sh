@@ -1,0 +1,48 @@
+#!/usr/bin/env bash
+# Gives the nodes of a running Compose project their changed files or image, one node at a time, so that writes go on.
+# A plain `up -d` would restart all of them together.
+#
+#   bash scripts/compose-update.sh [OPTIONS OF COMPOSE, such as -f FILE]
+#
+# Run it in the project's directory. It restarts a node only while all are healthy, and waits LIMIT seconds for that,
+# 120 by default. COMPOSE is the command line of Compose.
+set -euo pipefail
+
+fail() { echo "compose-update: $*" >&2; exit 1; }
+
+limit=${LIMIT:-120}
+[[ $limit =~ ^[1-9][0-9]*$ ]] || fail "LIMIT is '$limit'; want a number of seconds"
+if [ -z "${COMPOSE:-}" ]; then
+  if docker compose version >/dev/null 2>&1; then COMPOSE="docker compose"; else COMPOSE=docker-compose; fi
+fi
+read -r -a compose <<<"$COMPOSE"
+compose+=("$@")
+
+label=com.docker.compose
+containers=$("${compose[@]}" ps -q)
+[ -n "$containers" ] || fail "the project has no containers; start it with up -d"
+project=$(docker inspect -f "{{index .Config.Labels \"$label.project\"}}" "${containers%%$'\n'*}")
+
+# nodes [OPTIONS OF docker ps] lists the services of the nodes that have a container, whatever their profile.
+nodes() {
+  docker ps "$@" --filter "label=$label.project=$project" --filter "label=$label.oneoff=False" \
+    --format "{{.Label \"$label.service\"}}" | sed -n '/^node/p' | sort
+}
+
+all=$(nodes --all)
+[ -n "$all" ] || fail "the project $project has no nodes"
+
+await_all() {
+  local end=$((SECONDS + limit)) missing
+  while missing=$(comm -23 <(echo "$all") <(nodes --filter health=healthy) | xargs) && [ -n "$missing" ]; do
+    [ "$SECONDS" -lt "$end" ] || fail "not healthy after ${limit}s: $missing; no further node is restarted"
+    sleep 0.3
+  done
+}
+
+for node in $all; do
+  await_all
+  "${compose[@]}" up -d --no-build "$node"
+done
+await_all
+echo "compose-update: all nodes are up to date and healthy"

@@ -4,7 +4,6 @@ import (
 	"net"
 	"net/http/httptest"
 	"path/filepath"
-	"strings"
 	"testing"
 )
 
@@ -15,10 +14,13 @@ func TestCAImpliesHTTPS(t *testing.T) {
 	run("cert "+dir, exitDone, "")
 	run("cert "+other, exitDone, "")
 	_, addr := serveNode(t, dir, "--tls-cert", dir+"/server.pem", "--tls-key", dir+"/server-key.pem")
-	down := strings.TrimPrefix(newUnusedEndpoint(t), "http://")
-	run("put k v --endpoints "+down+","+addr, exitDone, "^created.*\n$")
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	must(t, err)
+	defer silent.Close()
+	down := silent.Addr().String()
+	run("put k v --endpoints "+addr+","+down, exitDone, "^created.*\n$")
 	run("get k --endpoints "+addr+" --cacert "+other+"/ca.pem", exitUnavailable, "unknown authority")
-	run("health --endpoints "+down, exitOther, "")
+	run("health --timeout 100ms --endpoints "+down, exitOther, "")
 
 	// A cluster without TLS stays reachable, also if it is still starting.
 	plain := httptest.NewUnstartedServer(newFake(t).Config.Handler)

@@ -51,11 +51,12 @@ func TestOnlyAnAdministratorLearnsWhichTokenEnds(t *testing.T) {
 	}
 }
 
-func TestStatusTellsThatCertificatesEnd(t *testing.T) {
-	t.Parallel()
+// certificateUntil returns a file with a certificate for loopback and its key.
+func certificateUntil(t *testing.T, end time.Time) string {
+	t.Helper()
 	public, key, err := ed25519.GenerateKey(nil)
 	check.Must(t, err)
-	template := &x509.Certificate{NotAfter: time.Now().Add(time.Hour), IPAddresses: []net.IP{{127, 0, 0, 1}}}
+	template := &x509.Certificate{NotAfter: end, IPAddresses: []net.IP{{127, 0, 0, 1}}}
 	cert, err := x509.CreateCertificate(rand.Reader, template, template, public, key)
 	check.Must(t, err)
 	private, err := x509.MarshalPKCS8PrivateKey(key)
@@ -63,6 +64,19 @@ func TestStatusTellsThatCertificatesEnd(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "all.pem")
 	check.Must(t, os.WriteFile(file, append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}),
 		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})...), 0o600))
+	return file
+}
+
+func TestLocalHealthFailsOnAnExpiredCertificate(t *testing.T) {
+	t.Parallel()
+	file := certificateUntil(t, time.Now().Add(-time.Hour))
+	_, addr := serveNode(t, t.TempDir(), "--tls-cert", file, "--tls-key", file)
+	operator{t, "", []string{"SETT_HTTP_ADDR=" + addr}}.run("health --live", 1, "expired")
+}
+
+func TestStatusTellsThatCertificatesEnd(t *testing.T) {
+	t.Parallel()
+	file := certificateUntil(t, time.Now().Add(time.Hour))
 	_, addr := serveNode(t, t.TempDir(), "--tls-cert", file, "--tls-key", file, "--tls-client-ca", file)
 	o := operator{t, file, []string{"SETT_ENDPOINTS=https://" + addr}}
 	o.await("status --cacert DIR --cert DIR --key DIR", `(?s)\[certificate-ends\].*\[client-ca-ends\]`)

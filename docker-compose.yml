@@ -45,7 +45,7 @@ x-environment: &environment
   SETT_JOIN: node1:7946,node2:7946,node3:7946
   SETT_CLUSTER_SECRET_FILE: /secret/cluster
   # An `up` without its profile leaves node4 out, and the quorum would count it for ever. Three voters always stay.
-  SETT_REMOVE_DEAD_AFTER: ${REMOVE_DEAD_AFTER:-5m}
+  SETT_DEMOTE_DEAD_AFTER: 30s
   SETT_LOG_FORMAT: text
   # For commands in the container, such as a restore from a pipe. Its files may be bigger than the memory.
   TMPDIR: /data

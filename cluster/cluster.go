@@ -179,6 +179,8 @@ type Config struct {
 	// RemoveDeadAfter is how long a server must have been gone before the leader removes it. With 0 the leader removes
 	// none.
 	RemoveDeadAfter time.Duration
+	// DemoteDeadAfter is like RemoveDeadAfter, but the server only loses its vote until it is back.
+	DemoteDeadAfter time.Duration
 	Timing          Timing
 
 	State     *State

@@ -38,7 +38,7 @@ type world struct {
 	steadyFor time.Duration
 
 	replaceAfter, liveWithin, stabilize time.Duration
-	removeDeadAfter                     time.Duration // 0: never
+	removeDeadAfter, demoteDeadAfter    time.Duration // 0: never
 }
 
 // live reports whether a server had recent Raft contact with the leader.
@@ -190,6 +190,8 @@ type step struct {
 	with   []kv.Server // stepPromote: other servers that must respond now too
 	reason string
 	clash  bool // stepRefuse: two live servers of one name
+
+	votersLeft int // stepDemote: so many voters must serve afterwards
 
 	// stepInvite: the response of peer, and its role.
 	id  identity
@@ -345,20 +347,26 @@ func (w *world) promotions(servers []kv.Server) []step {
 // would stop the cluster.
 const minVotersLeft = 3
 
-// dead returns the removals of servers that neither Raft nor gossip has heard of for removeDeadAfter.
+// dead returns the removals and demotions of servers that neither Raft nor gossip has heard of for long enough. A
+// demotion leaves the record alone, so the server is promoted again when it has caught up.
 //
 // Invariant (quorum guard): the live voters without the dead one are a quorum, and at least minVotersLeft.
 func (w *world) dead() []step {
 	var out []step
 	for _, s := range w.servers {
 		_, seen := w.peers[s.ID]
-		if w.removeDeadAfter == 0 || seen || w.live(s.ID) || w.silence(s.ID) < w.removeDeadAfter {
+		if seen || w.live(s.ID) {
 			continue
 		}
 		if _, live := w.voters(s.ID); s.Voter && (live < minVotersLeft || w.checkQuorumWithout(s.ID, false) != nil) {
 			continue
 		}
-		out = append(out, step{kind: stepRemove, server: s})
+		goneFor := func(limit time.Duration) bool { return limit != 0 && w.silence(s.ID) >= limit }
+		if goneFor(w.removeDeadAfter) {
+			out = append(out, step{kind: stepRemove, server: s})
+		} else if s.Voter && goneFor(w.demoteDeadAfter) {
+			out = append(out, step{kind: stepDemote, server: s, reason: "it is gone", votersLeft: minVotersLeft})
+		}
 	}
 	return out
 }

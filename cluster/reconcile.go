@@ -114,7 +114,7 @@ func (r *reconciler) world() (*world, error) {
 		contact: map[string]time.Time{}, match: map[string]uint64{}, commit: cons.CommitIndex(), caughtUp: map[string]time.Time{},
 		failed: recent(r.failed, now, retrySteps*c.cfg.Timing.Reconcile), replaceAfter: c.cfg.ReplaceAfter,
 		leaving: recent(r.removing, now, 2*changeTimeout), removeDeadAfter: c.cfg.RemoveDeadAfter,
-		liveWithin: c.cfg.Timing.LiveWithin, stabilize: c.cfg.Timing.Stabilize,
+		liveWithin: c.cfg.Timing.LiveWithin, stabilize: c.cfg.Timing.Stabilize, demoteDeadAfter: c.cfg.DemoteDeadAfter,
 		numbers:  c.cfg.FeatureLevel() >= feature.Roster,
 		own:      application{Token: hashToken(c.cfg.Token), Join: c.cfg.Join},
 		presence: map[string]time.Duration{}, steadyFor: c.cfg.SteadyFor,
@@ -213,14 +213,14 @@ func (c *Cluster) apply(ctx context.Context, w *world, s step) error {
 	case stepPromote:
 		return c.makeVoter(ctx, s.server, "it has caught up", s.with...)
 	case stepDemote:
-		if err := c.checkRemoval(ctx, w, s.server, 0); err != nil {
+		if err := c.checkRemoval(ctx, w, s.server, s.votersLeft); err != nil {
 			return err
 		}
 		moved := c.prepareRemoval(ctx, w, s.server, false)
 		if moved {
 			return leadershipMoved()
 		}
-		return c.logChange(memberDemoted, s.server, byAdmin, c.cfg.Consensus.Demote(ctx, s.server.ID))
+		return c.logChange(memberDemoted, s.server, cmp.Or(s.reason, byAdmin), c.cfg.Consensus.Demote(ctx, s.server.ID))
 	case stepReplace:
 		if err := c.checkRemoval(ctx, w, s.server, 0); err != nil {
 			return err

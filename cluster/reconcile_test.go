@@ -169,3 +169,18 @@ func TestDeadServerIsRemovedByItself(t *testing.T) {
 	lose(next)
 	throughout(t, time.Second, "three voters stay three", func() bool { return isVoter(r, next.id()) })
 }
+
+func TestDeadVoterLosesOnlyItsVote(t *testing.T) {
+	t.Parallel()
+	r := newFakeRaft()
+	nodes := form(t, r, 3, func(c *Config) { c.DemoteDeadAfter = 300 * time.Millisecond })
+	n4 := startNode(t, r, "n4", joining(nodes[0]))
+	eventually(t, "n4 is a voter", func() bool { return isVoter(r, n4.id()) })
+	r.cut(n4.id())
+	n4.crash(t)
+	eventually(t, "n4 has no vote", func() bool { return !isVoter(r, n4.id()) })
+	_, member := r.row(n4.id())
+	if rec, _ := leaderOf(t, nodes).cfg.Directory.Record(n4.id()); !member || rec.Removed || rec.Nonvoter {
+		t.Errorf("n4 would not be promoted again: %+v, member: %v", rec, member)
+	}
+}

@@ -124,6 +124,8 @@ type Config struct {
 	ReplaceAfter time.Duration
 	// RemoveDeadAfter is how long a server must have been gone before the leader removes it; 0 means never.
 	RemoveDeadAfter time.Duration
+	// DemoteDeadAfter is like RemoveDeadAfter, but the server only loses its vote until it is back.
+	DemoteDeadAfter time.Duration
 	// ScrubInterval is the time between the starts of two scrubs. A scrub reads and verifies all data.
 	ScrubInterval time.Duration
 

@@ -413,7 +413,7 @@ func TestNames(t *testing.T) {
 	want := strings.Fields(`config
 		id data-dir http-addr http-advertise etcd-addr etcd-advertise etcd-cert-login etcd-progress-interval probe-addr trusted-proxies raft-addr raft-advertise gossip-addr gossip-advertise bootstrap-expect join nonvoter
 		cluster-name cluster-secret cluster-secret-file insecure tls-cert tls-key tls-client-ca tls-min-version
-		secure tls-names
+		secure tls-names demote-dead-after
 		tls-max-version tls-cipher-suites tls-client-crl tls-client-names tls-client-hosts probe-tls backup-target backup-interval backup-keep backup-keep-for backup-changes-interval backup-key-file slow-request debug-addr snapshot-interval snapshot-threshold snapshot-threshold-bytes trailing-logs trailing-logs-bytes install-rate max-key-bytes
 		max-value-bytes max-request-bytes max-revision-keys history-retention history-retention-bytes undo-window undo-window-bytes max-inflight-bytes max-connections allowed-hosts cors-origins console limit-requests limit-bytes limit-watches limit-connections audit-log audit-keys replace-after remove-dead-after scrub-interval log-level log-format
 		gossip-key badger-enabled badger-single-bucket-mode badger-path badger-sync-writes badger-memory-mode badger-mem-table-size badger-num-mem-tables badger-value-log-file-size

@@ -191,6 +191,10 @@ func nodeSettings() []setting {
 			help: "keys in the audit log: plain shows them, hash the SHA-256 of each key, prefix and cursor", idle: withoutAudit},
 		{name: "replace-after", def: "30s", binding: bind(duration(time.Second, 24*time.Hour), func(c *Config) *time.Duration { return &c.ReplaceAfter }),
 			help: "how long a server must be gone before a new one of its name replaces it"},
+		{name: "demote-dead-after", def: "0", defDoc: "never",
+			binding: bind(duration(0, 365*24*time.Hour), func(c *Config) *time.Duration { return &c.DemoteDeadAfter }),
+			help: "how long a voter must be gone before the leader takes its vote until it is back, " +
+				"if at least three live voters remain; 0 is never"},
 		{name: "remove-dead-after", def: "0", defDoc: "never", binding: bind(duration(0, 365*24*time.Hour), func(c *Config) *time.Duration { return &c.RemoveDeadAfter }),
 			help: "how long a server must be gone before the leader removes it from the cluster, if at least three live voters remain; 0 is never"},
 		{name: "scrub-interval", def: "24h", binding: bind(duration(time.Minute, 365*24*time.Hour), func(c *Config) *time.Duration { return &c.ScrubInterval }),

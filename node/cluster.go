@@ -19,6 +19,7 @@ func (n *Node) openCluster(ctx context.Context) (err error) {
 	cc.FixedAddr, cc.Created = !strings.HasSuffix(n.cfg.RaftAddr, ":0"), n.identity.Created
 	cc.Rejoin, cc.FeatureLevel = n.askForRestart, func() uint64 { return n.fsm.Info().Level }
 	cc.Secure = n.cfg.Secure
+	cc.DemoteDeadAfter = n.cfg.DemoteDeadAfter
 	cc.Listed, cc.SteadyFor = n.opts.Members, n.opts.SteadyFor
 	if n.opts.LoginsGuardRoster && len(n.gossip) == 0 {
 		cc.RosterOnly = func() bool { return n.fsm.Access().Enabled() }

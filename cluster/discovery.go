@@ -1,8 +1,10 @@
 package cluster
 
 import (
+	"errors"
 	"slices"
 
+	"github.com/settkv/sett/internal/base/signpost"
 	"github.com/settkv/sett/kv"
 )
 
@@ -16,5 +18,33 @@ func (c *Cluster) Discovery() *kv.Discovery {
 		}
 	}
 	slices.Sort(d.JoinLeadsTo)
+	d.Hosts, d.OtherClusters = c.hostsInJoin(), c.otherClustersInJoin()
 	return d
+}
+
+// hostsInJoin returns the hosts of join that lead to exactly one node, by the id of that node.
+func (c *Cluster) hostsInJoin() map[string]string {
+	names := map[string]string{} // by gossip address
+	for _, p := range slices.Concat(c.gossip.everSeen(), c.gossip.alive()) {
+		names[p.GossipAddr] = p.Name
+	}
+	names[c.GossipAddr()] = c.cfg.Name
+	hosts := map[string]string{}
+	for _, addr := range c.cfg.Join {
+		named, err := signpost.Parse(addr)
+		if r := c.joins.ofOneFamily(addr); err == nil && len(r) == 1 && names[r[0].lastMet] != "" {
+			hosts[names[r[0].lastMet]] = named.Host
+		}
+	}
+	return hosts
+}
+
+func (c *Cluster) otherClustersInJoin() (addrs []string) {
+	foreign := func(r joinResult) bool { return errors.As(r.err, new(otherClusterError)) }
+	for _, addr := range c.gossip.missing() {
+		if slices.Contains(c.cfg.Join, addr) && slices.ContainsFunc(c.joins.ofOneFamily(addr), foreign) {
+			addrs = append(addrs, signpost.WithoutLogin(addr))
+		}
+	}
+	return addrs
 }

@@ -108,5 +108,8 @@ func (c *Cluster) howToInit() string {
 	if c.cfg.Nonvoter {
 		where = "with the address of a voter"
 	}
+	if c.cfg.Secure {
+		where = "--cluster-secret-file FILE " + where
+	}
 	return fmt.Sprintf(". To form a new, empty cluster, start all nodes and run sett init %s", where)
 }

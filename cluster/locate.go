@@ -47,10 +47,15 @@ func (g *gossip) meet(ctx context.Context, to string) (gossipAddr string, err er
 	sign, noSign := signpost.Ask(ctx, to, g.c.cfg.Timing.Call)
 	switch {
 	case noSign == nil && sign.Gossip && g.tunnel == nil:
-		if err = g.exchange(to); err == nil || !closedAtOnce(err) {
-			return g.advertisedBy(sign, to), err
+		err = g.exchange(to)
+		if err == nil {
+			return g.advertisedBy(sign, to), nil
 		}
-		return g.follow(ctx, to, sign) // gossip gives no reason, but the Raft port does
+		found, why := g.follow(ctx, to, sign) // gossip gives no reason, but the Raft port does
+		if closedAtOnce(err) || errors.As(why, new(otherClusterError)) {
+			return found, why
+		}
+		return g.advertisedBy(sign, to), err
 	case noSign == nil:
 		return g.follow(ctx, to, sign)
 	case !errors.Is(noSign, signpost.ErrClosed) && !errors.Is(noSign, signpost.ErrNotSett):
@@ -130,6 +135,9 @@ func (c *Cluster) differsInTLS(ctx context.Context, addr string) bool {
 	return err == nil && sign.Encrypted != c.cfg.Port.Sign().Encrypted
 }
 
+// otherClusterError is the failure of an exchange with a member of another cluster.
+type otherClusterError struct{ error }
+
 // exchangeWith is exchange for a node that has identified itself.
 func (g *gossip) exchangeWith(id identity) error {
 	if own := g.c.cfg.ClusterName; id.ClusterName != own {
@@ -141,6 +149,9 @@ func (g *gossip) exchangeWith(id identity) error {
 	err := g.exchange(id.GossipAddr)
 	if err == nil {
 		return nil
+	}
+	if differ(g.c.ClusterID(), id.ClusterID) {
+		return otherClusterError{err}
 	}
 	if tunnels := portOf(id.GossipAddr) == portOf(id.RaftAddr); tunnels != (g.tunnel != nil) {
 		return errors.New("only one of the two nodes has its gossip-addr equal to its raft-addr; all or none must")

@@ -3549,6 +3549,8 @@ components:
             bootstrap_expect: {type: integer, minimum: 0}
             has_join: {type: boolean}
             join_leads_to: {type: array, items: {type: string}, description: the other running nodes that join names}
+            hosts: {type: object, additionalProperties: {type: string}, description: the hosts of join by node}
+            other_clusters: {type: array, items: {type: string}, description: addresses of join in other clusters}
         standby:
           type: object
           description: absent if the cluster takes writes, unless its source has returned after a forced switch

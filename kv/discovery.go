@@ -8,4 +8,8 @@ type Discovery struct {
 	HasJoin bool `json:"has_join"`
 	// JoinLeadsTo names the other running nodes to which those addresses lead.
 	JoinLeadsTo []string `json:"join_leads_to,omitempty"`
+	// Hosts has the hosts of those addresses, by the id of the one node that each leads to.
+	Hosts map[string]string `json:"hosts,omitempty"`
+	// OtherClusters has the addresses that lead to a member of another cluster with the same secret.
+	OtherClusters []string `json:"other_clusters,omitempty"`
 }

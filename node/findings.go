@@ -35,7 +35,7 @@ func (n *Node) facts() finding.Node {
 	f := finding.Node{
 		ID: n.cfg.ID, Now: time.Now(), Ports: n.portFacts(), Servers: n.consensus.Configuration(),
 		NeedsToken: n.cfg.Secure || access.Enabled(), Tokens: n.endingTokens(access),
-		Discovery: kv.Discovery{BootstrapExpect: n.cfg.BootstrapExpect, HasJoin: len(n.cfg.Join) > 0},
+		Discovery: *n.cluster.Discovery(),
 		Backups:   record.Target != "" || n.cfg.BackupTarget != "", DiskFull: disk{n}.Full(),
 	}
 	if n.opts.WallClock != nil {

@@ -22,6 +22,7 @@ const (
 
 	FormsCluster  kv.FindingCode = "forms-new-cluster"
 	SplitsCluster kv.FindingCode = "splits-cluster"
+	Split         kv.FindingCode = "several-clusters"
 	FewVoters     kv.FindingCode = "few-voters"
 	SharedHost    kv.FindingCode = "voters-share-host"
 	LevelHeld     kv.FindingCode = "feature-level-held"
@@ -50,7 +51,7 @@ var gravities = map[kv.Gravity][]kv.FindingCode{
 		SecureDiffers, CertInvalid, ClientCAExpired, SplitsCluster, NodeDown, NotReady, CannotServe, VoterGone,
 		LinkBroken, OtherCluster, DiskFull, BackupAtRisk, BackupDiffers, BackupWeakened,
 	},
-	kv.GravityGrave: {DataDiffers},
+	kv.GravityGrave: {DataDiffers, Split},
 }
 
 // Codes returns the gravity of each code.

@@ -59,7 +59,7 @@ func OfNode(n Node) []kv.Finding {
 		list = append(list, New(NoBackup, "", "the cluster has no scheduled backups",
 			"set backup-target on all nodes, to a place outside their machines"))
 	}
-	return slices.Concat(list, n.formation(), n.voters())
+	return slices.Concat(list, n.formation(), n.otherClusters(), n.voters())
 }
 
 // FullDisk returns the finding of a node that is short of space.
@@ -135,6 +135,23 @@ func (n Node) formation() []kv.Finding {
 	}
 	return []kv.Finding{New(FormsCluster, n.ID, n.ID+" would form a new, empty cluster if the nodes lost their data",
 		"remove bootstrap-expect"+inStandIn)}
+}
+
+// otherClusters checks that the nodes of join are one cluster. A cluster that is complete without them more likely
+// has an outdated list.
+func (n Node) otherClusters() []kv.Finding {
+	addrs := n.Discovery.OtherClusters
+	if len(addrs) == 0 {
+		return nil
+	}
+	code := OtherCluster
+	if len(n.Servers) < 3 {
+		code = Split
+	}
+	return []kv.Finding{New(code, n.ID,
+		"the join of "+n.ID+" leads to another cluster, with other data, at "+strings.Join(addrs, " and "),
+		"to make one cluster, stop the nodes of all but one, move their data directories away, and start them without "+
+			"bootstrap-expect; otherwise correct join")}
 }
 
 // voters checks that the quorum outlasts the loss of one machine.

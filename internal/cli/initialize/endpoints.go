@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"github.com/settkv/sett/internal/base/authority"
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/base/signpost"
+	"github.com/settkv/sett/kv"
 )
 
 // hostPort returns an endpoint without its scheme.
@@ -23,18 +25,49 @@ func hostPort(endpoint string) string {
 	return strings.TrimSuffix(endpoint, "/")
 }
 
-// endpoints returns the target's endpoint, which this machine reaches, and then those that the members advertise. All
-// have the target's scheme.
-func (t *Target) endpoints(c *Cluster) []string {
-	list := []string{t.Endpoint}
-	for _, m := range c.Info.Members {
-		addr := hostPort(m.HTTPAddr)
-		elsewhere := signpost.IsLoopback(addr) && !signpost.IsLoopback(hostPort(t.Endpoint))
-		if e := t.scheme() + "://" + addr; addr != "" && !elsewhere && !slices.Contains(list, e) {
-			list = append(list, e)
+// addresses returns the endpoints of a member, with the target's scheme. The host by which join names it comes first,
+// because that outlasts the machine.
+func (t *Target) addresses(c *Cluster, m kv.Member) (list []string) {
+	addrs := []string{hostPort(m.HTTPAddr)}
+	_, port, err := net.SplitHostPort(addrs[0])
+	if d := c.Status.Discovery; err == nil && d != nil && d.Hosts[m.ID] != "" {
+		addrs = slices.Compact([]string{net.JoinHostPort(d.Hosts[m.ID], port), addrs[0]})
+	}
+	for _, addr := range addrs {
+		if addr != "" && (!signpost.IsLoopback(addr) || signpost.IsLoopback(hostPort(t.Endpoint))) {
+			list = append(list, t.scheme()+"://"+addr)
 		}
 	}
 	return list
+}
+
+// endpoints returns the target's endpoint, which this machine reaches, and then all those of the members.
+func (t *Target) endpoints(c *Cluster) []string {
+	list := []string{t.Endpoint}
+	for _, m := range c.Info.Members {
+		for _, e := range t.addresses(c, m) {
+			if !slices.Contains(list, e) {
+				list = append(list, e)
+			}
+		}
+	}
+	return list
+}
+
+// oneEach returns usable without the further endpoints of a member.
+func (t *Target) oneEach(c *Cluster, usable []string) []string {
+	owner, listed := map[string]string{}, map[string]bool{}
+	for _, m := range c.Info.Members {
+		for _, e := range t.addresses(c, m) {
+			owner[e] = m.ID
+		}
+	}
+	owner[t.Endpoint] = c.Status.ID
+	return slices.DeleteFunc(usable, func(e string) bool {
+		again := listed[owner[e]]
+		listed[owner[e]] = true
+		return again
+	})
 }
 
 // authorities returns the certificates of the secrets' authorities, and the user's own.
@@ -81,7 +114,7 @@ func (t *Target) usable(endpoints []string, errs []error) (list []string) {
 		case isUnreachable(errs[i]):
 			silent = append(silent, e)
 		default:
-			t.Warn("the context leaves out a node; check its TLS and its http-advertise: " + withoutAdvice(errs[i]))
+			t.Warn("the context leaves out an address; check the TLS and the http-advertise there: " + withoutAdvice(errs[i]))
 		}
 	}
 	if silent != nil && !slices.Contains(errs[1:], nil) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/base/finding"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
 )
@@ -28,6 +29,8 @@ type Cluster struct {
 	Formed bool
 	// Open is true if it serves clients without a token.
 	Open bool
+	// Status is the node's. It is zero if Info is.
+	Status kv.Status
 
 	exists bool // the node has a cluster
 	access client.Config
@@ -43,7 +46,7 @@ func (t *Target) Form(ctx context.Context, nodes int) (*Cluster, error) {
 	for {
 		err := t.attempt(ctx, c, nodes)
 		if err == nil {
-			return c, nil
+			return c, c.checkOne()
 		}
 		if final := t.final(err); final != nil {
 			return nil, final
@@ -67,6 +70,16 @@ func (t *Target) Form(ctx context.Context, nodes int) (*Cluster, error) {
 			return nil, kv.NotApplied(kv.CodeNotReady, "no cluster was formed: %s", why)
 		}
 	}
+}
+
+// checkOne returns an error if the nodes of join are several clusters.
+func (c *Cluster) checkOne() error {
+	for _, f := range finding.OfReport(kv.NodeReport{Status: &c.Status}) {
+		if f.Code == finding.Split {
+			return errors.New(f.String())
+		}
+	}
+	return nil
 }
 
 // attempt advances c, and returns nil once the node is ready.
@@ -95,6 +108,10 @@ func (t *Target) attempt(ctx context.Context, c *Cluster, nodes int) (err error)
 		if hasCode(err, kv.CodeUnauthenticated) && !t.proves() {
 			return nil
 		}
+		if err != nil {
+			return err
+		}
+		c.Status, err = cl.Status(ctx)
 		if err != nil {
 			return err
 		}

@@ -60,7 +60,7 @@ func (t *Target) Store(ctx context.Context, c *Cluster, path, name string) (out 
 				"store yours with sett context set")
 		default:
 			errs := t.probeAll(ctx, out.Endpoints, t.Trust.RootCAs)
-			out.Endpoints, err = t.usable(out.Endpoints, errs), errs[0]
+			out.Endpoints, err = t.oneEach(c, t.usable(out.Endpoints, errs)), errs[0]
 		}
 		f.Contexts[name], f.Current = out.Profile, name
 		return err
@@ -94,7 +94,7 @@ func (s *store) addCredentials(ctx context.Context, out *Stored, token string) e
 			return err
 		}
 	}
-	out.Endpoints, out.CACert = usable, ""
+	out.Endpoints, out.CACert = s.oneEach(s.cluster, usable), ""
 	if ca == nil {
 		return nil
 	}

@@ -40,6 +40,7 @@ func (p production) setUp() {
 	curl := regexp.MustCompile(`curl .*`).FindString(out)
 	p.prints("status 200", curl+` -w 'status %{http_code}'`)
 	p.await(`sett status -o json | jq -e 'length == 3 and all(.findings == [])'`)
+	p.prints("https://host1:8080,https://host2:8080,https://host3:8080", "sett init host1 --cluster-secret-file secret")
 	p.sh("cp .config/sett/default/ca.pem first.pem; sett put shop/greeting hello")
 	p.ordinaryClients("first.pem")
 
@@ -136,4 +137,18 @@ func (p production) loseAllDisks() {
 	p.prints(saved, sumOfData)
 	p.underLoad("restored", func() { p.prints("hello", curlGreeting+"second.pem") })
 	p.prints("hello", "sett get shop/greeting")
+}
+
+func TestHostsThatHaveStartedAloneAreNoCluster(t *testing.T) {
+	inWorld(t, nil, func(w world) {
+		w.sh(`new-host host1 host2 host3
+			for host in host1 host2 host3; do
+				ssh $host 'echo bootstrap-expect: 1 >/etc/sett/sett.yml; systemctl start sett
+					until sett health; do sleep 0.1; done; systemctl stop sett'
+			done`)
+		steps := w.blocks(productionPage, "Set up three hosts")
+		w.sh(steps[0] + steps[1])
+		w.await("grep -q several-clusters /run/hosts/host1.log")
+		w.fails("leads to another cluster", steps[2])
+	})
 }

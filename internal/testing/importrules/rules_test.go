@@ -54,8 +54,8 @@ var ours = map[string][]string{
 	"internal/cli/devcluster": {"client", "cluster", "kv", "internal/base/files"},
 	// Forms a cluster, and stores its context.
 	"internal/cli/initialize": {
-		"client", "internal/base/authority", "internal/base/files", "internal/base/sleep", "internal/cli/contexts",
-		"kv", "peer",
+		"client", "internal/base/authority", "internal/base/files", "internal/base/finding", "internal/base/sleep",
+		"internal/cli/contexts", "kv", "peer",
 	},
 	// The rolling restore.
 	"internal/cli/rolling": {

@@ -33,14 +33,15 @@ type identity struct {
 	// Reseeding is set while the data of the lost identity is being moved aside. That data must not be used under this
 	// identity.
 	Reseeding bool `json:"reseeding,omitempty"`
-	// Deleting is like Reseeding, for data that is being deleted.
+	// Deleting goes with Reseeding if the data is being deleted instead. The checksum leaves it out, so that version
+	// 0.2.0 accepts the file, and moves the rest of the data aside.
 	Deleting bool `json:"deleting,omitempty"`
 	// Checksum is the CRC-32C of the JSON with this field set to 0.
 	Checksum uint32 `json:"checksum"`
 }
 
 func (id identity) sum() (uint32, error) {
-	id.Checksum = 0
+	id.Checksum, id.Deleting = 0, false
 	b, err := json.Marshal(id)
 	return crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)), err
 }
@@ -56,7 +57,7 @@ func (f *dataDir) identify(name string) (identity, error) {
 		return identity{}, err
 	case id.ID != name:
 		return identity{}, fmt.Errorf("data directory %s belongs to node %q, not %q: start it with id %q, or choose another data-dir", f.root, id.ID, name, id.ID)
-	case id.Deleting:
+	case id.Reseeding && id.Deleting:
 		return f.deleteStores(id)
 	case id.Reseeding:
 		return f.moveAside(id)

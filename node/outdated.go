@@ -95,13 +95,18 @@ func (n *Node) deleteOutdated(ctx context.Context) error {
 	}
 	n.log.Warn("this node deletes its outdated data, and comes back as a new server", "server_id", n.identity.ServerID)
 	// Invariant (one identity, one log): the old identity ends before the first file is deleted.
-	id := newIdentity(n.cfg.ID, clusterID)
-	id.Deleting = true
-	id, err := n.dir.writeIdentity(id)
+	id, err := n.dir.writeIdentity(deletingIdentity(n.cfg.ID, clusterID))
 	if err == nil {
 		_, err = n.dir.deleteStores(id)
 	}
 	return err
+}
+
+// deletingIdentity returns the identity of a new server that has yet to delete the data of the one before it.
+func deletingIdentity(name, rejoin string) identity {
+	id := newIdentity(name, rejoin)
+	id.Reseeding, id.Deleting = true, true
+	return id
 }
 
 // deleteStores deletes the data of the server before id, and clears id.Deleting. It can be repeated after a crash.
@@ -109,7 +114,7 @@ func (f *dataDir) deleteStores(id identity) (identity, error) {
 	if err := errors.Join(f.removeMarker(clusterName), f.emptyStore(raftName), f.emptyStore(stateName)); err != nil {
 		return identity{}, fmt.Errorf("delete the outdated data: %w", err)
 	}
-	id.Deleting = false
+	id.Reseeding, id.Deleting = false, false
 	return f.writeIdentity(id)
 }
 

@@ -136,8 +136,7 @@ func TestInterruptedDeletionIsCompleted(t *testing.T) {
 		old := openAlone(t, cfg)
 		request(t, old, http.MethodPut, "old")
 		stopNode(t, old)
-		id := newIdentity(cfg.ID, old.state.ClusterID())
-		id.Deleting = true
+		id := deletingIdentity(cfg.ID, old.state.ClusterID())
 		_, err := old.dir.writeIdentity(id)
 		failOn(t, err)
 		for _, pattern := range deleted[:step] {

@@ -84,8 +84,12 @@ type Status struct {
 	AppliedIndex uint64 `json:"applied_index"`
 	Role         string `json:"role"`
 	Version      string `json:"version"`
-	// Level is the highest feature level that the node's version supports.
-	Level uint64 `json:"level"`
+	// Level is the highest feature level that the node's version supports. If LevelHeld is set, the node's settings
+	// have lowered it.
+	Level     uint64 `json:"level"`
+	LevelHeld bool   `json:"level_held,omitempty"`
+	// Run differs after each start of the node. It is 0 from older versions.
+	Run uint64 `json:"run,omitempty"`
 	// MaxRevisionKeys is the value that the node's configuration gives that cluster setting.
 	MaxRevisionKeys uint64 `json:"max_revision_keys,omitempty"`
 	// DiskFull is true if the node refuses writes that add data.

@@ -126,6 +126,8 @@ type Config struct {
 	RemoveDeadAfter time.Duration
 	// DemoteDeadAfter is like RemoveDeadAfter, but the server only loses its vote until it is back.
 	DemoteDeadAfter time.Duration
+	// HoldFeatureLevel keeps the cluster's feature level from rising above it while this node is a member; 0 is off.
+	HoldFeatureLevel uint64
 	// ScrubInterval is the time between the starts of two scrubs. A scrub reads and verifies all data.
 	ScrubInterval time.Duration
 

@@ -416,6 +416,7 @@ func TestNames(t *testing.T) {
 		secure tls-names demote-dead-after
 		tls-max-version tls-cipher-suites tls-client-crl tls-client-names tls-client-hosts probe-tls backup-target backup-interval backup-keep backup-keep-for backup-changes-interval backup-key-file slow-request debug-addr snapshot-interval snapshot-threshold snapshot-threshold-bytes trailing-logs trailing-logs-bytes install-rate max-key-bytes
 		max-value-bytes max-request-bytes max-revision-keys history-retention history-retention-bytes undo-window undo-window-bytes max-inflight-bytes max-connections allowed-hosts cors-origins console limit-requests limit-bytes limit-watches limit-connections audit-log audit-keys replace-after remove-dead-after scrub-interval log-level log-format
+		hold-feature-level
 		gossip-key badger-enabled badger-single-bucket-mode badger-path badger-sync-writes badger-memory-mode badger-mem-table-size badger-num-mem-tables badger-value-log-file-size
 		badger-value-log-max-entries badger-value-threshold badger-num-level0-tables badger-num-level0-tables-stall badger-compression
 		badger-block-cache-size badger-index-cache-size badger-encryption-key-file badger-value-log-gc-enabled

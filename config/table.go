@@ -197,6 +197,10 @@ func nodeSettings() []setting {
 				"if at least three live voters remain; 0 is never"},
 		{name: "remove-dead-after", def: "0", defDoc: "never", binding: bind(duration(0, 365*24*time.Hour), func(c *Config) *time.Duration { return &c.RemoveDeadAfter }),
 			help: "how long a server must be gone before the leader removes it from the cluster, if at least three live voters remain; 0 is never"},
+		{name: "hold-feature-level", def: "0", defDoc: "off",
+			binding: bind(heldLevel, func(c *Config) *uint64 { return &c.HoldFeatureLevel }),
+			help: "keep the cluster's feature level from rising above this one, for the trial of an upgrade: " +
+				"with 4, version 0.2.0 can be put back"},
 		{name: "scrub-interval", def: "24h", binding: bind(duration(time.Minute, 365*24*time.Hour), func(c *Config) *time.Duration { return &c.ScrubInterval }),
 			help: "longest time between two scrubs, in which a node compares all of its data with its checksums and its digest, at 4 MiB a second at most"},
 		{name: "backup-target", defDoc: "none", binding: bind(backupTarget, func(c *Config) *string { return &c.BackupTarget }),

@@ -32,7 +32,8 @@ func (b *batch) checkSizes(d draft) *kv.Error {
 	for _, v := range d.writes {
 		if len(v) > command.MaxMetadataBytes && b.f.state.Level < feature.BigMetadata {
 			return kv.NotApplied(kv.CodeTooLarge, "a policy or token of more than %d bytes in JSON needs feature level %d; "+
-				"make it smaller, or upgrade all nodes", command.MaxMetadataBytes, feature.BigMetadata)
+				"make it smaller, or upgrade all nodes and run them without hold-feature-level",
+				command.MaxMetadataBytes, feature.BigMetadata)
 		}
 	}
 	return nil

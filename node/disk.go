@@ -72,7 +72,8 @@ func (d disk) Stats() kv.StorageStats {
 // peerStatus returns the status that this node reports to other nodes. cluster adds the version.
 func (n *Node) peerStatus() cluster.Status {
 	s := cluster.Status{
-		AppliedIndex: n.fsm.Info().Applied, Role: n.consensus.Role(), Level: fsm.Level,
+		AppliedIndex: n.fsm.Info().Applied, Role: n.consensus.Role(),
+		Level: highestLevel(&n.cfg), LevelHeld: highestLevel(&n.cfg) < fsm.Level,
 		MaxRevisionKeys: cmp.Or(n.cfg.MaxRevisionKeys, kv.MaxRevisionKeysFloor),
 		DiskFull:        disk{n}.Full(), Room: disk{n}.Room(), Digests: n.fsm.Digests(), Copy: n.fsm.IsCopy(),
 	}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/files"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/transfer"
@@ -42,7 +41,7 @@ func RestoreJob(ctx context.Context, cfg config.Config, opts Options, job transf
 		return res, err
 	}
 	var to transfer.Local
-	to.State.Cluster.FeatureLevel = feature.Highest
+	to.State.Cluster.FeatureLevel = highestLevel(&cfg)
 	to.State.Status.Backup.Scheduled, to.State.Status.Backup.Encrypted = cfg.BackupTarget != "", cfg.BackupKeyFile != ""
 	to.State.RequiresTokens = cfg.Secure
 	// The plan is made once the reading has begun, because the first file has the limits that its keys need.

@@ -168,7 +168,7 @@ func (r *Replica) checkLevel(c command) error {
 	return r.requireLevel(r.fsm.LevelNeeded(c.body))
 }
 
-// requireLevel returns an error that names the older members if the cluster's feature level is below need.
+// requireLevel returns an error that names the members that keep the feature level below need, if it is below.
 func (r *Replica) requireLevel(need uint64) error {
 	level := r.fsm.Info().Level
 	if need <= level {
@@ -179,10 +179,13 @@ func (r *Replica) requireLevel(need uint64) error {
 		switch {
 		case !s.Answered:
 			behind = append(behind, s.Name+" does not respond")
+		case s.Level < need && s.LevelHeld:
+			behind = append(behind, s.Name+" has the setting hold-feature-level")
 		case s.Level < need:
 			behind = append(behind, s.Name+" runs "+s.Version)
 		}
 	}
-	return retryLater(kv.CodeNotReady, "this request needs feature level %d and the cluster is at %d, until every member runs a version of sett that knows it: %s",
+	return retryLater(kv.CodeNotReady, "this request needs feature level %d and the cluster is at %d, "+
+		"until every member runs a version of sett that knows it, and none holds the level: %s",
 		need, level, cmp.Or(strings.Join(behind, ", "), "all of them do by now; retry"))
 }

@@ -26,6 +26,9 @@ const (
 	FewVoters     kv.FindingCode = "few-voters"
 	SharedHost    kv.FindingCode = "voters-share-host"
 	LevelHeld     kv.FindingCode = "feature-level-held"
+	LevelPassed   kv.FindingCode = "feature-level-passed"
+
+	PreferredLeaderMissing kv.FindingCode = "preferred-leader-missing"
 
 	NodeDown     kv.FindingCode = "node-down"
 	NotReady     kv.FindingCode = "node-not-ready"
@@ -45,11 +48,11 @@ const (
 var gravities = map[kv.Gravity][]kv.FindingCode{
 	kv.GravityAdvice: {
 		Open, NoTLS, NoSecret, TokenEnds, CertEnds, CertLacksHost, ClientCAEnds, FormsCluster, FewVoters, SharedHost,
-		LevelHeld, NoBackup,
+		LevelHeld, NoBackup, PreferredLeaderMissing,
 	},
 	kv.GravityWarning: {
 		SecureDiffers, CertInvalid, ClientCAExpired, SplitsCluster, NodeDown, NotReady, CannotServe, VoterGone,
-		LinkBroken, OtherCluster, DiskFull, BackupAtRisk, BackupDiffers, BackupWeakened,
+		LinkBroken, OtherCluster, DiskFull, BackupAtRisk, BackupDiffers, BackupWeakened, LevelPassed,
 	},
 	kv.GravityGrave: {DataDiffers, Split},
 }

@@ -33,7 +33,8 @@ func (c *Call) mayRestoreAccess() error {
 	}
 	if level := c.g.cfg.Store.FeatureLevel(); level < feature.UsersWithSwitch {
 		e := kv.NotApplied(kv.CodeNotReady, "a restore with tokens and policies needs feature level %d and the cluster "+
-			"is at %d; upgrade all nodes, or set them beforehand", feature.UsersWithSwitch, level)
+			"is at %d; set them beforehand, or upgrade all nodes and run them without hold-feature-level",
+			feature.UsersWithSwitch, level)
 		e.RetryAfter = time.Second
 		return e
 	}

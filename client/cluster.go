@@ -101,9 +101,10 @@ func (c *Client) Transfer(ctx context.Context, to string) (string, error) {
 	return cmp.Or(res.Leader, to), nil
 }
 
-// SetSettings replaces all cluster settings.
+// SetSettings replaces all cluster settings except PreferredLeaders, because s may be from another cluster.
+// ChangeSettings sets that one.
 func (c *Client) SetSettings(ctx context.Context, s kv.ClusterSettings) error {
-	return c.call(ctx, change(http.MethodPut, "/v1/cluster/settings", wire.NewSettings(s)), nil)
+	return c.call(ctx, change(http.MethodPut, "/v1/cluster/settings", wire.NewSettings(s.Portable())), nil)
 }
 
 // Snapshot makes the first node that responds take a Raft snapshot, and returns the snapshot's

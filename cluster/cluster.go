@@ -205,6 +205,8 @@ type Config struct {
 	EtcdSnapshot uint64
 	// FeatureLevel returns the cluster's feature level; default State.FeatureLevel.
 	FeatureLevel func() uint64
+	// PreferredLeaders, if not nil, returns the names of the nodes that HandOver prefers among equally fit ones.
+	PreferredLeaders func() []string
 	// WallClock returns the wall clock time that this node reports to a leader; default time.Now.
 	WallClock func() time.Time
 	Logger    *slog.Logger
@@ -227,6 +229,7 @@ type Cluster struct {
 	gossip    *gossip
 	form      *bootstrapper
 	recon     *reconciler
+	run       uint64 // see Status.Run
 
 	change    chan struct{}   // a semaphore: one membership change at a time on this node
 	abandoned abandonedRecord // guarded by change
@@ -268,7 +271,7 @@ func Open(ctx context.Context, cfg Config) (*Cluster, error) {
 	cfg.defaults()
 	c := &Cluster{
 		cfg: cfg, log: cfg.Logger, state: cfg.State, warn: &seldom.Limiter{Every: cfg.Timing.WarnEvery},
-		margin: recentMargin{turn: make(chan struct{}, 1)},
+		margin: recentMargin{turn: make(chan struct{}, 1)}, run: rand.Uint64(),
 		change: make(chan struct{}, 1), poke: make(chan struct{}, 1), consensus: complete(cfg.Consensus),
 	}
 	c.form = newBootstrapper(c)

@@ -204,7 +204,7 @@ func (c *Cluster) identity() identity {
 
 func (c *Cluster) ownStatus() Status {
 	s := c.cfg.Status()
-	s.Version = c.cfg.Version
+	s.Version, s.Run = c.cfg.Version, c.run
 	return s
 }
 

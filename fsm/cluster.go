@@ -99,6 +99,21 @@ func (b *batch) changeSettings(c kv.SettingsChange) Result {
 	return b.setSettings(c.Apply(b.f.metadata.settings))
 }
 
+// copySettings gives a standby the settings of its source. The standby keeps its own preferred leaders.
+func (b *batch) copySettings(s kv.ClusterSettings) Result {
+	s.PreferredLeaders = b.f.metadata.settings.PreferredLeaders
+	return b.setSettings(s)
+}
+
+// setsOnlyLeaders reports whether c changes the preferred leaders, and no other setting.
+func setsOnlyLeaders(c *command.Parsed) bool {
+	if c.Kind != command.KindSettings {
+		return false
+	}
+	change := codec.FromJSON[kv.SettingsChange](&codec.Decoder{Buf: c.Body})
+	return change.PreferredLeaders != nil && change == kv.SettingsChange{PreferredLeaders: change.PreferredLeaders}
+}
+
 func (b *batch) setSettings(s kv.ClusterSettings) Result {
 	m := b.f.metadata
 	m.settings = s

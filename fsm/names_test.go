@@ -20,6 +20,7 @@ import (
 func loggedAsJSON() []any {
 	settings := kv.ClusterSettings{HistoryRetention: time.Hour, HistoryRetentionBytes: 1, MaxKeyBytes: 2, MaxValueBytes: 3, MaxRequestBytes: 4}
 	settings.MaxRevisionKeys, settings.UndoWindow, settings.UndoWindowBytes = 5, 6, 7
+	settings.PreferredLeaders = "n1,n2"
 	policy := kv.Policy{Name: "shop", Rules: []kv.Rule{{Prefix: "a/\xff", Rights: []kv.Permission{kv.PermissionRead, kv.PermissionWrite, kv.PermissionDelete, kv.PermissionWatch}}},
 		Cluster: []kv.Permission{kv.PermissionMembers, kv.PermissionSnapshots, kv.PermissionAuth, kv.PermissionDebug}}
 	rule := kv.RangeRule{Range: kv.Range{Start: "b", End: "c\xff"}, Rights: []kv.Permission{kv.PermissionRead}}
@@ -40,6 +41,7 @@ func loggedAsJSON() []any {
 			HistoryRetention: &settings.HistoryRetention, HistoryRetentionBytes: &settings.HistoryRetentionBytes,
 			MaxKeyBytes: &settings.MaxKeyBytes, MaxValueBytes: &settings.MaxValueBytes, MaxRequestBytes: &settings.MaxRequestBytes,
 			MaxRevisionKeys: &settings.MaxRevisionKeys, UndoWindow: &settings.UndoWindow, UndoWindowBytes: &settings.UndoWindowBytes,
+			PreferredLeaders: &settings.PreferredLeaders,
 		},
 		kv.AccessChange{SetPolicy: &policy, DropPolicy: "p", SetToken: &token, DropToken: "t", Enable: true, KeepSecret: true, Edit: &edit},
 		kv.MemberRecord{

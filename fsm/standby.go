@@ -52,7 +52,7 @@ var standbySteps = [...]struct {
 	command.StandbyReplay:   {(*role).takesRevisions, deciding(command.DecodeRevisions, (*batch).replay)},
 	command.StandbyLeases:   {(*role).IsStandby, deciding(command.DecodeLeases, (*batch).mirrorLeases)},
 	command.StandbyAccess:   {(*role).IsStandby, applying(codec.FromJSON[command.Mirror], (*batch).mirrorAccess)},
-	command.StandbySettings: {(*role).IsStandby, applying(codec.FromJSON[kv.ClusterSettings], (*batch).setSettings)},
+	command.StandbySettings: {(*role).IsStandby, applying(codec.FromJSON[kv.ClusterSettings], (*batch).copySettings)},
 	command.StandbyQuota:    {(*role).IsStandby, deciding(command.DecodeQuota, (*batch).setQuota)},
 	command.StandbyResults:  {(*role).IsStandby, deciding(command.DecodeStoredResults, (*batch).adoptResults)},
 }
@@ -84,7 +84,7 @@ func (r *role) allows(c *command.Parsed) bool {
 	case command.KindAccess, command.KindPolicyIf: // see claimAccess
 		return r.IsStandby()
 	case command.KindSettings, command.KindQuota, command.KindQuotaIf: // etcd has none to copy
-		return r.IsStandby() && r.Source.Kind == kv.SourceEtcd
+		return r.IsStandby() && r.Source.Kind == kv.SourceEtcd || setsOnlyLeaders(c)
 	case command.KindRestore: // an abort tells a client whether its restore came before the fence
 		step := command.DecodeRestore(&codec.Decoder{Buf: c.Body}).Step
 		return step == command.RestoreAbort || step == command.RestoreForget

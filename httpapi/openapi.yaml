@@ -3378,6 +3378,7 @@ components:
         max_revision_keys: {type: integer, minimum: 100000, maximum: 10000000, description: absent below feature level 3}
         undo_window: {type: string, example: 24h, description: absent below feature level 3}
         undo_window_bytes: {type: integer, minimum: 1048576, description: absent below feature level 3}
+        preferred_leaders: {type: string, example: "node1,node2", description: absent if no node is preferred}
     SettingsChange:
       type: object
       additionalProperties: false
@@ -3390,6 +3391,7 @@ components:
         max_revision_keys: {type: integer, minimum: 100000, maximum: 10000000}
         undo_window: {type: [string, number], description: "a duration or seconds; 0 turns it off", example: 3d}
         undo_window_bytes: {type: [integer, string], minimum: 1048576, example: 8GiB}
+        preferred_leaders: {type: string, example: "", description: "ids of voters, separated by commas; empty for none"}
     StandbyPhase: {enum: [following, draining, drained, promoting, aborting, fenced]}
     Restores:
       type: object

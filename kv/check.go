@@ -183,7 +183,21 @@ func (c SettingsChange) Check() error {
 		check("max_key_bytes", c.MaxKeyBytes, MaxKeyBytesFloor, MaxKeyBytesBound),
 		check("max_value_bytes", c.MaxValueBytes, MaxValueBytesFloor, MaxValueBytesBound),
 		check("max_request_bytes", c.MaxRequestBytes, MaxRequestBytesFloor, MaxRequestBytesBound),
-		check("max_revision_keys", c.MaxRevisionKeys, MaxRevisionKeysFloor, MaxRevisionKeysBound))
+		check("max_revision_keys", c.MaxRevisionKeys, MaxRevisionKeysFloor, MaxRevisionKeysBound),
+		c.checkPreferredLeaders())
+}
+
+func (c SettingsChange) checkPreferredLeaders() error {
+	const limit = 4096
+	if c.PreferredLeaders != nil && len(*c.PreferredLeaders) > limit {
+		return Errorf(CodeInvalidArgument, "preferred_leaders must have at most %d bytes", limit)
+	}
+	for _, id := range c.Apply(ClusterSettings{}).PreferredLeaderIDs() {
+		if CheckMemberID(id) != nil {
+			return Errorf(CodeInvalidArgument, "preferred_leaders must be ids of nodes, separated by commas, not %+.64q", id)
+		}
+	}
+	return nil
 }
 
 // CheckMemberID rejects an id that no member can have.

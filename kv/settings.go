@@ -2,6 +2,7 @@ package kv
 
 import (
 	"cmp"
+	"strings"
 	"time"
 )
 
@@ -22,6 +23,19 @@ type ClusterSettings struct {
 	// UndoWindowBytes bounds the keys and values that were written within it. Both are 0 until the cluster has feature level 3.
 	UndoWindow      time.Duration `json:"UndoWindow,omitempty"`
 	UndoWindowBytes uint64        `json:"UndoWindowBytes,omitempty"`
+	// PreferredLeaders has the ids of the nodes that should lead, separated by commas. It needs feature level 5.
+	PreferredLeaders string `json:"PreferredLeaders,omitempty"`
+}
+
+// PreferredLeaderIDs returns the ids in PreferredLeaders.
+func (s ClusterSettings) PreferredLeaderIDs() []string {
+	return strings.FieldsFunc(s.PreferredLeaders, func(c rune) bool { return c == ',' || c == ' ' })
+}
+
+// Portable returns s without the settings that name nodes. Backups and standbys get only the rest.
+func (s ClusterSettings) Portable() ClusterSettings {
+	s.PreferredLeaders = ""
+	return s
 }
 
 // UndoBudget returns the bytes that the undo window may have, or 0 if there is none. HistoryRetentionBytes bounds it too.
@@ -59,6 +73,7 @@ type SettingsChange struct {
 	MaxRevisionKeys       *uint64        `json:"max_revision_keys,omitempty"`
 	UndoWindow            *time.Duration `json:"undo_window,omitempty"`
 	UndoWindowBytes       *uint64        `json:"undo_window_bytes,omitempty"`
+	PreferredLeaders      *string        `json:"preferred_leaders,omitempty"` // "" prefers no node
 }
 
 // Apply returns s with the change applied. A change that lowers HistoryRetention lowers UndoWindow to the same, unless it sets that
@@ -72,6 +87,10 @@ func (c SettingsChange) Apply(s ClusterSettings) ClusterSettings {
 	}
 	if c.UndoWindow != nil {
 		s.UndoWindow = *c.UndoWindow
+	}
+	if c.PreferredLeaders != nil {
+		s.PreferredLeaders = *c.PreferredLeaders
+		s.PreferredLeaders = strings.Join(s.PreferredLeaderIDs(), ",")
 	}
 	for _, f := range []struct{ to, from *uint64 }{
 		{&s.HistoryRetentionBytes, c.HistoryRetentionBytes}, {&s.MaxKeyBytes, c.MaxKeyBytes},

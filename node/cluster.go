@@ -20,6 +20,7 @@ func (n *Node) openCluster(ctx context.Context) (err error) {
 	cc.Rejoin, cc.FeatureLevel = n.askForRestart, func() uint64 { return n.fsm.Info().Level }
 	cc.Secure = n.cfg.Secure
 	cc.DemoteDeadAfter = n.cfg.DemoteDeadAfter
+	cc.PreferredLeaders = func() []string { return n.fsm.Info().Settings.PreferredLeaderIDs() }
 	cc.Listed, cc.SteadyFor = n.opts.Members, n.opts.SteadyFor
 	if n.opts.LoginsGuardRoster && len(n.gossip) == 0 {
 		cc.RosterOnly = func() bool { return n.fsm.Access().Enabled() }

@@ -172,7 +172,7 @@ func (s standbyStore) SetSetup(ctx context.Context, version uint64, to pair.Setu
 	if err := s.setAccess(ctx, version, &to); err != nil || to.Settings == nil {
 		return err
 	}
-	if *to.Settings != s.r.fsm.Info().Settings {
+	if *to.Settings != s.r.fsm.Info().Settings.Portable() {
 		if err := s.execute(ctx, format.StandbySettings, version, codec.EncodeJSON(to.Settings)); err != nil {
 			return err
 		}

@@ -49,6 +49,9 @@ func (s *Session) CompactOnce(ctx context.Context, rev kv.Revision, w *kv.Trace)
 
 // SetSettings changes the cluster settings that c names. It returns all settings.
 func (s *Session) SetSettings(ctx context.Context, c kv.SettingsChange, w *kv.Trace) (kv.ClusterSettings, error) {
+	if err := s.checkPreferredLeaders(ctx, c); err != nil {
+		return kv.ClusterSettings{}, err
+	}
 	res, err := s.change(ctx, fsm.EncodeSettings(c), w)
 	return res.Settings, err
 }

@@ -19,6 +19,7 @@ type Settings struct {
 	MaxRevisionKeys       uint64 `json:"max_revision_keys,omitzero"` // absent below feature level 3, like the next two
 	UndoWindow            string `json:"undo_window,omitzero"`
 	UndoWindowBytes       uint64 `json:"undo_window_bytes,omitzero"`
+	PreferredLeaders      string `json:"preferred_leaders,omitzero"` // ids, separated by commas
 }
 
 // NewSettings converts cluster settings to their JSON form.
@@ -29,7 +30,7 @@ func NewSettings(s kv.ClusterSettings) Settings {
 	}
 	return Settings{
 		kv.FormatDuration(s.HistoryRetention), s.HistoryRetentionBytes,
-		s.MaxKeyBytes, s.MaxValueBytes, s.MaxRequestBytes, s.MaxRevisionKeys, window, s.UndoWindowBytes,
+		s.MaxKeyBytes, s.MaxValueBytes, s.MaxRequestBytes, s.MaxRevisionKeys, window, s.UndoWindowBytes, s.PreferredLeaders,
 	}
 }
 
@@ -48,6 +49,7 @@ func (s *Settings) Settings() (kv.ClusterSettings, error) {
 		HistoryRetention: d, HistoryRetentionBytes: s.HistoryRetentionBytes,
 		MaxKeyBytes: s.MaxKeyBytes, MaxValueBytes: s.MaxValueBytes, MaxRequestBytes: s.MaxRequestBytes,
 		MaxRevisionKeys: s.MaxRevisionKeys, UndoWindow: window, UndoWindowBytes: s.UndoWindowBytes,
+		PreferredLeaders: s.PreferredLeaders,
 	}, cmp.Or(badRetention, badWindow)
 }
 
@@ -63,6 +65,7 @@ func ParseSettings(body []byte) (c kv.SettingsChange, err error) {
 		MaxRevisionKeys       *uint64 `json:"max_revision_keys"`
 		UndoWindow            *Span   `json:"undo_window"`
 		UndoWindowBytes       *size   `json:"undo_window_bytes"`
+		PreferredLeaders      *string `json:"preferred_leaders"`
 	}
 	if err := Parse(body, &f); err != nil {
 		return c, err
@@ -71,6 +74,7 @@ func ParseSettings(body []byte) (c kv.SettingsChange, err error) {
 		HistoryRetention: (*time.Duration)(f.HistoryRetention), HistoryRetentionBytes: (*uint64)(f.HistoryRetentionBytes),
 		MaxKeyBytes: (*uint64)(f.MaxKeyBytes), MaxValueBytes: (*uint64)(f.MaxValueBytes), MaxRequestBytes: (*uint64)(f.MaxRequestBytes),
 		MaxRevisionKeys: f.MaxRevisionKeys, UndoWindow: (*time.Duration)(f.UndoWindow), UndoWindowBytes: (*uint64)(f.UndoWindowBytes),
+		PreferredLeaders: f.PreferredLeaders,
 	}
 	if err := c.Check(); err != nil {
 		return kv.SettingsChange{}, badBody("has a bad value: %s", kv.AsError(err).Msg)

@@ -24,7 +24,9 @@ func TestForms(t *testing.T) {
 		form any
 		want string
 	}{
-		{Settings{"1h", 0, 64, 8 << 20, 32 << 20, 0, "", 0}, `{"history_retention":"1h","history_retention_bytes":0,"max_key_bytes":64,"max_value_bytes":8388608,"max_request_bytes":33554432}`},
+		{Settings{"1h", 0, 64, 8 << 20, 32 << 20, 0, "", 0, ""},
+			`{"history_retention":"1h","history_retention_bytes":0,"max_key_bytes":64,` +
+				`"max_value_bytes":8388608,"max_request_bytes":33554432}`},
 		{Cluster{kv.ClusterInfo{ID: "c", Name: "sett", Leader: "n1", Term: 3, FeatureLevel: 1, Members: []kv.Member{}}, NewSettings(kv.ClusterSettings{HistoryRetention: 90 * time.Minute})},
 			`{"id":"c","name":"sett","leader":"n1","term":3,"feature_level":1,"members":[],"settings":{"history_retention":"1h30m","history_retention_bytes":0,"max_key_bytes":0,"max_value_bytes":0,"max_request_bytes":0}}`},
 		{Transfer{}, `{}`}, {Transfer{&to}, `{"to":"n2"}`}, {Leader{"n2"}, `{"leader":"n2"}`}, {Snapshot{7}, `{"snapshot_index":7}`},

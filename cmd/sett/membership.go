@@ -96,6 +96,7 @@ func (a *app) transferLeaderCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		conn.warnOfPreferredLeaders(ctx, cl, leader)
 		return conn.printDone(wire.Leader{Leader: leader}, "%s leads", leader)
 	})
 }

@@ -27,10 +27,12 @@ const (
 	maxRevisionKeys       = "max-revision-keys"
 	undoWindow            = "undo-window"
 	undoWindowBytes       = "undo-window-bytes"
+	preferredLeaders      = "preferred-leaders"
 )
 
 var settingNames = []string{
 	historyRetention, historyRetentionBytes, maxKeyBytes, maxValueBytes, maxRequestBytes, maxRevisionKeys, undoWindow, undoWindowBytes,
+	preferredLeaders,
 }
 
 func (a *app) settingsCommand() *cobra.Command {
@@ -52,10 +54,12 @@ sett serve --print-config shows the settings of a single node.
 		Short: "Change cluster settings",
 		Long: `Change settings on all nodes at once, and show all settings. The others keep their values.
 The names are history-retention, history-retention-bytes, max-key-bytes, max-value-bytes,
-max-request-bytes, max-revision-keys, undo-window and undo-window-bytes. Lowering
-history-retention lowers undo-window to the same, unless you set that too.
+max-request-bytes, max-revision-keys, undo-window, undo-window-bytes and preferred-leaders.
+Lowering history-retention lowers undo-window to the same, unless you set that too.
+preferred-leaders takes the ids of the voters that should lead, or none.
 
   sett settings set history-retention 7d
+  sett settings set preferred-leaders node1,node2
   sett settings set max-value-bytes=4MiB history-retention-bytes=none`,
 		Args: cobra.MinimumNArgs(1), ValidArgsFunction: completeSettings,
 	}
@@ -78,7 +82,7 @@ func getSettings(ctx context.Context, conn *connection, cl *client.Client, args 
 		return conn.printSettings(info.Settings)
 	}
 	value := settingValues(info.Settings)[name]
-	if n, err := strconv.ParseUint(value, 10, 64); err == nil {
+	if n, err := strconv.ParseUint(value, 10, 64); err == nil && name != preferredLeaders {
 		return conn.printResult(n, value, value)
 	}
 	return conn.printResult(value, value, value)
@@ -151,6 +155,11 @@ func setSetting(c *kv.SettingsChange, name, value string) error {
 		d, err := input.Duration(value)
 		c.UndoWindow = &d
 		return err
+	case name == preferredLeaders && input.Word(value) == "none": // the other words of input.Off may be ids
+		return setSetting(c, name, "")
+	case name == preferredLeaders:
+		c.PreferredLeaders = &value
+		return nil
 	case name == maxRevisionKeys:
 		n, err := input.Uint(value)
 		c.MaxRevisionKeys = &n
@@ -180,14 +189,17 @@ func settingValues(s kv.ClusterSettings) map[string]string {
 		historyRetention: kv.FormatDuration(s.HistoryRetention), historyRetentionBytes: fmt.Sprint(s.HistoryRetentionBytes),
 		maxKeyBytes: fmt.Sprint(s.MaxKeyBytes), maxValueBytes: fmt.Sprint(s.MaxValueBytes), maxRequestBytes: fmt.Sprint(s.MaxRequestBytes),
 		maxRevisionKeys: fmt.Sprint(s.RevisionKeys()), undoWindow: kv.FormatDuration(s.UndoWindow),
-		undoWindowBytes: fmt.Sprint(cmp.Or(s.UndoWindowBytes, kv.DefaultUndoWindowBytes)),
+		undoWindowBytes:  fmt.Sprint(cmp.Or(s.UndoWindowBytes, kv.DefaultUndoWindowBytes)),
+		preferredLeaders: s.PreferredLeaders,
 	}
 }
 
 func (c *connection) printSettings(s kv.ClusterSettings) error {
 	rows, values := [][]string{{"SETTING", "VALUE"}}, settingValues(s)
 	for _, name := range settingNames {
-		rows = append(rows, []string{name, values[name]})
+		if values[name] != "" {
+			rows = append(rows, []string{name, values[name]})
+		}
 	}
 	return c.printTable(wire.NewSettings(s), rows)
 }
@@ -208,4 +220,13 @@ func (c *connection) warnOfShorterUndo(ctx context.Context, cl *client.Client, c
 			" after that restore; it can't be undone afterwards")
 	}
 	return err
+}
+
+// warnOfPreferredLeaders warns if the node leader won't keep the leadership that it has just received.
+func (c *connection) warnOfPreferredLeaders(ctx context.Context, cl *client.Client, leader string) {
+	info, _ := cl.Cluster(ctx) // the transfer has succeeded in any case
+	if ids := info.Settings.PreferredLeaderIDs(); len(ids) > 0 && !slices.Contains(ids, leader) {
+		c.app.warnOf(fmt.Sprintf("leadership will return to %s; to keep it at %s, change the cluster setting %s",
+			strings.Join(ids, " or "), leader, preferredLeaders))
+	}
 }

@@ -64,4 +64,6 @@ const (
 	UsersWithSwitch = Level5 // the last command of a restore can also change tokens and policies (ADR 0071)
 	RollingRecord   = Level5 // the cluster records the progress of a rolling restore, and its last undo
 	Origins         = Level5 // a restore and a forced switch record which revision of another cluster they continue
+
+	PreferredLeaders = Level5 // the setting preferred-leaders
 )

@@ -37,7 +37,9 @@ func manifestOf(im *mvcc.Image, s State) (manifest.Manifest, error) {
 // setup returns a copy of the setup, with all its secrets.
 func (s State) setup() *manifest.Setup {
 	a := s.Access
-	setup := &manifest.Setup{Settings: s.Settings, Closed: a.Enabled(), Policies: a.Policies(), Tokens: a.Tokens()}
+	setup := &manifest.Setup{
+		Settings: s.Settings.Portable(), Closed: a.Enabled(), Policies: a.Policies(), Tokens: a.Tokens(),
+	}
 	for _, q := range s.Quotas() {
 		setup.Quotas = append(setup.Quotas, manifest.Quota{Directory: []byte(q.Directory), Quota: q.Quota})
 	}

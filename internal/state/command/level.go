@@ -138,7 +138,11 @@ func initLevel(body []byte) uint64 {
 }
 
 func settingsLevel(body []byte) uint64 {
-	if c := codec.FromJSON[kv.SettingsChange](&codec.Decoder{Buf: body}); c.MaxRevisionKeys != nil || c.UndoWindow != nil || c.UndoWindowBytes != nil {
+	c := codec.FromJSON[kv.SettingsChange](&codec.Decoder{Buf: body})
+	if c.PreferredLeaders != nil {
+		return feature.PreferredLeaders
+	}
+	if c.MaxRevisionKeys != nil || c.UndoWindow != nil || c.UndoWindowBytes != nil {
 		return max(feature.RevisionKeys, feature.UndoWindow)
 	}
 	return feature.Base

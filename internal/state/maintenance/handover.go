@@ -49,9 +49,8 @@ func (d *diskWatch) successor(servers []cluster.ServerStatus) *cluster.ServerSta
 		}
 		last, known := d.last[s.ServerID]
 		d.last[s.ServerID] = s.Status
-		n, took := s.LogWrites-last.LogWrites, s.LogWriteTime-last.LogWriteTime
-		if known && took > 0 && s.LogWrites >= last.LogWrites { // otherwise it wrote nothing, or has restarted
-			d.mean[s.ServerID] = took / time.Duration(max(n, 1))
+		if mean := meanWrite(last, s.Status); known && mean > 0 {
+			d.mean[s.ServerID] = mean
 			wrote = wrote || s.ServerID == d.self
 		}
 		mean, measured := d.mean[s.ServerID]
@@ -74,18 +73,33 @@ func (d *diskWatch) successor(servers []cluster.ServerStatus) *cluster.ServerSta
 	return best
 }
 
+// meanWrite returns the mean duration of a server's writes between two reports. It returns 0 if the server wrote
+// nothing, or has restarted.
+func meanWrite(last, now cluster.Status) time.Duration {
+	took := now.LogWriteTime - last.LogWriteTime
+	if took <= 0 || now.LogWrites < last.LogWrites {
+		return 0
+	}
+	return took / time.Duration(max(now.LogWrites-last.LogWrites, 1))
+}
+
 // handOver hands leadership over to next, unless this node has tried that within rest. It logs why, with the attributes.
 func (j *Jobs) handOver(next *cluster.ServerStatus, rest time.Duration, why string, attrs ...slog.Attr) {
 	if time.Since(time.Unix(0, j.handedOver.Load())) < rest {
 		return
 	}
 	j.cfg.Logger.LogAttrs(j.life, slog.LevelWarn, why, append(attrs, slog.String("to", next.Name))...)
+	j.transfer(next)
+	// A failed transfer counts too. Raft rejects writes during each attempt.
+	j.handedOver.Store(time.Now().UnixNano())
+}
+
+// transfer transfers leadership to next, and logs a failure.
+func (j *Jobs) transfer(next *cluster.ServerStatus) {
 	// The context of the leader's background work ends with its leadership, before the transfer is complete.
 	ctx, cancel := context.WithTimeout(j.life, jobTimeout)
 	defer cancel()
 	_, err := j.cfg.Cluster.Transfer(ctx, next.ServerID)
-	// A failed transfer counts too. Raft rejects writes during each attempt.
-	j.handedOver.Store(time.Now().UnixNano())
 	j.logFailure("transfer leadership", err)
 }
 

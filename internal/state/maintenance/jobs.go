@@ -56,6 +56,9 @@ type Jobs struct {
 	// restart is the time in the last LeaderCommand, if that came from the wall clocks.
 	restart atomic.Pointer[clockReading]
 
+	preferring sync.Mutex // held by the preferLeaders of one term at a time
+	preference preference
+
 	mu      sync.Mutex
 	endTerm context.CancelFunc // ends the leader's jobs
 	logged  kv.ClusterSettings // the settings at the last LogSettings

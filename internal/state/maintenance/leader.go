@@ -71,6 +71,7 @@ func (j *Jobs) lead(ctx context.Context) {
 	full := 0
 	var behind backlog
 	j.wg.Go(func() { j.watchVoters(ctx) })
+	j.wg.Go(func() { j.preferLeaders(ctx) })
 	j.wg.Go(func() { j.followClocks(ctx) })
 	for {
 		select {
@@ -189,6 +190,7 @@ func (j *Jobs) LogSettings() {
 		{"max_revision_keys", old.RevisionKeys(), now.RevisionKeys()},
 		{"undo_window", kv.FormatDuration(old.UndoWindow), kv.FormatDuration(now.UndoWindow)},
 		{"undo_window_bytes", old.UndoWindowBytes, now.UndoWindowBytes},
+		{"preferred_leaders", old.PreferredLeaders, now.PreferredLeaders},
 	} {
 		if s.from != s.to {
 			attrs = append(attrs, slog.Group(s.name, "from", s.from, "to", s.to))

@@ -40,8 +40,13 @@ var newNames = map[string]string{
 	"cluster.Cluster.ReachesQuorum":    "a leader that can't commit tests its own links",
 	"replica.Replica.QuorumCheck":      "httpapi serves it as a probe",
 
-	"cluster.Cluster.Init": "replica passes the request of sett init",
-	"replica.Session.Init": "it serves POST /v1/cluster/init",
+	"cluster.Cluster.Init":            "replica passes the request of sett init",
+	"replica.Session.Init":            "it serves POST /v1/cluster/init",
+	"cluster.Status.LevelHeld":        "an error tells a held feature level from an old version",
+	"cluster.Status.Run":              "leadership does not return to a node that keeps restarting",
+	"cluster.Config.PreferredLeaders": "a leader that stops prefers these successors",
+	"cluster.Cluster.Equals":          "maintenance needs the readiness and the links of the preferred leaders",
+	"cluster.Cluster.Timing":          "maintenance scales its wait for a preferred leader with the other intervals",
 
 	"fsm.FSM.LevelNeeded":                     "the level of an edit depends on the stored roles",
 	"fsm.FSM.ReplacedBeyond":                  "maintenance holds the replaced data sets to the budget of history",

@@ -39,6 +39,7 @@ type goldenContent struct {
 	AdminToken, ShopToken string
 	Unfinished            *unfinished // nil before version 0.2.0
 	BigRole               bool
+	PreferredLeaders      string // only in the directory
 	SwitchToken           string // came with the switch of a restore
 }
 
@@ -91,6 +92,8 @@ func writeClusterGolden(t *testing.T, path, bin string, level int) {
 	if level >= 5 {
 		c.makeRole(m, bigGrants)
 		want.BigRole = true
+		c.sett("settings", "set", "preferred-leaders", m.ID)
+		want.PreferredLeaders = m.ID
 	}
 	c.sett("put", "full/1", "v")
 	c.sett("quota", "set", "full/", "--keys", "1")
@@ -197,6 +200,9 @@ func openClusterGolden(t *testing.T, path string) {
 		c.awaitLevel(m, thisLevel)
 		c.sameItems("the directory", c.export(m), want.Items)
 		c.hasSetup(m, want)
+		if got := c.sett("settings", "get", "preferred-leaders"); got != want.PreferredLeaders {
+			t.Errorf("the preferred leaders are %q, want %q", got, want.PreferredLeaders)
+		}
 		if path != release010Golden {
 			c.wasStandby(m)
 			c.takes(m, "golden", "free")

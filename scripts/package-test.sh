@@ -120,7 +120,7 @@ manual_and_unit() {
   is "warnings about the man pages" "$(zcat /run/files/usr/share/man/man1/*.gz | groff -man -Tutf8 -ww -z 2>&1)" ""
   bash -c 'source /usr/share/bash-completion/completions/sett && complete -p sett' >/dev/null
   sed -E '/^bootstrap-expect/d; s/^#([a-z])/\1/' $config >/run/three.yml
-  has "the example with all its lines" "$(sett serve --config /run/three.yml --print-config)" 10.0.0.3:7946
+  has "the example with all its lines" "$(sett serve --config /run/three.yml --print-config)" 0.0.0.0:8080
 }
 
 # restore_as_root follows the manual, but first forgets the chown. The node must then print a command that fixes it.

@@ -6,21 +6,22 @@ log-format: text
 # Either a cluster of one node, which only this machine can reach:
 bootstrap-expect: 1
 
-# Or one node of three. Before the first start, remove the line above and use these, with your addresses.
-# Make the secret once, copy it to all nodes, and give it to the user sett on each:
+# Or one node of three, which serves on all interfaces, with TLS and tokens. Before the first start, remove the line
+# above and use these, with your hosts. Make the secret once, copy it to all nodes, and give it to the user sett on each:
 #   sett secret new --file /etc/sett/secret
 #   chown sett /etc/sett/secret
+# Start all three. They wait until you form the cluster, once:
+#   sett init 10.0.0.1 --cluster-secret-file /etc/sett/secret
 #
-#bootstrap-expect: 3
-#join: [10.0.0.1:7946, 10.0.0.2:7946, 10.0.0.3:7946]
+#secure: true
 #cluster-secret-file: /etc/sett/secret
-#raft-addr: 0.0.0.0:7000
-#gossip-addr: 0.0.0.0:7946
+#join: [10.0.0.1, 10.0.0.2, 10.0.0.3]
 
-# Clients on other machines. Until `sett auth enable`, everybody who reaches this port can read and change all data.
-#http-addr: 0.0.0.0:8080
-#tls-cert: /etc/sett/server.pem
-#tls-key: /etc/sett/server-key.pem
+# Further names by which clients reach a secure node, such as a load balancer's.
+#tls-names: [sett.example.com]
+
+# Continuous backups, to a bucket or to a directory that all nodes share. A directory needs ReadWritePaths= in the unit.
+#backup-target: s3://backups/sett
 
 # Clients of etcd's API.
 #etcd-addr: 127.0.0.1:2379

@@ -3,6 +3,8 @@
 package kubetest
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"regexp"
 	"strings"
@@ -64,6 +66,7 @@ func testChart(t *testing.T) {
 		"refusals":  refusals,
 		"majority":  lostMajority,
 		"secured":   securedLater,
+		"secure":    secureFromTheStart,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -186,4 +189,27 @@ func securedLater(r *release) {
 	r.expectMembers(3)
 	r.expectTokenRequired()
 	r.scale(1)
+}
+
+// secureFromTheStart forms a cluster as the guide does, and scales it. After the loss of all volumes, a new install
+// must form none.
+func secureFromTheStart(r *release) {
+	const sett = "kubectl exec sett-0 -- sett "
+	r.run(deploy("secure: true"))
+	r.await(regexp.MustCompile(`(?m)^kubectl exec .* init .*`).FindString(readFile(r.t, "docs/run/kubernetes.md")))
+	r.run(sett + "policy put app --allow =read,write")
+	r.service = client{
+		url: "https://" + r.list("services")["sett"].Spec.ClusterIP + ":8080", hostHeader: r.serviceName(),
+		token: r.run(sett + "token create app --policy app --output raw 2>/dev/null"),
+		tls:   &tls.Config{RootCAs: x509.NewCertPool(), ServerName: r.serviceName()},
+	}
+	r.service.tls.RootCAs.AppendCertsFromPEM([]byte(r.run(sett + "secret authority /etc/sett/cluster/secret")))
+	r.expectMembers(3)
+	r.expectTokenRequired()
+	r.underLoad(func() { r.scale(1) })
+
+	r.uninstall()
+	r.loseVolumes(0)
+	r.run(deploy("secure: true, replicaCount: 1"))
+	r.await("{ " + sett + "health --endpoints http://127.0.0.1:8090 2>&1 || true; } | grep 'sett init'")
 }

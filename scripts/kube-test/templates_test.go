@@ -65,6 +65,7 @@ func badValuesAreRejected(t *testing.T) {
 	} {
 		h.refuses(render+"-f -"+input(values), "schema(s)", cause)
 	}
+	h.refuses(render+"--set secure=true,auth.enabled=true", "set auth.enabled to false")
 	h.refuses("helm template a.b"+oldest, "set fullnameOverride")
 }
 

@@ -3,6 +3,13 @@
 # 1, 3, 5, 7 or 9. Change it here and not with kubectl scale, which would not remove members.
 replicaCount: 3
 
+# TLS and tokens from the first request, both from the cluster secret. The pods form a cluster only when you run
+# `sett init`, whatever bootstrap says. It replaces auth; tls.enabled is only for certificates of your own.
+secure: false
+
+# For the trial of an upgrade: with 4, helm rollback can return to 0.2.0. 0 is off.
+holdFeatureLevel: 0
+
 # Form a new cluster if the volumes of all pods are empty. With false, the pods wait for their data instead.
 bootstrap: true
 
@@ -42,7 +49,7 @@ tls:
   existingSecret: ""
   certManager:
     issuerRef: {} # {name: my-ca, kind: ClusterIssuer}; the issuer must fill in ca.crt
-  # More DNS names for a certificate of the chart or of cert-manager.
+  # More DNS names for a certificate of the chart, of cert-manager, or of secure.
   extraNames: []
   # Clients need a certificate that ca.crt has signed.
   clientAuth: false

@@ -23,7 +23,7 @@
 {{- end }}
 
 {{- define "sett.scheme" -}}
-{{ ternary "https" "http" .Values.tls.enabled }}
+{{ if or .Values.secure .Values.tls.enabled }}https{{ else }}http{{ end }}
 {{- end }}
 
 {{- define "sett.releaseLabels" -}}
@@ -69,6 +69,12 @@ labels:
 
 {{- define "sett.clusterSecret" -}}
 {{ .Values.clusterSecret.existingSecret | default (printf "%s-cluster" (include "sett.fullname" .)) }}
+{{- end }}
+
+{{/* The fields of a volume's source that give the cluster secret as the file "secret". */}}
+{{- define "sett.clusterSecretSource" -}}
+secretName: {{ include "sett.clusterSecret" . | quote }}
+items: [{key: {{ include "sett.key" (list .Values.clusterSecret "cluster-secret") | quote }}, path: secret}]
 {{- end }}
 
 {{- define "sett.tokenSecret" -}}
@@ -143,6 +149,7 @@ The pod of a job that runs one client command. The argument is (list $ arguments
 
 The secrets are optional, and the token is there even without auth.enabled. A hook runs before the secrets of its revision exist,
 and after a rollback it meets a cluster that still requires tokens. It uses no service account, which may not exist yet either.
+With secure, the cluster secret replaces the token and the authority.
 */}}
 {{- define "sett.jobTemplate" -}}
 {{- $ := index . 0 }}
@@ -157,6 +164,9 @@ and after a rollback it meets a cluster that still requires tokens. It uses no s
 {{- if $.Values.tls.clientAuth }}
 {{- $_ := merge $secrets (dict "SETT_CERT" (list $tls "tls.crt") "SETT_KEY" (list $tls "tls.key")) }}
 {{- end }}
+{{- end }}
+{{- if $.Values.secure }}
+{{- $secrets = omit $secrets "SETT_TOKEN" "SETT_CACERT" }}
 {{- end -}}
 metadata:
   labels:
@@ -174,6 +184,9 @@ spec:
       env:
         - name: SETT_ENDPOINTS
           value: {{ join "," $endpoints | quote }}
+        {{- if $.Values.secure }}
+        - {name: SETT_ADMIN_SECRET_FILE, value: /etc/sett/cluster/secret}
+        {{- end }}
         {{- range $name, $from := $secrets }}
         - name: {{ $name }}
           valueFrom:
@@ -181,4 +194,13 @@ spec:
         {{- end }}
       resources:
         {{- toYaml $.Values.jobs.resources | nindent 8 }}
+  {{- if $.Values.secure }}
+      volumeMounts:
+        - {name: cluster, mountPath: /etc/sett/cluster, readOnly: true}
+  volumes:
+    - name: cluster
+      secret:
+        {{- include "sett.clusterSecretSource" $ | nindent 8 }}
+        optional: true
+  {{- end }}
 {{- end }}

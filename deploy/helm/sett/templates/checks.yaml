@@ -17,6 +17,9 @@ A job would find that out only when the nodes run, and they would then serve wit
 {{- end }}
 {{- end }}
 
+{{- if and .Values.secure .Values.auth.enabled }}
+{{- fail "secure requires tokens by itself: set auth.enabled to false; existing tokens stay valid" }}
+{{- end }}
 {{- with .Values.clusterSecret }}
 {{- include "sett.checkSecret" (list $ .existingSecret (include "sett.key" (list . "cluster-secret")) 16) }}
 {{- end }}

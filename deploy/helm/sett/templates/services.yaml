@@ -20,7 +20,7 @@ spec:
       port: {{ get $.Values.service.ports . }}
       targetPort: {{ . }}
       {{- /* A service mesh would take a port named http for plain HTTP. */}}
-      appProtocol: {{ ternary "http" "tcp" (and (eq . "http") (not $.Values.tls.enabled)) }}
+      appProtocol: {{ ternary "http" "tcp" (and (eq . "http") (eq (include "sett.scheme" $) "http")) }}
       {{- with get ($.Values.service.nodePorts | default dict) . }}
       nodePort: {{ . }}
       {{- end }}

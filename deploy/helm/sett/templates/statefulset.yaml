@@ -66,6 +66,17 @@ spec:
             {{- with $backup.bucket | default (and $backup.existingClaim "/backups") }}
             - {name: SETT_BACKUP_TARGET, value: {{ quote . }}}
             {{- end }}
+            {{- /* These are not in the ConfigMap, because pods of an older version read that too, and would reject them. */}}
+            {{- with .Values.holdFeatureLevel }}
+            - {name: SETT_HOLD_FEATURE_LEVEL, value: {{ quote . }}}
+            {{- end }}
+            {{- if .Values.secure }}
+            - {name: SETT_SECURE, value: "true"}
+            {{- if not .Values.tls.enabled }}
+            {{- /* curl and OpenSSL ignore a wildcard before a single label, so the pod's short name is listed too. */}}
+            - {name: SETT_TLS_NAMES, value: "$(SETT_ID).{{ $name }}-headless,{{ include "sett.tlsNames" . | fromJsonArray | join "," }}"}
+            {{- end }}
+            {{- end }}
             {{- if .Values.tls.enabled }}
             - {name: SETT_TLS_CERT, value: /etc/sett/tls/tls.crt}
             - {name: SETT_TLS_KEY, value: /etc/sett/tls/tls.key}
@@ -75,12 +86,14 @@ spec:
             {{- end }}
             # For client commands in kubectl exec.
             - {name: SETT_ENDPOINTS, value: "{{ include "sett.scheme" . }}://{{ ternary (printf "$(SETT_ID).%s" $domain) "127.0.0.1" .Values.tls.enabled }}:8080"}
-            {{- if .Values.tls.enabled }}
+            {{- if .Values.secure }}
+            - {name: SETT_ADMIN_SECRET_FILE, value: /etc/sett/cluster/secret}
+            {{- else if .Values.tls.enabled }}
             - {name: SETT_CACERT, value: /etc/sett/tls/ca.crt}
+            {{- end }}
             {{- if .Values.tls.clientAuth }}
             - {name: SETT_CERT, value: /etc/sett/tls/tls.crt}
             - {name: SETT_KEY, value: /etc/sett/tls/tls.key}
-            {{- end }}
             {{- end }}
             {{- if .Values.auth.enabled }}
             - {name: SETT_TOKEN_FILE, value: /etc/sett/admin/token}
@@ -140,8 +153,7 @@ spec:
           configMap: {name: {{ quote $name }}}
         - name: cluster
           secret:
-            secretName: {{ include "sett.clusterSecret" . | quote }}
-            items: [{key: {{ include "sett.key" (list .Values.clusterSecret "cluster-secret") | quote }}, path: secret}]
+            {{- include "sett.clusterSecretSource" . | nindent 12 }}
         {{- if .Values.tls.enabled }}
         - name: tls
           secret:

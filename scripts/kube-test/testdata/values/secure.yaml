@@ -1,0 +1,3 @@
+secure: true
+holdFeatureLevel: 4
+tls: {extraNames: [sett.example]}

@@ -161,7 +161,9 @@ func TestVariablesOfEveryServiceAreIgnored(t *testing.T) {
 		mustLoad(t, input{env: env})
 	}
 	for variable, want := range map[string]string{
-		"SETT_HTTP_PORT=80": "SETT_HTTP_ADDR?", "SETT_ENDPOINT=a": "SETT_ENDPOINTS?", "SETT_DEFAULT_DATADIR=a": "SETT_DEFAULT_DATA_DIR?", "SETT_SECRET_FILE=a": "SETT_CLUSTER_SECRET_FILE?",
+		"SETT_HTTP_PORT=80": "SETT_HTTP_ADDR?", "SETT_ENDPOINT=a": "SETT_ENDPOINTS?",
+		"SETT_DEFAULT_DATADIR=a": "SETT_DEFAULT_DATA_DIR?",
+		"SETT_SECRET_FILE=a":     "SETT_CLUSTER_SECRET_FILE or SETT_ADMIN_SECRET_FILE?",
 	} {
 		if _, _, err := load(t, input{env: []string{variable}}); err == nil || !strings.HasSuffix(err.Error(), want) {
 			t.Errorf("%s: got %v, want %s", variable, err, want)

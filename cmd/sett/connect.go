@@ -91,7 +91,10 @@ func (c *connection) resolve() error {
 	if err != nil && name != "" {
 		return usagef("with the context %q: %w", name, err)
 	}
-	return asUsage(err)
+	if err != nil {
+		return asUsage(err)
+	}
+	return c.useAdminSecret()
 }
 
 // getenv returns a variable without the blanks and the line end around it. So a blank variable counts as unset.

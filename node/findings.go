@@ -23,6 +23,8 @@ func (n *Node) describe(s *kv.Status) {
 func (n *Node) findings() []kv.Finding {
 	list := slices.Concat(
 		finding.OfNode(n.facts()),
+		n.levelFindings(),
+		n.leaderFindings(),
 		n.monitor.findings(),
 		finding.OfStandby(n.follower.State()),
 	)

@@ -20,7 +20,7 @@ bootstrap-expect: 1
 # Further names by which clients reach a secure node, such as a load balancer's.
 #tls-names: [sett.example.com]
 
-# Continuous backups, to a bucket or to a directory that all nodes share. A directory needs ReadWritePaths= in the unit.
+# Continuous backups, to a bucket or to a directory that all nodes mount at /var/backups/sett.
 #backup-target: s3://backups/sett
 
 # Clients of etcd's API.

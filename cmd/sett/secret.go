@@ -25,7 +25,7 @@ func (a *app) secretCommand() *cobra.Command {
 same one, as cluster-secret or in the file of cluster-secret-file.
 
 An existing --file is kept. To change the secret of a running cluster, write the
-new one to another file, and follow docs/run/operations.md.`,
+new one to another file, and follow docs/run/production.md.`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			secret := make([]byte, 32)

@@ -60,7 +60,8 @@ func (c *Cluster) checkInit(nodes int) error {
 	case c.cfg.Nonvoter:
 		return kv.NotApplied(kv.CodeConflict, "%s is a nonvoter, and forms no cluster: name a voter", c.cfg.Name)
 	case nodes == 0 && v.join.onlySelf() && slices.ContainsFunc(c.cfg.Join, mayGrow):
-		return notYet("join leads only to %s so far; for a cluster of one node, use sett init --nodes 1", c.cfg.Name)
+		return notYet("join leads only to %s so far; list all voters there, or give their number as in "+
+			"sett init --nodes 1", c.cfg.Name)
 	}
 	return nil
 }

@@ -16,3 +16,13 @@ func (c *Cluster) SecureNode() string {
 	}
 	return ""
 }
+
+// AllSecure reports whether all members run, and have the setting secure.
+func (c *Cluster) AllSecure() bool {
+	for _, s := range c.cfg.Consensus.Configuration() {
+		if p, _ := c.gossip.peer(s.ID); s.ID != c.cfg.ServerID && !p.Secure {
+			return false
+		}
+	}
+	return c.cfg.Secure
+}

@@ -16,10 +16,14 @@ import (
 //
 // Invariant (secure is never open): every session gets its permissions in Session.now, which asks here. For a secure
 // node the result depends on its setting alone, so no command, snapshot or empty disk can change it. A node without the
-// setting does the same while it sees a secure one.
+// setting does the same while it sees a secure one in a new cluster.
 func (r *Replica) needsTokens(a fsm.Access) bool {
-	return r.cfg.Secure || a.Enabled() || r.cluster.SecureNode() != ""
+	return r.cfg.Secure || a.Enabled() || r.cluster.SecureNode() != "" && r.isNew()
 }
+
+// isNew reports whether the cluster has never had a key. Otherwise an open cluster has clients without tokens, and the
+// setting of one node must not lock them out of all nodes for good.
+func (r *Replica) isNew() bool { return r.Revision() <= 1 }
 
 // checkStaysSecure rejects a change that turns tokens off in a cluster with a secure node.
 func (r *Replica) checkStaysSecure(c kv.AccessChange) error {
@@ -30,13 +34,13 @@ func (r *Replica) checkStaysSecure(c kv.AccessChange) error {
 	return nil
 }
 
-// keepTokensOn turns tokens on in the replicated state whenever they are off there. This node does not depend on that.
-// Backups and standbys do, and so do members that are too old to know the setting secure, or see no secure node.
+// keepTokensOn turns tokens on in the replicated state, if the cluster is new or all its members are secure. This node
+// does not depend on that. Backups and standbys do, and so do members that lack the setting.
 func (r *Replica) keepTokensOn() {
 	const retry = 50 * time.Millisecond
 	warnings := seldom.Limiter{Every: time.Minute}
 	for pause := time.Duration(0); sleep.For(r.life, pause); {
-		if r.fsm.Access().Enabled() {
+		if !r.shouldTurnTokensOn() {
 			pause = sleep.UntilTick(freshPeriod)
 			continue
 		}
@@ -53,10 +57,14 @@ func (r *Replica) keepTokensOn() {
 	}
 }
 
+func (r *Replica) shouldTurnTokensOn() bool {
+	return !r.fsm.Access().Enabled() && (r.isNew() || r.cluster.AllSecure())
+}
+
 func (r *Replica) turnTokensOn() error {
 	ctx, cancel := context.WithTimeout(r.life, time.Minute)
 	defer cancel()
-	if err := r.whileServing(ctx, r.catchUp); err != nil || r.fsm.Access().Enabled() {
+	if err := r.whileServing(ctx, r.catchUp); err != nil || !r.shouldTurnTokensOn() {
 		return err
 	}
 	_, err := r.Own().ChangeAccess(ctx, setup.RequireTokens(stateOf(r.fsm.Access())), kv.Idempotency{}, &kv.Trace{})

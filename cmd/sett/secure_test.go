@@ -294,6 +294,14 @@ func TestRunningClusterTurnsSecure(t *testing.T) {
 	h.must("policy put shop --allow shop/=read,write")
 	shop := " --token " + h.must("token create shop --policy shop -o raw")
 	h.must("put shop/k v" + shop)
+
+	// One secure node before its time locks no client out of the others.
+	check.Must(t, nodes[0].Stop())
+	nodes[0] = start(0, "--secure")
+	h.await("put early v --endpoints https://" + web[0] + h.recovery)
+	h.fails("get early --endpoints https://"+web[0], "token")
+	h.must("get early")
+
 	admin := " --token " + h.must("auth enable -o raw")
 	for i, n := range nodes {
 		check.Must(t, n.Stop())

@@ -82,9 +82,10 @@ func (n Node) exposure() (list []kv.Finding) {
 		}
 	}
 	check(Open, "%s asks for no token on %s, so everybody who reaches it can read and change all data",
-		"set secure on all nodes, or run sett auth enable",
+		"give the clients tokens, and run sett auth enable; see docs/run/security.md",
 		func(p Port) bool { return p.Setting != PeerPort && !p.Verifies && !n.NeedsToken })
-	check(NoTLS, "%s serves clients in plain text on %s", "set secure, or tls-cert and tls-key",
+	check(NoTLS, "%s serves clients in plain text on %s",
+		"set secure, for which clients need tokens, or tls-cert and tls-key; see docs/run/security.md",
 		func(p Port) bool { return p.Setting != PeerPort && !p.TLS })
 	check(NoSecret, "%s accepts any node on %s, so everybody who reaches it can read and change all data",
 		"set cluster-secret-file on all nodes", func(p Port) bool { return p.Setting == PeerPort && !p.Verifies })

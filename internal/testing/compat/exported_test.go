@@ -23,9 +23,11 @@ var newNames = map[string]string{
 	"replica.Config.Describe":    "the status has the findings, whose facts only node knows",
 	"replica.Config.NewFollower": "a replica gets all its parts in Open, and the follower needs its store",
 
-	"replica.Config.Secure":      "a secure node requires tokens whatever its state says",
-	"cluster.Config.Secure":      "gossip tells the other members of it",
-	"cluster.Cluster.SecureNode": "a member without the setting must not open the cluster",
+	"replica.Config.Secure":          "a secure node requires tokens whatever its state says",
+	"cluster.Config.Secure":          "gossip tells the other members of it",
+	"cluster.Cluster.AllSecure":      "one secure node must not close a cluster that is in use",
+	"cluster.Config.DemoteDeadAfter": "the setting demote-dead-after",
+	"cluster.Cluster.SecureNode":     "a member without the setting must not open the cluster",
 
 	"cluster.Cluster.Discovery":     "the status says whether a node would come back with an empty disk",
 	"fsm.FSM.Restores":              "replica serves GET /v1/cluster/restores",

@@ -109,6 +109,9 @@ func (p *Plan) decideKeys() error {
 	case p.Mode == Replace && !strings.HasPrefix(p.Prefix, p.From.Prefix):
 		p.Before.warn(fmt.Sprintf("the export has only the keys with the prefix %q, so the node lacks all others",
 			p.From.Prefix))
+	case p.onlyRewinds():
+		return errors.New("nothing was restored: this cluster is not lost, and its own newest backup would only " +
+			"discard its last writes; to go back, give --at or --revision")
 	case p.OnlyIfEmpty && p.To.Keys > 0:
 		return fmt.Errorf("the cluster has %d keys, which the import would delete; "+
 			"use a new cluster, or give --replace", p.To.Keys)
@@ -124,6 +127,14 @@ func (p *Plan) decideKeys() error {
 			"lacks, and sett import does not")
 	}
 	return nil
+}
+
+// onlyRewinds reports whether the command for a lost secure cluster has reached the cluster that writes the target, as
+// in a second run. Other clusters accept that, as they did in all releases.
+func (p *Plan) onlyRewinds() bool {
+	t := p.From.Target
+	return p.SetupIfSecure && p.To.Status.Secure && p.To.used() && t != nil && !t.Named && !t.Dated &&
+		p.From.Header.ClusterID == p.To.Cluster.ID
 }
 
 // decideRevision checks that the cluster can continue etcd's revisions. For a backup of Sett only the cluster can tell,

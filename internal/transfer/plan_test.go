@@ -47,6 +47,8 @@ var twists = map[string]func(*facts){
 	"file":      func(f *facts) { f.from.Setup, f.from.Target = nil, nil },
 	"open":      func(f *facts) { f.from.Setup = SetupOfBackup(&manifest.Setup{}) },
 	"own":       func(f *facts) { f.from.Header.ClusterID = "new" },
+	"secure":    func(f *facts) { f.SetupIfSecure, f.to.Status.Secure = true, true },
+	"dated":     func(f *facts) { f.from.Target.Dated = true },
 	"empty":     func(f *facts) { f.from.Header.Revision = newRevision },
 	"one-file":  func(f *facts) { f.from.FirstRevision = 50 },
 	"succeeded": func(f *facts) { f.from.Target.Successor = "new" },
@@ -100,6 +102,8 @@ func TestPlan(t *testing.T) {
 		{Restore(), "badger", "keys", "incremental"},
 		{Restore(), "badger keep", refused, "no revisions"},
 		{Restore(), "export", refused, `prefix "shop/"`},
+		{Restore(), "secure tokens own used", refused, "not lost"},
+		{Restore(), "secure tokens own used dated", "keys", "undo"},
 		{NodeRestore(), "export", "keys", `prefix "shop/"`},
 		{Restore(), "export prefix tokens", "keys", ""},
 

@@ -53,6 +53,8 @@ type Target struct {
 	// Named is set if the user has named the cluster. Otherwise Successor may be the id of a later, restored one.
 	Named     bool
 	Successor string
+	// Dated is set if the user has named a time or a revision.
+	Dated bool
 }
 
 // SourceError says that a source is unreadable or corrupt. It wraps no cause, which could pass for a wrong argument.

@@ -50,7 +50,7 @@ func FindMoment(ctx context.Context, address string, m Moment, secret *backup.Se
 		return nil, err
 	}
 	c := &Chain{secret: secret}
-	chosen := &transfer.Target{Named: m.Cluster != ""}
+	chosen := &transfer.Target{Named: m.Cluster != "", Dated: !m.At.IsZero() || m.Revision != 0}
 	clusters := chooser{Moment: m, target: t, secret: secret, into: into}
 	c.archive, chosen.Successor, err = clusters.choose(ctx, clustersOf(fulls))
 	if err != nil {

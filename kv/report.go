@@ -63,7 +63,7 @@ type Status struct {
 	Discovery *Discovery `json:"discovery,omitempty"`
 	// Findings has those that the node knows by itself, the gravest first. It is nil from older versions. It is a
 	// pointer, so that a Status stays comparable.
-	Findings *[]Finding `json:"findings,omitempty"`
+	Findings *[]Finding `json:"findings,omitzero"`
 }
 
 // DatabaseStats has the sizes of a database's files in bytes, and its counters since it was opened. The data store is

@@ -183,6 +183,7 @@ pass "the commands of the README"
   quietly bash -ec "$guide"
   is "the value on the host" "$(tail -n 1 "$work/last.log")" hello
   is "refusals without a token" "$("${sett[@]}" get greeting --token= 2>&1 | grep -c 'needs a valid token')" 1
+  is "refusals to drop TLS" "$(bash "$root/scripts/compose-update.sh" -f docker-compose.yml 2>&1 | grep -c TLS)" 1
   await_health node1
   quietly "${sett[@]}" snapshot rolling --compose secure-backups
   quietly "${sett[@]}" snapshot rolling-restore --compose secure-backups --dry-run

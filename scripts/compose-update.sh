@@ -32,6 +32,13 @@ nodes() {
 all=$(nodes --all)
 [ -n "$all" ] || fail "the project $project has no nodes"
 
+# -f replaces the list in COMPOSE_FILE, and so easily drops the file with TLS.
+next=$("${compose[@]}" config)
+now=$(xargs docker inspect -f '{{.Config.Env}}' <<<"$containers")
+if [[ $now =~ SETT_(SECURE|TLS_CERT)= && ! $next =~ SETT_(SECURE|TLS_CERT): ]]; then
+  fail "the nodes would lose TLS; add -f deploy/secure.yml or -f deploy/tls.yml, or use up -d if you intend that"
+fi
+
 await_all() {
   local end=$((SECONDS + limit)) missing
   while missing=$(comm -23 <(echo "$all") <(nodes --filter health=healthy) | xargs) && [ -n "$missing" ]; do

@@ -13,6 +13,8 @@ import (
 	"github.com/settkv/sett/wire"
 )
 
+const orInit = "; for a secure cluster, run sett init with its secret"
+
 // hintWords has the advice for each hint in terms of flags and variables. Nodes word it in terms of HTTP, and package client
 // in terms of Go.
 var hintWords = map[kv.Hint]string{
@@ -26,7 +28,7 @@ var hintWords = map[kv.Hint]string{
 	kv.HintLimits:       "max-key-bytes, max-value-bytes, max-request-bytes",
 	kv.HintUnknownRoute: "the nodes at --endpoints run an older version of sett, which lacks this command; upgrade them",
 	kv.HintEndpoint:     "check that the node runs, and --endpoints (or SETT_ENDPOINTS)",
-	kv.HintAuthority:    "name the authority that signed the node's certificate with --cacert (or SETT_CACERT)",
+	kv.HintAuthority:    "name the authority that signed the node's certificate with --cacert (or SETT_CACERT)" + orInit,
 	kv.HintClientCert:   "use a valid client certificate of the node's tls-client-ca, with --cert and --key",
 	kv.HintHandshake:    "the node may require a client certificate (--cert and --key), or have refused it; its log says why",
 	kv.HintMoreTime:     "try again, or allow more time with --timeout",

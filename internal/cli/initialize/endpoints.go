@@ -114,7 +114,7 @@ func (t *Target) usable(endpoints []string, errs []error) (list []string) {
 		case isUnreachable(errs[i]):
 			silent = append(silent, e)
 		default:
-			t.Warn("the context leaves out an address; check the TLS and the http-advertise there: " + withoutAdvice(errs[i]))
+			t.Warn("the context leaves out an address; check tls-names and http-advertise there: " + withoutAdvice(errs[i]))
 		}
 	}
 	if silent != nil && !slices.Contains(errs[1:], nil) {

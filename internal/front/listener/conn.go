@@ -15,7 +15,8 @@ import (
 var (
 	errNoMemory  = errors.New("too many clients hold memory with headers and frames")
 	errSignSent  = errors.New("the client has only asked for the node's Raft address")
-	errPlainText = kv.NotApplied(kv.CodeInvalidArgument, "this node uses TLS; begin its address with https://")
+	errPlainText = kv.NotApplied(kv.CodeInvalidArgument,
+		"this node uses TLS; begin its address with https://, or let sett init set up this client")
 )
 
 // Conn is a client's connection. It does TLS itself, so that it can count what the HTTP server is about to read (ADR 0036).

@@ -163,6 +163,11 @@ func convert(ctx context.Context, d *datadir.Dir, r *node.Replay, scratch string
 	if info.ClusterID == "" {
 		return Result{}, errNoMember
 	}
+	if phase := r.FSM().StandbyPhase(); phase != kv.StandbyNone {
+		return Result{}, fmt.Errorf("this cluster is a standby or a fenced source (phase %s), and its etcd would take "+
+			"writes beside the other cluster; Sett's data is unchanged: start it again, and make it the writer first "+
+			"(see sett standby status)", phase)
+	}
 	servers, err := r.Servers()
 	if err != nil {
 		return Result{}, err

@@ -69,6 +69,9 @@ func summarize(f *fsm.FSM) (string, error) {
 	for _, r := range f.Records() {
 		fmt.Fprintln(h, r.ServerID, r.Listed())
 	}
+	if f.AwaitsCopy() { // such a standby has no leases, and rejects reads
+		return string(h.Sum(nil)), nil
+	}
 	data, err := f.Backups().Open(backupstream.Options{Leases: true})
 	if err != nil {
 		return "", err

@@ -68,7 +68,11 @@ func errFinalLease(id kv.LeaseID) *kv.Error {
 }
 
 func (b *batch) revoke(id kv.LeaseID) (kv.TxnResult, error) {
-	s, err := b.view.ownLease(id)
+	find := b.view.ownLease
+	if b.f.state.Level >= feature.Watches {
+		find = b.view.ownOrVoidLease
+	}
+	s, err := find(id)
 	if err == nil {
 		err = b.endLease(id, s, false)
 	}
@@ -185,11 +189,19 @@ func ForeignLease(id kv.LeaseID) *kv.Error {
 
 // ownLease returns the slot of a lease that exists and that the caller of the current command may use.
 func (v *view) ownLease(id kv.LeaseID) (*mvcc.LeaseSlot, error) {
+	if s, err := v.leases.Slot(id); err == nil && s.Cur != nil && v.resumed != nil && v.resumed.Voids(s.Cur) {
+		return nil, kv.NoLease(id)
+	}
+	return v.ownOrVoidLease(id)
+}
+
+// ownOrVoidLease is like ownLease, and also accepts a lease from before a forced switch.
+func (v *view) ownOrVoidLease(id kv.LeaseID) (*mvcc.LeaseSlot, error) {
 	s, err := v.leases.Slot(id)
 	switch {
 	case err != nil:
 		return nil, err
-	case s.Cur == nil || v.resumed != nil && v.resumed.Voids(s.Cur):
+	case s.Cur == nil:
 		return nil, kv.NoLease(id)
 	case !v.caller.owns(s.Cur.Owner):
 		return nil, ForeignLease(id)

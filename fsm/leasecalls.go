@@ -220,7 +220,8 @@ func DecodeLeaseAnswers(response []byte, questions []LeaseQuestion) ([]LeaseAnsw
 		case leasetimer.Foreign:
 			a.Err = ForeignLease(q.ID)
 		case leasetimer.Final:
-			a.Err = errFinalLease(q.ID)
+			a.Err = kv.NoLease(q.ID).Restate("the lease %s was restored from a backup, or is older than a forced switch, "+
+				"and can't be renewed; grant a new one", q.ID)
 		case leasetimer.Ending:
 			a.Err = kv.NotApplied(kv.CodeNotReady, "the time of the lease %s has run out, and its end is not committed yet; try again", q.ID)
 		case leasetimer.Standby:

@@ -337,19 +337,42 @@ func TestCopyAtTheSameRevisionEndsChainsOfBackups(t *testing.T) {
 	}
 }
 
-func TestForceRaisesTheRevisionAndEndsLeases(t *testing.T) {
+func TestForceRaisesTheRevisionAndLetsLeasesRunOut(t *testing.T) {
 	t.Parallel()
 	l := newStandby(t, leasedKey("lock", 5, 7, time.Hour))
-	l.must(l.stepOf(command.StandbyForce, []byte{0}), grantOf(8, time.Hour))
+	l.must(l.stepOf(command.StandbyForce, []byte{0}), grantOf(8, 2*time.Hour))
 	l.rejects(kv.CodeNotFound, EncodeRenew(7), l.ops(attach("more", 7)))
 	if a := l.renew(7); !errors.Is(a.Err, kv.ErrNotFound) || a.Revision != 10+lostRevisions {
 		t.Errorf("a renewal: %+v", a)
 	}
 	l.enterPhases(kv.StandbyFenced)
 	l.must(l.stepOf(command.StandbyForce, []byte{0})) // a source lacks nothing
+	l.pass(time.Hour)
+	l.live(7, 8)
+	l.pass(time.Millisecond)
 	l.live(8)
 	if info := l.Info(); info.Keys != 0 || info.Revision != 11+lostRevisions {
 		t.Errorf("%+v", info)
+	}
+}
+
+func TestWatchAndRevocationAfterForceNeedTheirLevel(t *testing.T) {
+	t.Parallel()
+	for _, level := range []uint64{feature.Level4, feature.Watches} {
+		l := newStandby(t, leasedKey("lock", 5, 7, time.Hour))
+		l.must(EncodeLevel(level), l.stepOf(command.StandbyForce, []byte{0}))
+		r, _, _ := l.Standby()
+		change := l.stepOf(command.StandbyChange, codec.EncodeJSON(r))
+		text := command.Describe(change)
+		if CommandLevel(change) != level || r.Watched()[0].Source.Token != "hush" || strings.Contains(text, "hush") {
+			t.Errorf("at level %d the record is %s", level, text)
+		}
+		if level == feature.Level4 {
+			l.rejects(kv.CodeNotFound, EncodeRevoke(7))
+		} else {
+			l.must(EncodeRevoke(7))
+			l.live()
+		}
 	}
 }
 
@@ -424,10 +447,12 @@ func standbyJSON() []any {
 		Fences: map[string]uint64{"s": 1}, Comparison: &comparison, Stopped: "s", Recopy: true, Failure: "f",
 		NeedsCertificate: true, LockedOut: true, Forced: codec.TimeOf(1), Fork: kv.StandbyFork{Common: 1, Resumed: 2},
 	}
+	watch := pair.Watch{ID: "o", Source: testSource, Since: codec.TimeOf(1), Fence: 2}
+	record.Members, record.Watches = []string{"m"}, []pair.Watch{watch}
 	resumed := mvcc.Resumption{At: [2]uint64{1, 2}, Clock: 3, Forced: [2]uint64{4, 5}}
 	policy := command.Mirrored[kv.Policy]{Entry: kv.Policy{Name: "p"}, Own: true}
 	return []any{
-		source, fence, comparison, record, resumed, policy,
+		source, fence, comparison, record, watch, resumed, policy,
 		role{Record: pair.Record{Version: 1}, Blank: true, Recopied: 2, Recovered: true, Resumed: resumed},
 		command.Mirror{
 			Revision: 1, DropTokens: []string{"t"}, DropPolicies: []string{"p"}, Closed: true,

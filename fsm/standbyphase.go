@@ -3,7 +3,6 @@ package fsm
 import (
 	"cmp"
 	"fmt"
-	"slices"
 
 	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/pair"
@@ -12,17 +11,6 @@ import (
 	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
-
-// nextPhases lists the other phases that may follow each one.
-var nextPhases = map[kv.StandbyPhase][]kv.StandbyPhase{
-	kv.StandbyNone:      {kv.StandbyFollowing, kv.StandbyFenced},
-	kv.StandbyFollowing: {kv.StandbyDraining},
-	kv.StandbyDraining:  {kv.StandbyDrained, kv.StandbyAborting},
-	kv.StandbyDrained:   {kv.StandbyPromoting, kv.StandbyAborting, kv.StandbyDraining},
-	kv.StandbyPromoting: {kv.StandbyNone, kv.StandbyAborting},
-	kv.StandbyAborting:  {kv.StandbyFollowing, kv.StandbyPromoting}, // the source may have retired already
-	kv.StandbyFenced:    {kv.StandbyNone, kv.StandbyFollowing},
-}
 
 // changeRole applies command.StandbyChange.
 func (b *batch) changeRole(to pair.Record) (kv.TxnResult, error) {
@@ -50,6 +38,9 @@ func (b *batch) changeRole(to pair.Record) (kv.TxnResult, error) {
 	case old.Recovered && next.takesWrites():
 		return b.force(0).Txn, nil
 	}
+	if b.f.state.Level >= feature.Watches {
+		next.Settle(old.Record, codec.TimeOf(b.f.state.Clock))
+	}
 	b.enterRole(next)
 	return kv.TxnResult{}, nil
 }
@@ -61,7 +52,7 @@ func (r *role) checkChange(next *role, rev kv.Revision) error {
 	retires := r.Phase == kv.StandbyFenced && next.IsStandby()
 	var problem string
 	switch {
-	case next.Phase != r.Phase && !slices.Contains(nextPhases[r.Phase], next.Phase):
+	case !r.LeadsTo(next.Phase):
 		problem = "no step leads there"
 	case r.IsStandby() && !r.Blank && (next.SourceID != r.SourceID || next.Source.Kind != r.Source.Kind):
 		problem = "its data is that of " + r.other()
@@ -78,7 +69,9 @@ func (r *role) checkChange(next *role, rev kv.Revision) error {
 }
 
 func checkRecordSize(r *pair.Record) error {
-	if n := len(codec.EncodeJSON(r)); n > maxRecordBytes {
+	counted := *r
+	counted.Watches = nil // each was counted as a source
+	if n := len(codec.EncodeJSON(counted)); n > maxRecordBytes {
 		return kv.NotApplied(kv.CodeTooLarge, "the endpoints and credentials take %d bytes, more than %d; "+
 			"give only the certificates that the other cluster needs", n, maxRecordBytes)
 	}
@@ -107,7 +100,9 @@ func (b *batch) enterRole(next role) {
 		next.NeedsCertificate, next.LockedOut = false, false
 	}
 	if next.takesWrites() && next.Forced.IsZero() {
+		watches := next.Watches
 		next.Record = command.WithoutSecrets(next.Record)
+		next.Watches = watches
 	}
 	if next.takesWrites() && !m.role.takesWrites() {
 		next.Resumed.At, next.Resumed.Clock = [2]uint64{b.at.Index, b.at.Sub}, b.f.state.Clock
@@ -132,18 +127,23 @@ func (b *batch) compared(c kv.StandbyComparison) (kv.TxnResult, error) {
 }
 
 // force ends any phase. If clients may have seen changes that this cluster lacks, it continues at the revision above or
-// a higher one, and voids all leases.
+// a higher one, and no lease can be renewed any more.
 func (b *batch) force(above kv.Revision) Result {
 	next, common := *b.f.metadata.role, b.f.state.Rev
 	if !next.Blank && (next.takesRevisions() || next.Recovered) {
 		b.skipRevisions(max(min(above, kv.MaxRestoredCount), b.f.state.Rev+lostRevisions))
 		next.Resumed.Forced = [2]uint64{b.at.Index, b.at.Sub}
 	}
-	if !next.Blank && next.takesRevisions() {
-		next.Forced = codec.TimeOf(b.f.state.Clock)
-		if next.Copied && next.Stopped == "" && b.f.state.Level >= feature.Origins {
-			next.Fork = kv.StandbyFork{Common: common, Resumed: b.f.state.Rev}
-		}
+	switch now := codec.TimeOf(b.f.state.Clock); {
+	case next.Blank || next.takesWrites():
+	case b.f.state.Level >= feature.Watches:
+		next.WatchOther(now)
+	case next.takesRevisions():
+		next.Forced = now
+	}
+	shared := next.IsStandby() && next.Copied && next.Stopped == "" && !next.Recopy
+	if shared && b.f.state.Level >= feature.Origins {
+		next.Fork = kv.StandbyFork{Common: common, Resumed: b.f.state.Rev}
 	}
 	next.Phase = kv.StandbyNone
 	b.enterRole(next)

@@ -129,7 +129,7 @@ func (b *batch) mirrorLease(g command.Grant) error {
 }
 
 // EachLease calls visit with the ID, TTL, Owner and KeyCount of all leases, in the unsigned order of their ids. void is
-// set for one that a forced promotion has ended, and that the leader has yet to remove. It ends if visit says so.
+// set for one from before a forced promotion, which has yet to run out. It ends if visit says so.
 func (f *FSM) EachLease(visit func(l kv.Lease, void bool) bool) error {
 	resumed := &f.pub.Load().role.Resumed
 	return f.reading(func(im *mvcc.Image) error {

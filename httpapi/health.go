@@ -36,7 +36,7 @@ func probeChecks(h Health, r *http.Request) func() []kv.Check {
 
 func probeParams(r *http.Request) []string {
 	if r.URL.EscapedPath() == "/readyz" {
-		return []string{"verbose", "writable", "quorum"}
+		return []string{"verbose", "writable", "active", "quorum"}
 	}
 	return []string{"verbose"}
 }
@@ -44,8 +44,11 @@ func probeParams(r *http.Request) []string {
 // readyChecks returns the checks of /readyz. A node that fails anyway does not ask for the quorum.
 func readyChecks(h Health, p params) []kv.Check {
 	checks := slices.Clip(h.Ready())
-	if p.flag("writable") {
+	if p.flag("writable") || p.flag("active") {
 		checks = append(checks, writableCheck(h))
+	}
+	if p.flag("active") {
+		checks = append(checks, activeCheck(h))
 	}
 	q, can := h.(backend.QuorumChecker)
 	if can && p.flag("quorum") && !slices.ContainsFunc(checks, func(c kv.Check) bool { return !c.OK }) {
@@ -60,6 +63,15 @@ func writableCheck(h Health) kv.Check {
 		return kv.Check{Name: "writable", Detail: "this cluster is " + string(phase) + "; see sett standby status"}
 	}
 	return kv.Check{Name: "writable", OK: true}
+}
+
+// activeCheck keeps clients away from a site that has lost its data, or that has yet to become a standby.
+func activeCheck(h Health) kv.Check {
+	if s, ok := h.(interface{ Revision() kv.Revision }); ok && s.Revision() > 1 {
+		return kv.Check{Name: "active", OK: true}
+	}
+	return kv.Check{Name: "active", Detail: "this cluster has never had a key; let it follow the other site, " +
+		"or write the first key without the proxy"}
 }
 
 // liveChecks returns the check of /livez for a result of Store.Live. A node that fails it should be restarted.

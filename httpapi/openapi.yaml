@@ -1982,7 +1982,7 @@ paths:
               required: [step]
               additionalProperties: false
               properties:
-                step: {enum: [check, drain, promote, abort, force]}
+                step: {enum: [check, drain, promote, abort, force, unfence, forget]}
                 back: {$ref: "#/components/schemas/StandbySource"}
       responses:
         "200": {$ref: "#/components/responses/Standby"}
@@ -2362,10 +2362,12 @@ paths:
       summary: Readiness probe
       description: >-
         With writable, it also fails on a standby and on a fenced source.
+        With active, it fails on those and on a cluster that has never had a key.
         With quorum, it also fails unless a majority of the voters confirms a leader that can commit.
         The header Sett-Findings has the codes of the findings among the checks, separated by spaces.
       parameters:
         - {name: verbose, in: query, schema: {$ref: "#/components/schemas/Switch"}}
+        - {name: active, in: query, schema: {$ref: "#/components/schemas/Switch"}}
         - {name: writable, in: query, schema: {$ref: "#/components/schemas/Switch"}}
         - {name: quorum, in: query, schema: {$ref: "#/components/schemas/Switch"}}
       responses:
@@ -3474,6 +3476,8 @@ components:
         kind: {enum: [etcd, sett]}
         source_id: {type: string}
         endpoints: {type: array, items: {type: string}}
+        members: {type: array, items: {type: string}, description: the other endpoints that the standby has learned}
+        fences_on_return: {type: boolean, description: the source would be fenced if it returned after a forced switch}
         copied: {type: boolean, description: the standby has a complete copy}
         copy:
           type: object

@@ -180,7 +180,7 @@ func (s *Server) routeTable() []route {
 		{name: "source_fence", path: pair.FencePath, reserved: true, methods: only(http.MethodPost, s.postSourceFence)},
 		{name: "livez", path: "/livez", probe: true, methods: only(http.MethodGet, s.getProbe, "verbose")},
 		{name: "readyz", path: "/readyz", probe: true,
-			methods: only(http.MethodGet, s.getProbe, "verbose", "writable", "quorum")},
+			methods: only(http.MethodGet, s.getProbe, "verbose", "writable", "active", "quorum")},
 		{name: "healthz", path: "/healthz", probe: true, methods: only(http.MethodGet, s.getProbe, "verbose")},
 		{name: "openapi", path: "/openapi.yaml", open: true, methods: only(http.MethodGet, s.getOpenAPI)},
 		{name: "badger_stats", path: "/badger/stats", permission: kv.PermissionDebug, reserved: true, methods: only(http.MethodGet, s.getStorageStats)},

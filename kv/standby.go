@@ -57,6 +57,10 @@ type StandbyStatus struct {
 	Kind      SourceKind
 	SourceID  string
 	Endpoints []string
+	// Members has the other endpoints that the standby has learned from its source.
+	Members []string
+	// FencesOnReturn reports whether the source would be fenced if it returned after a forced switch.
+	FencesOnReturn bool
 	// Copied reports whether the standby has a whole copy. Copy is set while it makes one.
 	Copied bool
 	Copy   *StandbyCopy
@@ -111,7 +115,7 @@ type StandbyComparison struct {
 // SwitchStep is a step of the switch from a source to its standby. Each can be repeated.
 type SwitchStep string
 
-// The steps of a switch in their order, and the two other ways to end one.
+// The steps of a switch in their order, the other ways to end one, and the steps after it.
 const (
 	// SwitchCheck compares both sides, and fails if a switch would. It changes nothing at the source.
 	SwitchCheck SwitchStep = "check"
@@ -123,6 +127,10 @@ const (
 	SwitchAbort SwitchStep = "abort"
 	// SwitchForce makes a cluster take writes although the other one is lost.
 	SwitchForce SwitchStep = "force"
+	// SwitchUnfence makes a fenced source take writes, even if the other cluster does so too.
+	SwitchUnfence SwitchStep = "unfence"
+	// SwitchForget ends the watch for the return of an old source.
+	SwitchForget SwitchStep = "forget"
 )
 
 // Switch asks a standby for a step of its switch.

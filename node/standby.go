@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"strconv"
+	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -37,6 +38,25 @@ func (c standbyCluster) ID(kind kv.SourceKind) string {
 		return strconv.FormatUint(c.n.clusterNumber(), 16)
 	}
 	return c.n.cluster.ClusterID()
+}
+
+func (c standbyCluster) Level() uint64 { return c.n.fsm.Info().Level }
+
+func (c standbyCluster) Endpoints() (all []string) {
+	scheme := "http://"
+	if c.n.clientTLS != nil {
+		scheme = "https://"
+	}
+	for _, m := range c.n.fsm.Records() {
+		switch {
+		case m.Removed || m.HTTPAddr == "":
+		case strings.Contains(m.HTTPAddr, "://"):
+			all = append(all, m.HTTPAddr)
+		default:
+			all = append(all, scheme+m.HTTPAddr)
+		}
+	}
+	return all
 }
 
 func (c standbyCluster) Leads() (bool, <-chan struct{}) {

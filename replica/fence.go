@@ -4,15 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"time"
 
 	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/kv"
 )
-
-// maxStandbys bounds the standbys whose fences a record remembers.
-const maxStandbys = 1000
 
 // maxClockGap bounds the difference between the clocks of two clusters that switch.
 const maxClockGap = 5 * time.Second
@@ -31,12 +27,12 @@ func (s *Session) Obey(ctx context.Context, o pair.Order, w *kv.Trace) (pair.Rec
 	}
 	store := s.r.StandbyStore()
 	for record, rev, _ := store.Record(); ; {
-		next, err := obey(record, rev, o)
+		next, err := record.Obey(rev, o)
 		if errors.Is(err, pair.ErrUnfenced) {
 			return pair.Receipt{Revision: rev, Unfenced: true}, nil
 		}
 		if next == nil {
-			return pair.Receipt{Revision: rev, Retired: retiredBy(record, o.Fence)}, err
+			return pair.Receipt{Revision: rev, Retired: record.RetiredBy(o.Fence)}, err
 		}
 		_, err = store.Change(ctx, *next)
 		if err != nil && !errors.Is(err, kv.ErrConflict) {
@@ -99,66 +95,4 @@ func (r *Replica) checkClock(theirs time.Time, age time.Duration) error {
 	}
 	return kv.NotApplied(kv.CodeConflict, "the standby's clock shows %s and the source's %s, so keys and jobs would "+
 		"expire at the wrong time; correct the clocks", theirs.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
-}
-
-func retiredBy(r pair.Record, f pair.Fence) bool {
-	return r.IsStandby() && r.SourceID == f.Standby && r.Fences[f.Standby] == f.Number
-}
-
-// obey returns the record that must replace r, which is that of revision rev. It returns nil if o changes nothing.
-//
-// Invariant (one writer): each fence is raised at most once, and never after its abort. So a late or repeated order
-// changes nothing, however often the direction has turned since.
-func obey(r pair.Record, rev kv.Revision, o pair.Order) (*pair.Record, error) {
-	f := o.Fence
-	own := r.Phase == kv.StandbyFenced && r.Fence.Standby == f.Standby
-	raised := own && r.Fence.Number == f.Number
-	newest, known := r.Fences[f.Standby]
-	seen, full := known && f.Number <= newest, !known && len(r.Fences) >= maxStandbys
-	reject := func(format string, args ...any) (*pair.Record, error) {
-		return nil, kv.NotApplied(kv.CodeConflict, format, args...)
-	}
-	switch o.Step {
-	case kv.SwitchAbort:
-		if own && r.Fence.Number <= f.Number {
-			r = pair.Record{Version: r.Version, Fences: r.Fences}
-		} else if seen || full {
-			return nil, nil
-		}
-	case kv.SwitchPromote:
-		switch {
-		case retiredBy(r, f):
-			return nil, nil
-		case !raised:
-			return nil, pair.ErrUnfenced
-		case rev != o.Final:
-			return reject("the source is at revision %d, but the standby at %d; abort the switch", rev, o.Final)
-		}
-		r.Phase = kv.StandbyFollowing
-		r.Copied, r.Final = true, rev
-	default:
-		switch {
-		case raised && o.Step != kv.SwitchCheck: // a clone of the standby would check, and then raise the same fence
-			return nil, nil
-		case r.Phase == kv.StandbyFenced:
-			return reject("the source is fenced for a switch to the cluster %s; finish or abort that one", r.Fence.Standby)
-		case r.IsStandby():
-			return reject("the source is itself a standby of the cluster %s, so it has no writes to hand over", r.SourceID)
-		case full:
-			return reject("%d other standbys have tried to switch with the source, which remembers no more", maxStandbys)
-		case o.Step == kv.SwitchCheck:
-			return nil, nil
-		case seen:
-			return nil, pair.ErrUnfenced
-		}
-		r = pair.Record{
-			Version: r.Version, Phase: kv.StandbyFenced, Source: *f.Back, SourceID: f.Standby,
-			Fence: pair.Fence{Standby: f.Standby, Number: f.Number}, Fences: r.Fences,
-		}
-	}
-	fences := map[string]uint64{} // readers share the old map
-	maps.Copy(fences, r.Fences)
-	fences[f.Standby] = max(newest, f.Number)
-	r.Fences = fences
-	return &r, nil
 }

@@ -3,6 +3,8 @@ package replica
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"time"
 
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/base/feature"
@@ -10,10 +12,12 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// standbyRequest has at most one field set. Without one, it only asks for the status.
+// standbyRequest has Follow or Switch set. Without either, it only asks for the status.
 type standbyRequest struct {
 	Follow *kv.StandbySource `json:"follow,omitzero"`
 	Switch *kv.Switch        `json:"switch,omitzero"`
+	// Patience, if not 0, bounds the leader's wait for the step.
+	Patience time.Duration `json:"patience,omitzero"`
 }
 
 func (r *Replica) standbyState() kv.StandbyState {
@@ -86,10 +90,23 @@ func (s *Session) Follow(ctx context.Context, src kv.StandbySource, w *kv.Trace)
 	return s.changeStandby(ctx, standbyRequest{Follow: &src}, w)
 }
 
-// Switch takes a step of a switch, and waits for its result. After kv.CodeTimeout the step goes on, and the same call
-// waits for it again. It needs kv.PermissionAuth.
+// promotePatience is how long a request for a promotion can outlast its caller. The leader does not notice that the
+// caller of a forwarded request has left, so the caller's node asks again and again.
+const promotePatience = 500 * time.Millisecond
+
+// Switch takes a step of a switch, and waits for its result. After kv.CodeTimeout every step but a promotion goes on,
+// and the same call waits for it again. It needs kv.PermissionAuth.
 func (s *Session) Switch(ctx context.Context, step kv.Switch, w *kv.Trace) (kv.StandbyStatus, error) {
-	return s.changeStandby(ctx, standbyRequest{Switch: &step}, w)
+	for {
+		q := standbyRequest{Switch: &step}
+		if end, ok := ctx.Deadline(); step.Step == kv.SwitchPromote && (!ok || time.Until(end) > 2*promotePatience) {
+			q.Patience = promotePatience
+		}
+		st, err := s.changeStandby(ctx, q, w)
+		if q.Patience == 0 || !errors.Is(err, kv.ErrTimeout) || ctx.Err() != nil || s.r.patience.Err() != nil {
+			return st, err
+		}
+	}
 }
 
 func (s *Session) changeStandby(ctx context.Context, q standbyRequest, w *kv.Trace) (kv.StandbyStatus, error) {
@@ -149,6 +166,9 @@ func (r *Replica) serveStandby(ctx context.Context, permit fsm.Permit, body []by
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(r.patience, cancel)()
+	if q.Patience > 0 {
+		defer time.AfterFunc(q.Patience, cancel).Stop()
+	}
 	switch {
 	case err != nil:
 	case q.Follow != nil:

@@ -12,7 +12,6 @@ import (
 
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/base/pair"
-	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/state/backupstream"
 	"github.com/settkv/sett/internal/state/codec"
 	format "github.com/settkv/sett/internal/state/command"
@@ -72,7 +71,6 @@ func (s standbyStore) Compared(ctx context.Context, version uint64, c kv.Standby
 	return s.execute(ctx, format.StandbyCompared, version, codec.EncodeJSON(c))
 }
 
-// Force also waits until the leader has deleted the keys of the ended leases, or ctx ends.
 func (s standbyStore) Force(ctx context.Context, version uint64) error {
 	now, ok := s.r.fsm.TimeOfDay()
 	if !ok {
@@ -86,19 +84,7 @@ func (s standbyStore) Force(ctx context.Context, version uint64) error {
 	var e codec.Encoder
 	e.Uvarint(uint64(foreignRevision(kv.BackupHeader{Revision: rev, CreatedAt: cmp.Or(made, now)}, now)))
 	s.r.saveChanges(ctx) // the history ends
-	if err := s.execute(ctx, format.StandbyForce, version, e.Buf); err != nil {
-		return err
-	}
-	for {
-		left := false
-		err := s.r.fsm.EachLease(func(_ kv.Lease, void bool) bool {
-			left = void
-			return !left
-		})
-		if err != nil || !left || !sleep.For(ctx, spacePoll) {
-			return err
-		}
-	}
+	return s.execute(ctx, format.StandbyForce, version, e.Buf)
 }
 
 func (s standbyStore) Keys(_ context.Context, start string) (kv.Backup, error) {

@@ -138,7 +138,7 @@ func TestStandbyMirrorsLeases(t *testing.T) {
 		s.proposesNothing(func(ctx context.Context) error { return s.SetLeases(ctx, s.version, step.set) })
 	}
 	check.Must(t, s.Force(t.Context(), s.version))
-	if it, err := s.Item("lock"); it != nil || err != nil {
+	if it, err := s.Item("lock"); it == nil || err != nil {
 		t.Errorf("after a forced promotion the lock is %+v: %v", it, err)
 	}
 }

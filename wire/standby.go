@@ -13,6 +13,8 @@ type Standby struct {
 	Kind           kv.SourceKind         `json:"kind,omitzero"`
 	SourceID       string                `json:"source_id,omitzero"`
 	Endpoints      []string              `json:"endpoints,omitempty"`
+	Members        []string              `json:"members,omitempty"`
+	FencesOnReturn bool                  `json:"fences_on_return,omitzero"`
 	Copied         bool                  `json:"copied"`
 	Copy           *standbyCopy          `json:"copy,omitzero"`
 	Revision       kv.Revision           `json:"revision"`
@@ -34,6 +36,7 @@ type standbyCopy struct {
 func NewStandby(s kv.StandbyStatus) Standby {
 	return Standby{
 		Phase: s.Phase, Kind: s.Kind, SourceID: s.SourceID, Endpoints: s.Endpoints,
+		Members: s.Members, FencesOnReturn: s.FencesOnReturn,
 		Copied: s.Copied, Copy: (*standbyCopy)(s.Copy), Revision: s.Revision, SourceRevision: s.SourceRevision,
 		LagSeconds: s.Lag.Round(time.Millisecond).Seconds(), Comparison: s.Comparison, Problem: s.Problem, Fork: s.Fork,
 	}
@@ -44,6 +47,7 @@ func (s Standby) Status() kv.StandbyStatus {
 	lag := time.Duration(s.LagSeconds * float64(time.Second)).Round(time.Millisecond)
 	return kv.StandbyStatus{
 		Phase: s.Phase, Kind: s.Kind, SourceID: s.SourceID, Endpoints: s.Endpoints,
+		Members: s.Members, FencesOnReturn: s.FencesOnReturn,
 		Copied: s.Copied, Copy: (*kv.StandbyCopy)(s.Copy), Revision: s.Revision, SourceRevision: s.SourceRevision,
 		Lag: lag, Comparison: s.Comparison, Problem: s.Problem, Fork: s.Fork,
 	}

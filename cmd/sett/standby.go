@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/contexts"
 	"github.com/settkv/sett/internal/cli/survey"
 	"github.com/settkv/sett/internal/cli/switchover"
@@ -22,9 +23,9 @@ func (a *app) standbyCommand() *cobra.Command {
 		Use:   "standby",
 		Short: "Follow a live etcd or another cluster, and switch over from it",
 		Long: `A standby is a cluster that copies every change of its source, serves reads, and rejects
-writes. In all these commands, --endpoints names the standby.`,
+writes. In all these commands but unfence, --endpoints names the standby.`,
 	}
-	cmd.AddCommand(a.followCommand(), a.standbyStatusCommand(), a.switchCommand())
+	cmd.AddCommand(a.followCommand(), a.standbyStatusCommand(), a.switchCommand(), a.unfenceCommand(), a.forgetCommand())
 	return cmd
 }
 
@@ -67,11 +68,17 @@ func (c *connection) noteStandby(cl *client.Client) {
 }
 
 // save is like stream, for a command that saves the data. It fails afterwards on a standby that needs attention, or a
-// nightly job would save the same old data unnoticed.
+// nightly job would save the same old data unnoticed. The exception is --since REVISION at a fenced site, which saves
+// its last writes for a merge.
 func (c *connection) save(fn func(context.Context, *client.Client) error) error {
 	return c.stream(func(ctx context.Context, cl *client.Client) error {
 		if err := fn(ctx, cl); err != nil {
 			return err
+		}
+		if since := c.cmd.Flag("since"); since != nil && cl.StandbyPhase() == kv.StandbyFenced {
+			if _, err := input.Revision(since.Value.String()); err == nil {
+				return nil
+			}
 		}
 		if err := survey.CheckStandby(ctx, cl); err != nil {
 			return fmt.Errorf("the data is saved, but may be out of date: %w", err)

@@ -93,6 +93,10 @@ func TestStandbyFollowsAClosedClusterAndSwitches(t *testing.T) {
 	west.run("standby switch --yes --run false", exitOther, "--run failed.*source is fenced.*again.*--abort")
 	allSay(west, exitOther, "switch")
 	allSay(east, exitOther, "fenced")
+	east.do("backup --since 1 DIR/last")
+	east.run("backup DIR/nightly", exitOther, "may be out of date")
+	east.run("standby unfence", exitUsage, "(?s)BOTH WILL TAKE WRITES.*give --yes")
+	west.run("standby unfence --yes", exitOther, "is a standby")
 	east.run("standby switch --abort", exitOther, "give --endpoints of its standby.*"+addr)
 	west.do("standby switch --abort")
 	east.do("put k again")
@@ -111,7 +115,7 @@ func TestStandbyFollowsAClosedClusterAndSwitches(t *testing.T) {
 	east.run("export", exitOther, `(?s)"end":true.*may be out of date`)
 	container := operator{t, "", []string{"SETT_HTTP_ADDR=" + strings.TrimPrefix(from, "http://")}}
 	container.run("health", exitDone, "^ready")
-	east.await("standby switch --force --yes", "(?s)^forced.*after revision 4 are missing.*MUST STAY DOWN")
+	east.await("standby switch --force --yes", "(?s)^forced.*after revision 4 are missing.*WILL BE FENCED")
 	east.do("put k forced")
 	allSay(east, exitDone, "")
 }

@@ -38,7 +38,10 @@ member. A source that is Sett becomes the standby. It reaches this cluster at th
 addresses with this command's credentials, unless the flags --back… give others.
 
 After an interruption the source stays fenced. Run the command again to finish, which
-repeats --run, or give --abort.`,
+repeats --run, or give --abort.
+
+--force is for a source that is lost. If a source of Sett returns, this cluster fences it.
+So never use --force for a drill.`,
 		Example: `  sett standby switch --run ./repoint-and-stop-etcd.sh
   sett standby switch --abort`,
 		Args: cobra.NoArgs,

@@ -22,6 +22,10 @@ func (f *Follower) Follow(ctx context.Context, src kv.StandbySource) error {
 	if err != nil {
 		return err
 	}
+	if f.record().MayRejoin(head.ClusterID) {
+		src.Discard = discard
+		return f.rejoin(ctx, src, head.ClusterID)
+	}
 	return f.update(ctx, func(r *pair.Record) error {
 		switch {
 		case r.Phase == kv.StandbyNone: // the store checks again that the cluster is empty
@@ -31,7 +35,7 @@ func (f *Follower) Follow(ctx context.Context, src kv.StandbySource) error {
 			r.Stopped, r.Recopy = "", false
 			r.Failure = ""
 		case r.Phase == kv.StandbyFenced:
-			return refuse(fencedAdvice)
+			return refuse("%s", f.watchAdvice(*r))
 		case r.Source.Kind != src.Kind || r.SourceID != head.ClusterID:
 			return refuse("this standby follows the %s cluster %s, but the endpoints lead to the %s cluster %s: "+
 				"correct them, or follow that source with a new, empty cluster",
@@ -89,7 +93,7 @@ func (f *Follower) try(ctx context.Context, src kv.StandbySource) (pair.Head, er
 		return head, refuse("the source's endpoints lead to this cluster itself: send the command to the standby, " +
 			"and name the other cluster as its source")
 	}
-	if rec, rev, _ := f.store.Record(); rec.Phase == kv.StandbyNone && rev > 1 {
+	if rec, rev, _ := f.store.Record(); rec.Phase == kv.StandbyNone && rev > 1 && !rec.MayRejoin(head.ClusterID) {
 		return head, refuse("only an empty cluster can become a standby, and this one has taken writes up to "+
 			"revision %d: use a new cluster", rev)
 	}

@@ -21,6 +21,9 @@ import (
 type Cluster interface {
 	// ID returns the cluster's id as a source of that kind would report it.
 	ID(kv.SourceKind) string
+	// Level returns the cluster's feature level, and Endpoints the URLs that its members advertise.
+	Level() uint64
+	Endpoints() []string
 	// Leads reports whether this node leads. The channel is closed when that may have changed.
 	Leads() (bool, <-chan struct{})
 	// LeaderStatus returns the Status of the leader's Follower.
@@ -52,10 +55,13 @@ type Follower struct {
 	// change could otherwise drop it.
 	changing *semaphore.Weighted
 
-	// returned has a warning while the source responds after a forced switch, and is otherwise nil.
-	returned atomic.Pointer[string]
+	// promoters counts the requests that wait for a promotion.
+	promoters atomic.Int64
+	// witnessed is the last time at which this node knew that a drained etcd had taken no write.
+	witnessed atomic.Pointer[time.Time]
+	sights    sights
 
-	// link is nil unless this node leads a standby, or watches a lost source. Only run changes it.
+	// link is nil unless this node leads a standby. Only run changes it.
 	link atomic.Pointer[link]
 
 	cancel context.CancelFunc
@@ -66,6 +72,7 @@ type Follower struct {
 func New(cfg Config) *Follower {
 	f := &Follower{cfg: cfg, store: cfg.Store, log: cfg.Logger, changing: semaphore.NewWeighted(1)}
 	f.warnings.Every, f.errands.byKey = time.Minute, map[string]*errand{}
+	f.sights.at = map[place]pair.Sight{}
 	return f
 }
 
@@ -116,10 +123,11 @@ func (f *Follower) run(ctx context.Context) {
 		}
 	})
 
+	watchers.Go(func() { f.watchAll(turn, rec) })
+	watchers.Go(func() { f.witness(turn, rec) })
+
 	f.view.begin(rec)
 	switch {
-	case !rec.Forced.IsZero():
-		f.watchLost(turn, rec)
 	case !rec.IsStandby():
 		f.closeSource()
 		<-turn.Done()
@@ -154,7 +162,7 @@ type link struct {
 
 // sourceOf returns the open source of rec, or nil.
 func (f *Follower) sourceOf(rec pair.Record) pair.Source {
-	if l := f.link.Load(); l != nil && rec.SourceID == l.rec.SourceID && reflect.DeepEqual(rec.Source, l.rec.Source) {
+	if l := f.link.Load(); l != nil && rec.SourceID == l.rec.SourceID && reflect.DeepEqual(rec.Way(), l.rec.Way()) {
 		return l.src
 	}
 	return nil
@@ -166,7 +174,7 @@ func (f *Follower) openSource(rec pair.Record) error {
 		return nil
 	}
 	f.closeSource()
-	src, err := f.cfg.Open(rec.Source, rec.SourceID)
+	src, err := f.cfg.Open(rec.Way(), rec.SourceID)
 	if err == nil {
 		f.link.Store(&link{src: src, rec: rec})
 	}

@@ -1,10 +1,11 @@
 package standby
 
 import (
-	"crypto/x509"
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/kv"
 )
 
@@ -30,14 +31,56 @@ func TestReturnOfALostSourceIsReported(t *testing.T) {
 		w.ok(w.steps(kv.SwitchForce))
 		warns("", func() {})
 		warns("rejects the stored", func() { w.hook = func(string) error { return kv.ErrForbidden } })
-		expired := x509.CertificateInvalidError{Reason: x509.Expired}
-		warns("has expired", func() { w.hook = func(string) error { return expired } })
-		warns("", func() { w.hook = func(string) error { return x509.UnknownAuthorityError{} } })
 		warns("", func() { w.hook = nil })
 		warns("BOTH", func() { w.down = false })
-		warns("BOTH", func() { w.rec.Forced, w.rec.Version = time.Now().Add(-returnTime), w.rec.Version+1 })
-		warns("", func() { w.id = "rebuilt" })
-		w.want("the end of the watch", func() bool { return w.rec.Forced.IsZero() && w.fence == 0 })
+		warns("another cluster", func() {
+			w.id, w.rec.Watches = "rebuilt", slices.Clone(w.rec.Watches)
+			w.rec.Watches[0].Since, w.rec.Version = time.Now().Add(-returnTime), w.rec.Version+1
+		})
+		w.pass(time.Minute)
+		warns("another cluster", func() {})
+		warns("", func() { w.down = true })
+		w.want("the end of the watch", func() bool { return len(w.rec.Watches) == 0 && w.fence == 0 })
+	})
+}
+
+func TestEtcdThatReturnsAfterASwitchIsReported(t *testing.T) {
+	following(t, kv.SourceEtcd, func(w *world) {
+		w.ok(w.switchOver())
+		w.with(func() { w.down, w.fence = false, 0 })
+		w.pass(2 * returnPause)
+		w.wantText(w.f.State().Warning, "BOTH")
+		w.want("no new fence", func() bool { return w.fence == 0 })
+	})
+}
+
+// A forced switch of an older version may have been a drill, and has announced no fence.
+func TestOnlyAnAnnouncedFenceIsRaised(t *testing.T) {
+	for level, fences := range map[uint64]bool{feature.Level4: false, feature.Watches: true} {
+		following(t, kv.SourceSett, func(w *world) {
+			w.with(func() { w.level, w.down = level, true })
+			announced := w.f.Status().FencesOnReturn
+			w.ok(w.steps(kv.SwitchForce))
+			w.with(func() { w.level, w.down = feature.Highest, false })
+			w.pass(2 * returnPause)
+			warns := w.f.State().Warning != ""
+			w.want("the announced fence", func() bool { return warns && announced == fences && w.fence != 0 == fences })
+		})
+	}
+}
+
+func TestMembersAreRecordedFromTheirFeatureLevel(t *testing.T) {
+	following(t, kv.SourceSett, func(w *world) {
+		records := func(level uint64, listed []string, want ...string) {
+			w.Helper()
+			w.with(func() { w.level, w.members = level, listed })
+			w.pass(2 * membersPause)
+			w.want("the members", func() bool { return slices.Equal(w.rec.Members, want) })
+			w.wantEqual()
+		}
+		records(feature.Level4, []string{"b"})
+		records(feature.Watches, []string{"b", "own", "model", "a"}, "a", "b")
+		records(feature.Watches, []string{"c"}, "c")
 	})
 }
 

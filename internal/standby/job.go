@@ -108,7 +108,7 @@ func (j *job) tasks() []action {
 	case kv.StandbyAborting:
 		return []action{j.every(0, taskPhase, j.unfence)}
 	}
-	all := []action{j.every(headPause, taskHead, j.readHead)}
+	all := []action{j.every(headPause, taskHead, j.readHead), j.trackMembers}
 	if j.rec.Source.Kind == kv.SourceEtcd && j.rec.Fence.Number != 0 {
 		// etcd does not remember ended fences. The request of a deposed leader may arrive at any time after the abort.
 		all = append(all, j.every(sweepPause, taskSweep, func(ctx context.Context) error {
@@ -118,7 +118,7 @@ func (j *job) tasks() []action {
 	if j.rec.Stopped != "" {
 		return all
 	}
-	all = append(all, j.every(0, taskData, j.follow))
+	all = append(all, j.every(0, taskData, j.learnAndFollow))
 	if j.rec.Copied && !j.rec.Recopy {
 		all = append(all, j.every(mirrorPause, taskLeases, j.mirrorLeases), j.every(headPause, taskProof, j.prove))
 		all = append(all, j.every(mirrorPause, taskResults, j.mirrorResults))
@@ -151,9 +151,7 @@ func (j *job) done(edit func(*pair.Record)) error {
 // fail returns the verdict that aborts the job's switch.
 func (j *job) fail(format string, args ...any) error {
 	return &verdictError{bad: true, edit: func(r *pair.Record) error {
-		if switching(*r) && sameAttempt(*r, j.rec) {
-			r.Phase, r.Failure = kv.StandbyAborting, fmt.Sprintf(format, args...)
-		}
+		r.Fail(j.rec, fmt.Sprintf(format, args...))
 		return nil
 	}}
 }
@@ -168,14 +166,9 @@ func (j *job) wentBack(format string, args ...any) error {
 		if r.IsStandby() {
 			r.Stopped, r.Recopy = how, false
 		}
-		if switching(*r) {
+		if r.Switching() {
 			r.Phase, r.Failure = kv.StandbyAborting, "the source went back in time: "+how
 		}
 		return nil
 	}}
-}
-
-// switching reports whether a switch has begun, and is neither complete nor being aborted.
-func switching(r pair.Record) bool {
-	return r.Phase == kv.StandbyDraining || r.Phase == kv.StandbyDrained || r.Phase == kv.StandbyPromoting
 }

@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
@@ -53,6 +54,7 @@ type world struct {
 	setup            pair.Setup
 	fence            uint64
 	down, retired    bool
+	members          []string
 	// keepsFor, if not 0, is the number of keys after which the revision of a comparison is compacted.
 	keepsFor int
 	sent     kv.Revision
@@ -63,6 +65,7 @@ type world struct {
 	ownLeases    []kv.Lease
 	ownSetup     pair.Setup
 	copies       int
+	level        uint64
 	biggestBatch int
 	open         []string
 	deposed      bool
@@ -75,7 +78,7 @@ func simulate(t *testing.T, kind kv.SourceKind, test func(w *world)) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{
 			T: t, changed: make(chan struct{}), elected: make(chan struct{}), kind: kind, id: "source", rev: 1,
-			data: items{}, slow: map[string]time.Duration{},
+			level: feature.Highest, data: items{}, slow: map[string]time.Duration{},
 			setup: pair.Setup{Access: []kv.AccessChange{{Enable: true}}},
 		}
 		w.put("a", "b", "c")
@@ -286,6 +289,14 @@ func (w *world) wantEqual() {
 
 func (w *world) ID(kv.SourceKind) string { return "standby" }
 
+func (w *world) Endpoints() []string { return []string{"own"} }
+
+func (w *world) Level() uint64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.level
+}
+
 func (w *world) Leads() (bool, <-chan struct{}) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -373,9 +384,13 @@ func (s *modelSource) Head(ctx context.Context) (pair.Head, error) {
 	})
 }
 
-func (s *modelSource) Probe(ctx context.Context) (string, bool) {
+func (s *modelSource) Look(ctx context.Context) pair.Sight {
 	head, err := s.Head(ctx)
-	return head.ClusterID, err == nil || errors.Is(err, kv.ErrForbidden)
+	return pair.Sight{ID: head.ClusterID, Alive: err == nil || errors.Is(err, kv.ErrForbidden)}
+}
+
+func (s *modelSource) Members(ctx context.Context, _ []string) ([]string, error) {
+	return ask(ctx, s, "members", func(w *world) ([]string, error) { return slices.Clone(w.members), nil })
 }
 
 func (s *modelSource) Setup(ctx context.Context) (pair.Setup, error) {
@@ -448,7 +463,7 @@ func (s *modelSource) CheckFence(ctx context.Context, f pair.Fence) (pair.Fence,
 
 func (s *modelSource) Fence(ctx context.Context, f pair.Fence) (kv.Revision, error) {
 	return ask(ctx, s, "fence", func(w *world) (kv.Revision, error) {
-		if f != w.rec.Fence || f.Members == "" {
+		if len(w.rec.Watches) == 0 && (f != w.rec.Fence || f.Members == "") {
 			w.Errorf("the fence %+v is not the checked and recorded one", f)
 		}
 		w.fence = f.Number
@@ -469,7 +484,7 @@ func (s *modelSource) Unfence(ctx context.Context, f pair.Fence) error {
 	return err
 }
 
-func (s *modelSource) Retire(ctx context.Context, f pair.Fence, _ kv.Revision) error {
+func (s *modelSource) Retire(ctx context.Context, f pair.Fence, final kv.Revision) error {
 	w := s.w
 	return w.call(ctx, "retire", func() error {
 		switch {
@@ -480,7 +495,9 @@ func (s *modelSource) Retire(ctx context.Context, f pair.Fence, _ kv.Revision) e
 		case w.fence != f.Number:
 			return pair.ErrUnfenced
 		case w.kind == kv.SourceEtcd:
-			return errors.New("a member still responds")
+			return pair.ErrRunning
+		case !w.retired && final != w.head():
+			return kv.ErrConflict
 		}
 		w.retired = true
 		return nil
@@ -513,6 +530,7 @@ func (s modelStore) Change(ctx context.Context, r pair.Record) (pair.Record, err
 		if r.Phase == kv.StandbyNone && s.rec.IsStandby() && (!s.equal() || !gone) {
 			s.Errorf("promoted at revision %d of %d; equal: %t, source gone: %t", s.rev, s.head(), s.equal(), gone)
 		}
+		r.Settle(s.rec, time.Now())
 		r.Version++
 		s.rec = r
 	})
@@ -525,8 +543,12 @@ func (s modelStore) Compared(ctx context.Context, version uint64, c kv.StandbyCo
 
 func (s modelStore) Force(ctx context.Context, version uint64) error {
 	return s.propose(ctx, "force", version, func() {
+		if s.level >= feature.Watches {
+			s.rec.WatchOther(time.Now())
+		} else {
+			s.rec.Forced = time.Now()
+		}
 		s.rec.Phase, s.rec.Version = kv.StandbyNone, version+1
-		s.rec.Forced = time.Now()
 	})
 }
 

@@ -113,22 +113,36 @@ func (j *job) guards() []action {
 	return all
 }
 
-// promote ends the switch.
-//
-// Invariant (one writer): the standby takes writes only after the source has retired at the drained revision.
-func (j *job) promote(ctx context.Context) error {
-	err := j.src.Retire(ctx, j.rec.Fence, j.rec.Final)
-	if errors.Is(err, pair.ErrUnfenced) {
-		return j.fail("%s", cause(err))
-	}
-	return cmp.Or(err, j.done(func(r *pair.Record) { r.Phase = kv.StandbyNone }))
+func (f *Follower) promotion() pair.Promotion {
+	return pair.Promotion{Awaited: f.promoters.Load() > 0, Blind: f.blind()}
 }
 
-// unfence ends an abort. If the source has retired already, only the rest of the switch leaves a writable cluster.
+// promote ends the switch.
+func (j *job) promote(ctx context.Context) error {
+	p := j.promotion()
+	retired := j.src.Retire(ctx, j.rec.Fence, j.rec.RetireAt(p))
+	switch err := j.rec.CheckPromotion(p, retired); {
+	case errors.Is(err, pair.ErrUnfenced):
+		return j.fail("%s", cause(err))
+	case err != nil:
+		j.view.report(taskPhase, err)
+		for end := time.Now().Add(mirrorPause); ctx.Err() == nil && time.Now().Before(end) && !j.promotion().Awaited; {
+			sleep.For(ctx, pollPause) // the source audits each order, and this state may last for hours
+		}
+		return err
+	}
+	return j.done(func(r *pair.Record) {
+		if r.CheckPromotion(j.promotion(), nil) == nil { // the request may have ended meanwhile
+			r.Phase = kv.StandbyNone
+		}
+	})
+}
+
+// unfence ends an abort.
 func (j *job) unfence(ctx context.Context) error {
 	err := j.src.Unfence(ctx, j.rec.Fence)
-	if errors.Is(err, pair.ErrRetired) {
-		return j.done(func(r *pair.Record) { r.Phase, r.Failure = kv.StandbyPromoting, "" })
+	if err != nil && !errors.Is(err, pair.ErrRetired) {
+		return err
 	}
-	return cmp.Or(err, j.done(func(r *pair.Record) { r.Phase, r.Final = kv.StandbyFollowing, 0 }))
+	return j.done(func(r *pair.Record) { r.EndAbort(err) })
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
@@ -20,9 +21,6 @@ const (
 	// Nodes that don't lead ask the leader for its status.
 	observePause   = 500 * time.Millisecond
 	observeTimeout = 5 * time.Second
-
-	fencedAdvice = "this cluster takes no writes, because its standby has begun a switch: " +
-		"run sett standby switch at the standby to finish it, or with --abort to take it back"
 )
 
 // Status describes the standby as this node knows it. Only the leader knows the causes of problems.
@@ -32,11 +30,8 @@ func (f *Follower) Status() kv.StandbyStatus {
 		Phase: rec.Phase, Kind: rec.Source.Kind, SourceID: rec.SourceID, Endpoints: rec.Source.Endpoints,
 		Copied: rec.Copied, Revision: rev, Lag: f.view.lag(rec, rev), Comparison: rec.Comparison, Fork: rec.Fork,
 	}
-	if rec.Phase == kv.StandbyFenced {
-		st.Problem = fencedAdvice
-	} else if advice := f.returned.Load(); advice != nil {
-		st.Problem = *advice
-	}
+	st.Members, st.FencesOnReturn = rec.Members, rec.FencesOnReturn() && f.cfg.Cluster.Level() >= feature.Watches
+	st.Problem = f.watchAdvice(rec)
 	if !rec.IsStandby() {
 		return st
 	}
@@ -51,10 +46,10 @@ func (f *Follower) Status() kv.StandbyStatus {
 		st.Copy.Reason = "sett standby follow has asked for it, or a corrected clock has moved the expiry times"
 	}
 	problem, _ := f.view.problem()
-	switch st.Problem = cmp.Or(fault(rec), problem); {
+	switch st.Problem = cmp.Or(fault(rec), problem, st.Problem); {
 	case rec.Phase == kv.StandbyAborting:
 		st.Problem = sentences("the switch is being aborted, and the source may still be fenced", rec.Failure, problem,
-			"if the source is stopped, start it again")
+			"if the source is stopped, start it again; if it is lost, run sett standby switch --force")
 	case st.Problem == "" && st.Copy == nil && st.Lag > farBehind:
 		st.Problem = behind(st.Lag)
 	}

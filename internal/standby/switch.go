@@ -20,8 +20,8 @@ const (
 	pollPause = 50 * time.Millisecond
 )
 
-// Switch takes a step, and waits for its result. If ctx ends first, it fails with kv.CodeTimeout, and the step goes on.
-// Every step can be repeated. This node must lead.
+// Switch takes a step, and waits for its result. If ctx ends first, it fails with kv.CodeTimeout, and every step but a
+// promotion goes on. Every step can be repeated. This node must lead.
 func (f *Follower) Switch(ctx context.Context, s kv.Switch) error {
 	if s.Back != nil {
 		if err := checkSource(*s.Back); err != nil {
@@ -32,14 +32,15 @@ func (f *Follower) Switch(ctx context.Context, s kv.Switch) error {
 		kv.SwitchCheck:   func(ctx context.Context) error { return f.check(ctx, s.Back) },
 		kv.SwitchDrain:   func(ctx context.Context) error { return f.askDrain(ctx, s.Back) },
 		kv.SwitchPromote: f.askPromotion, kv.SwitchAbort: f.askAbort, kv.SwitchForce: f.force,
+		kv.SwitchUnfence: f.liftFence, kv.SwitchForget: f.forget,
 	}[s.Step]
 	switch rec := f.record(); {
 	case step == nil:
 		return kv.NotApplied(kv.CodeInvalidArgument,
-			"a switch has no step %.40q: use check, drain, promote, abort or force", s.Step)
-	case s.Step == kv.SwitchForce && rec.SourceID != "":
+			"a switch has no step %.40q: use check, drain, promote, abort, force, unfence or forget", s.Step)
+	case s.Step == kv.SwitchForce && rec.SourceID != "", s.Step == kv.SwitchUnfence, s.Step == kv.SwitchForget:
 	case rec.Phase == kv.StandbyFenced:
-		return refuse(fencedAdvice)
+		return refuse("%s", f.watchAdvice(rec))
 	case rec.Phase == kv.StandbyNone && rec.Fence.Standby != f.cfg.Cluster.ID(kv.SourceSett):
 		return refuse("this cluster takes writes, and is no standby: send the command to the standby")
 	}
@@ -82,7 +83,7 @@ func (f *Follower) check(ctx context.Context, back *kv.StandbySource) error {
 		return err
 	}
 	return f.update(ctx, func(r *pair.Record) error {
-		if sameAttempt(*r, rec) {
+		if r.SameAttempt(rec) {
 			r.Failure = ""
 		}
 		return nil
@@ -108,7 +109,7 @@ func (f *Follower) prepare(
 		}
 		return fence, err
 	})
-	if now := f.record(); !sameAttempt(now, rec) && now.Phase != kv.StandbyFollowing {
+	if now := f.record(); !now.SameAttempt(rec) && now.Phase != kv.StandbyFollowing {
 		err = nil
 	}
 	return fence, err
@@ -142,15 +143,6 @@ func checkCopy(r pair.Record) error {
 	return nil
 }
 
-// nextFence returns the fence of an attempt that begins at r. Versions never repeat, so neither do fences.
-func (f *Follower) nextFence(r pair.Record, back *kv.StandbySource) pair.Fence {
-	return pair.Fence{Standby: f.cfg.Cluster.ID(kv.SourceSett), Number: r.Version + 1, Back: back}
-}
-
-func sameAttempt(a, b pair.Record) bool {
-	return a.Fence.Standby == b.Fence.Standby && a.Fence.Number == b.Fence.Number
-}
-
 // checkFence asks the job's own source, so that its caches are full before the writes pause.
 func (f *Follower) checkFence(ctx context.Context, back *kv.StandbySource) (pair.Fence, error) {
 	var src pair.Source
@@ -159,7 +151,7 @@ func (f *Follower) checkFence(ctx context.Context, back *kv.StandbySource) (pair
 		if !r.IsStandby() {
 			return false, refuse("this cluster is no standby any more")
 		}
-		src, fence = f.sourceOf(r), f.nextFence(r, back)
+		src, fence = f.sourceOf(r), r.NextFence(f.cfg.Cluster.ID(kv.SourceSett), back)
 		return src != nil, checkCopy(r)
 	})
 	if err != nil {
@@ -235,25 +227,20 @@ func (f *Follower) beginSwitch(ctx context.Context, rec pair.Record, back *kv.St
 		return err
 	}
 	return f.update(ctx, func(r *pair.Record) error {
-		if r.Phase != kv.StandbyFollowing || !sameAttempt(*r, rec) { // another request was faster
+		if !r.Begin(rec, fence) {
 			return nil
 		}
-		r.Phase, r.Fence = kv.StandbyDraining, fence
-		r.Final = 0
 		return checkProof(*r)
 	})
 }
 
 func (f *Follower) askPromotion(ctx context.Context) error {
+	f.promoters.Add(1)
+	defer f.promoters.Add(-1)
 	var fence uint64
 	err := f.update(ctx, func(r *pair.Record) error {
-		switch fence = r.Fence.Number; {
-		case r.Phase == kv.StandbyDrained:
-			r.Phase = kv.StandbyPromoting
-		case r.Phase == kv.StandbyDraining || r.Phase == kv.StandbyFollowing && r.Failure == "":
-			return refuse("the standby is %s, and only a drained one can be promoted: begin the switch again", r.Phase)
-		}
-		return nil
+		fence = r.Fence.Number
+		return r.AskPromotion()
 	})
 	if err != nil {
 		return err
@@ -269,11 +256,7 @@ func (f *Follower) askPromotion(ctx context.Context) error {
 func (f *Follower) askAbort(ctx context.Context) error {
 	var fence uint64
 	err := f.update(ctx, func(r *pair.Record) error {
-		if switching(*r) {
-			r.Phase = kv.StandbyAborting
-		} else if r.Phase == kv.StandbyFollowing { // this ends a drain whose command was killed during its checks
-			r.Fence = f.nextFence(*r, nil)
-		}
+		r.AskAbort(f.cfg.Cluster.ID(kv.SourceSett))
 		fence = r.Fence.Number
 		return nil
 	})
@@ -284,7 +267,7 @@ func (f *Follower) askAbort(ctx context.Context) error {
 		switch {
 		case !r.IsStandby():
 			return false, refuse("it is too late for an abort: the switch is complete, and this cluster takes the writes")
-		case switching(r) && r.Fence.Number != fence:
+		case r.Switching() && r.Fence.Number != fence:
 			return false, refuse("the switch was aborted, but another command has begun a new one")
 		}
 		return r.Phase == kv.StandbyFollowing, nil

@@ -93,6 +93,8 @@ func TestSwitchInterruptedAtEveryCall(t *testing.T) {
 						}
 					}()
 					if !abort {
+						w.with(func() { w.down = false }) // a node that has restarted must see etcd again
+						w.pass(time.Second)
 						w.ok(w.switchOver())
 						w.wantPhase(kv.StandbyNone)
 						return
@@ -279,5 +281,58 @@ func TestForceNeedsALostSource(t *testing.T) {
 		w.with(func() { w.hook, w.slow["head"] = nil, time.Hour })
 		w.ok(w.steps(kv.SwitchForce, kv.SwitchForce))
 		w.wantPhase(kv.StandbyNone)
+	})
+}
+
+func TestFailedSwitchDoesNotCompleteByItself(t *testing.T) {
+	for _, kind := range kinds {
+		following(t, kind, func(w *world) {
+			w.ok(w.steps(kv.SwitchDrain))
+			w.with(func() { w.down = kind == kv.SourceSett })
+			w.wantText(fmt.Sprint(w.steps(kv.SwitchPromote)), "has not ended")
+			w.pass(time.Second)
+			w.with(func() { w.down = !w.down })
+			w.pass(time.Minute)
+			w.want("an unfinished switch", func() bool { return w.rec.Phase == kv.StandbyPromoting && !w.retired })
+			w.wantText(w.f.Status().Problem, "no command waits")
+			w.ok(w.steps(kv.SwitchPromote))
+		})
+	}
+}
+
+func TestRetiredSourceNeedsNoWaitingCommand(t *testing.T) {
+	following(t, kv.SourceSett, func(w *world) {
+		w.ok(w.steps(kv.SwitchDrain))
+		w.failing("retire done")
+		w.wantText(fmt.Sprint(w.steps(kv.SwitchPromote)), "has not ended")
+		w.failing("")
+		w.pass(3 * time.Second)
+		w.wantPhase(kv.StandbyNone)
+	})
+}
+
+func TestEtcdThatStoppedUnobservedBlocksThePromotion(t *testing.T) {
+	following(t, kv.SourceEtcd, func(w *world) {
+		w.ok(w.steps(kv.SwitchDrain))
+		w.stop()
+		w.with(func() { w.fence = 0 })
+		w.put("unseen")
+		w.with(func() { w.down = true })
+		w.start()
+		w.wantText(fmt.Sprint(w.steps(kv.SwitchPromote)), "could not watch it")
+		w.with(func() { w.down = false })
+		w.pass(3 * time.Second)
+		w.wantEqual()
+	})
+}
+
+func TestNewLeaderThatSawEtcdStopPromotes(t *testing.T) {
+	following(t, kv.SourceEtcd, func(w *world) {
+		w.ok(w.steps(kv.SwitchDrain))
+		w.lead(false)
+		w.with(func() { w.down = true })
+		w.pass(3 * blindAfter)
+		w.lead(true)
+		w.ok(w.steps(kv.SwitchPromote))
 	})
 }

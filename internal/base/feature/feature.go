@@ -60,6 +60,7 @@ const (
 	LoneMarks         = Level4 // cluster.json marks a restored or recovered node
 
 	CommitCheck     = Level5 // every leader confirms a quorum only if it can commit (ADR 0070)
+	Watches         = Level5 // a standby records its source's members, and watches and fences old sides (ADR 0069)
 	BigMetadata     = Level5 // policies, tokens and other records that exceed one value of the data store
 	UsersWithSwitch = Level5 // the last command of a restore can also change tokens and policies (ADR 0071)
 	RollingRecord   = Level5 // the cluster records the progress of a rolling restore, and its last undo

@@ -1,6 +1,7 @@
 package pair
 
 import (
+	"slices"
 	"time"
 
 	"github.com/settkv/sett/kv"
@@ -14,6 +15,11 @@ type Record struct {
 	// Source and SourceID describe the other cluster.
 	Source   kv.StandbySource `json:"source,omitzero"`
 	SourceID string           `json:"source_id,omitzero"`
+	// Members has the endpoints that the source has named, and that passed the verification of those in Source.
+	// Like Watches, it needs feature.Watches.
+	Members []string `json:"members,omitempty"`
+	// Watches has the old sides, with their credentials. They outlast later switches.
+	Watches []Watch `json:"watches,omitempty"`
 	// Copied is set while the data is the source's at the store's revision.
 	Copied bool `json:"copied,omitzero"`
 	// Fence is that of the current or the last switch.
@@ -33,8 +39,7 @@ type Record struct {
 	NeedsCertificate bool `json:"needs_certificate,omitzero"`
 	// LockedOut is set from the source's rejection of the standby's credentials until its setup is copied again.
 	LockedOut bool `json:"locked_out,omitzero"`
-	// Forced is the time of a switch that has left the source unfenced. While it is set, the cluster keeps the
-	// credentials, and watches for the source's return.
+	// Forced is the time of a forced switch below feature.Watches. It stands for a Watch of Source without a fence.
 	Forced time.Time `json:"forced,omitzero"`
 	// Fork is that of the last forced switch. It lets an import tell the changes of the two sides apart.
 	Fork kv.StandbyFork `json:"fork,omitzero"`
@@ -42,6 +47,12 @@ type Record struct {
 
 // IsStandby reports whether the cluster copies another one. A fenced source does not.
 func (r Record) IsStandby() bool { return r.Phase != kv.StandbyNone && r.Phase != kv.StandbyFenced }
+
+// Way returns Source with all known endpoints.
+func (r Record) Way() kv.StandbySource {
+	r.Source.Endpoints = slices.Concat(r.Source.Endpoints, r.Members)
+	return r.Source
+}
 
 // Fence names one attempt to switch.
 type Fence struct {

@@ -14,6 +14,9 @@ var ErrGap = errors.New("the source no longer has the revision")
 // ErrUnfenced means that a fence has ended without the standby's request, so that the source may take writes.
 var ErrUnfenced = errors.New("the source's fence was lifted")
 
+// ErrRunning means that etcd has not retired, because a member still runs.
+var ErrRunning = errors.New("still accepts connections")
+
 // ErrRetired means that a source can't be unfenced, because it has given up its role.
 var ErrRetired = errors.New("the source has become a standby")
 
@@ -53,9 +56,11 @@ type Setup struct {
 // rejects every response of a cluster other than the one that it was opened for.
 type Source interface {
 	Head(ctx context.Context) (Head, error)
-	// Probe is the first call to a source with one endpoint. It reports whether a member runs there, even one without a
-	// quorum or one that rejects the standby. clusterID is empty if the member does not reveal it.
-	Probe(ctx context.Context) (clusterID string, alive bool)
+	// Look is the first call to a source that was opened without an id. It describes the server that responds.
+	Look(ctx context.Context) Sight
+	// Members returns the endpoints of the current members that are in known, or that respond and pass the same
+	// verification as the given endpoints. It may leave out the given ones.
+	Members(ctx context.Context, known []string) ([]string, error)
 	// Setup returns the current setup. It is cheap while that does not change.
 	Setup(ctx context.Context) (Setup, error)
 	// Leases returns the ID, TTL and Owner of all current leases, by ID.

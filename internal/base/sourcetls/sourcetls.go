@@ -3,8 +3,10 @@ package sourcetls
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -47,4 +49,37 @@ func Rejected(err error) bool {
 func Expired(err error) bool {
 	text := err.Error()
 	return strings.Contains(text, "x509: certificate has expired") || strings.Contains(text, "tls: expired certificate")
+}
+
+// Like returns the URL for an address that a source has named. given has the URLs that are in use. If one of them has
+// TLS, an address without TLS gives "", because it would get the credentials unverified.
+func Like(given []string, address string) string {
+	hasTLS := func(u string) bool { return strings.HasPrefix(strings.ToLower(u), "https://") }
+	secure, isURL := slices.ContainsFunc(given, hasTLS), strings.Contains(address, "://")
+	switch {
+	case address == "" || secure && isURL && !hasTLS(address):
+		return ""
+	case isURL:
+		return address
+	case secure:
+		return "https://" + address
+	}
+	return "http://" + address
+}
+
+// OnlyMisnamed reports whether a handshake has failed although the server's certificate is from an authority of cfg.
+func OnlyMisnamed(err error, cfg *tls.Config) bool {
+	e, ok := errors.AsType[*tls.CertificateVerificationError](err)
+	if !ok || len(e.UnverifiedCertificates) == 0 {
+		return false
+	}
+	opts := x509.VerifyOptions{Intermediates: x509.NewCertPool()}
+	if cfg != nil {
+		opts.Roots = cfg.RootCAs
+	}
+	for _, c := range e.UnverifiedCertificates[1:] {
+		opts.Intermediates.AddCert(c)
+	}
+	_, err = e.UnverifiedCertificates[0].Verify(opts)
+	return err == nil
 }

@@ -58,7 +58,7 @@ func (o *Operator) status(ctx context.Context) (kv.StandbyStatus, error) {
 	st, err := o.Cluster.Standby(ctx)
 	if err == nil && st.Phase == kv.StandbyFenced {
 		err = fmt.Errorf("this cluster is the fenced source; give --endpoints of its standby, %s; "+
-			"only if that is lost for good, use --force here", located(st))
+			"if that is lost or was forced, sett standby status here names the ways on", located(st))
 	}
 	return st, err
 }
@@ -68,6 +68,9 @@ func (o *Operator) done(ctx context.Context) (Result, error) {
 	st, err := o.step(ctx, kv.Switch{Step: kv.SwitchCheck}) // it fails unless this cluster has switched
 	if err != nil {
 		return Result{}, err
+	}
+	if err := Trouble(st); err != nil {
+		return Result{}, fmt.Errorf("this cluster takes writes already, but %w", err)
 	}
 	text := "nothing to do: the switch from " + other(st) + " is done, and this cluster takes writes"
 	if st.Kind == kv.SourceSett {
@@ -241,6 +244,11 @@ func (o *Operator) Force(ctx context.Context) (Result, error) {
 	case !st.Copied && st.Phase != kv.StandbyFenced:
 		outcome = "it has NONE of the keys of " + other(st)
 		o.say("This cluster stops following before its first copy, so %s.", outcome)
+	case st.FencesOnReturn:
+		outcome = other(st) + " will be fenced when it returns"
+		o.say("%s\n%s\nThe other cluster, %s, WILL BE FENCED as soon as this one reaches it, and keeps its data.\n"+
+			"Until then it takes the writes of any client that reaches it. sett standby unfence there lifts the fence.",
+			Line(st, time.Now()), loss(st), located(st))
 	default:
 		o.say("%s\n%s\nThe other cluster, %s, MUST STAY DOWN: otherwise both may take writes.",
 			Line(st, time.Now()), loss(st), located(st))
@@ -262,7 +270,7 @@ func loss(st kv.StandbyStatus) string {
 		return "This cluster has all writes up to the fence."
 	}
 	return fmt.Sprintf("All writes after revision %d are missing: %s that it knows of, and any others of the last %s.\n"+
-		"The revision is raised, and all leases, locks and watches end.\n"+
+		"The revision is raised, and all watches end. Leases and locks can't be renewed, and run out.\n"+
 		"A retry of a write from the source's last seconds may be applied again, even with an idempotency key.",
 		st.Revision, count(behind(st), "revision"), span(st.Lag))
 }

@@ -3,10 +3,12 @@ package switchover
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/internal/cli/survey"
 	"github.com/settkv/sett/kv"
 )
@@ -14,6 +16,9 @@ import (
 // Line describes a cluster's role in one line.
 func Line(st kv.StandbyStatus, now time.Time) string {
 	switch {
+	case st.Phase == kv.StandbyNone && st.Fork.Common != 0:
+		return fmt.Sprintf("not a standby: this cluster takes writes; it parted from %s after revision %d",
+			other(st), st.Fork.Common)
 	case st.Phase == kv.StandbyNone:
 		return "not a standby: this cluster takes writes"
 	case st.Phase == kv.StandbyFenced:
@@ -37,7 +42,7 @@ func Trouble(st kv.StandbyStatus) error {
 	case st.Phase == kv.StandbyNone:
 		return nil
 	case st.Phase != kv.StandbyFollowing:
-		return errors.New("a switch is unfinished; at the standby, " + waysOn)
+		return errors.New(pair.Unfinished.Advice())
 	case st.Copy != nil || !st.Copied:
 		return errors.New("the copy is not complete")
 	case st.Comparison != nil && st.Comparison.Difference != "":
@@ -59,7 +64,9 @@ func other(st kv.StandbyStatus) string {
 	return fmt.Sprintf("%s %.8s", st.Kind, st.SourceID)
 }
 
-func located(st kv.StandbyStatus) string { return other(st) + " at " + strings.Join(st.Endpoints, ",") }
+func located(st kv.StandbyStatus) string {
+	return other(st) + " at " + strings.Join(slices.Concat(st.Endpoints, st.Members), ",")
+}
 
 func behind(st kv.StandbyStatus) uint64 {
 	return uint64(max(st.SourceRevision, st.Revision) - st.Revision)

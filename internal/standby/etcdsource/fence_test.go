@@ -123,3 +123,19 @@ func TestRetireRemembersAWriteBehindTheFence(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestMembersAreThoseThatRespondOrAreKnown(t *testing.T) {
+	t.Parallel()
+	e := newEtcd(t)
+	given, live := e.add(1), e.add(2)
+	stopped, known := e.add(3), e.add(4)
+	stopped.stop()
+	known.stop()
+	removed := e.serve(5).url
+	got, err := openAt(t, given.url, known.url, removed).Members(t.Context(), []string{known.url, removed})
+	if err != nil || strings.Join(got, " ") != live.url+" "+known.url {
+		t.Errorf("the members are %v: %v", got, err)
+	}
+	_, err = openAt(t, strings.Replace(given.url, "http", "https", 1)).identify(t.Context(), live.url, 2)
+	wantError(t, err, "has no TLS")
+}

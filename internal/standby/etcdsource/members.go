@@ -16,6 +16,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"github.com/settkv/sett/internal/base/pair"
+	"github.com/settkv/sett/internal/base/sourcetls"
 	"github.com/settkv/sett/internal/transfer/etcd/etcdimport"
 	"github.com/settkv/sett/kv"
 )
@@ -58,6 +60,33 @@ func (s *Source) listMembers(ctx context.Context) (listed []*pb.Member, rev kv.R
 	return listed, rev, err
 }
 
+// Members implements [pair.Source].
+func (s *Source) Members(ctx context.Context, known []string) ([]string, error) {
+	listed, _, err := s.listMembers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	found := make([][]string, len(listed))
+	err = each(listed, func(i int, l *pb.Member) error {
+		found[i] = slices.DeleteFunc(ownURLs(l, listed), func(u string) bool {
+			if slices.ContainsFunc(s.client.Conns(), func(c *etcdimport.Conn) bool { return c.Address == hostOf(u) }) {
+				return !slices.Contains(known, u)
+			}
+			_, err := s.identify(ctx, u, l.ID)
+			return err != nil
+		})
+		return ctx.Err()
+	})
+	return slices.Concat(found...), err
+}
+
+// ownURLs returns the client URLs that l shares with no other member.
+func ownURLs(l *pb.Member, all []*pb.Member) []string {
+	return slices.DeleteFunc(slices.Clone(l.ClientURLs), func(u string) bool {
+		return slices.ContainsFunc(all, func(o *pb.Member) bool { return o != l && slices.Contains(o.ClientURLs, u) })
+	})
+}
+
 // findMembers reaches each member on its own, and checks that each endpoint is one of them. A proxy may drop a fenced
 // etcd, and leads to the standby in the end, so neither a drain nor an abort could rely on it.
 func (s *Source) findMembers(ctx context.Context) ([]member, error) {
@@ -93,10 +122,7 @@ func (s *Source) findMembers(ctx context.Context) ([]member, error) {
 // reach finds the addresses of l, which is one of all.
 func (s *Source) reach(ctx context.Context, l *pb.Member, all []*pb.Member) (m member, err error) {
 	m, err = member{ID: l.ID, Name: l.Name}, errors.New("it advertises none")
-	for _, u := range l.ClientURLs {
-		if slices.ContainsFunc(all, func(o *pb.Member) bool { return o != l && slices.Contains(o.ClientURLs, u) }) {
-			continue
-		}
+	for _, u := range ownURLs(l, all) {
 		var at string
 		at, err = s.identify(ctx, u, l.ID)
 		if err == nil {
@@ -141,6 +167,13 @@ func (s *Source) servesPeers(ctx context.Context, u string) bool {
 
 // identify checks that the member id responds at a URL, and returns its IP:PORT.
 func (s *Source) identify(ctx context.Context, u string, id uint64) (string, error) {
+	var given []string
+	for _, c := range s.client.Conns() {
+		given = append(given, c.Endpoint)
+	}
+	if sourcetls.Like(given, u) == "" {
+		return "", fmt.Errorf("%s has no TLS, unlike the given endpoints", u)
+	}
 	conn, err := s.client.Connect(u)
 	if err != nil {
 		return "", err
@@ -185,8 +218,8 @@ func (s *Source) checkStopped(ctx context.Context, m member) error {
 	return each(addresses, func(i int, address string) error {
 		switch _, err := s.knock(ctx, address); {
 		case err == nil || errors.Is(err, syscall.ECONNRESET):
-			return fmt.Errorf("etcd's member %q still accepts connections at %s, and could renew leases; "+
-				"kill all members, and keep them down", m.Name, address)
+			return fmt.Errorf("etcd's member %q %w at %s, and could renew leases; "+
+				"kill all members, and keep them down", m.Name, pair.ErrRunning, address)
 		case i < len(m.Addresses) && !errors.Is(err, syscall.ECONNREFUSED):
 			return unknown(err)
 		}

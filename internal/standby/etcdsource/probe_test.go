@@ -13,7 +13,7 @@ func TestProbeFindsAMemberThatCannotServe(t *testing.T) {
 	distrusted := httptest.NewTLSServer(http.NotFoundHandler())
 	defer distrusted.Close()
 	for url, want := range map[string]bool{leaderless.url: true, distrusted.URL: true, stopped.url: false} {
-		if _, alive := openAt(t, url).Probe(t.Context()); alive != want {
+		if alive := openAt(t, url).Look(t.Context()).Alive; alive != want {
 			t.Errorf("%s: alive is %t", url, alive)
 		}
 	}

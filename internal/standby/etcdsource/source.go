@@ -96,24 +96,24 @@ func asForbidden(err error) error {
 	return err
 }
 
-// Probe implements [pair.Source]. A request for the status needs no quorum.
-func (s *Source) Probe(ctx context.Context) (clusterID string, alive bool) {
+// Look implements [pair.Source]. A request for the status needs no quorum.
+func (s *Source) Look(ctx context.Context) pair.Sight {
 	conn := s.client.Conns()[0]
 	_, err := pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{})
 	if err == nil {
-		return strconv.FormatUint(s.client.ClusterID(), 16), true
+		return pair.Sight{Alive: true, ID: strconv.FormatUint(s.client.ClusterID(), 16)}
 	}
 	silent := slices.Contains([]codes.Code{codes.Unavailable, codes.DeadlineExceeded, codes.Canceled}, status.Code(err))
 	if !silent || errors.Is(err, rpctypes.ErrGRPCNoLeader) || s.askedForCertificate.Load() {
-		return "", true
+		return pair.Sight{Alive: true}
 	}
 	// gRPC hides why a handshake has failed. A switch allows no proxy, so any server of TLS here is etcd.
 	secure, err := new(tls.Dialer).DialContext(ctx, "tcp", conn.Address)
 	if err != nil {
-		return "", sourcetls.Rejected(err)
+		return pair.Sight{Alive: sourcetls.Rejected(err)}
 	}
 	defer secure.Close()
-	return "", true
+	return pair.Sight{Alive: true}
 }
 
 // Leases implements [pair.Source]. etcd's leases have no owner.

@@ -34,6 +34,7 @@ var errSilent = errors.New("the node is silent")
 
 // link sends requests to the nodes of one cluster.
 type link struct {
+	given     kv.StandbySource
 	endpoints []string
 	user      wire.Login
 	token     atomic.Pointer[string] // the given one, or that of the user's last login
@@ -43,7 +44,8 @@ type link struct {
 	cluster   atomic.Pointer[string] // nil until it is known
 	current   atomic.Int64           // the endpoint that is tried first
 	certified atomic.Bool            // a node has asked for the certificate
-	heard     atomic.Bool            // a node has sent an error, or has failed a handshake
+	// heard describes the last node that has sent an error, or has failed a handshake.
+	heard atomic.Pointer[pair.Sight]
 }
 
 func newLink(src kv.StandbySource, clusterID string) (*link, error) {
@@ -53,7 +55,7 @@ func newLink(src kv.StandbySource, clusterID string) (*link, error) {
 	case src.User != "" && src.Token != "":
 		return nil, errors.New("give either a token or a user")
 	}
-	l := &link{user: wire.Login{Name: src.User, Password: src.Password}, silence: silence}
+	l := &link{given: src, user: wire.Login{Name: src.User, Password: src.Password}, silence: silence}
 	l.token.Store(new(input.Secret(src.Token)))
 	if clusterID != "" {
 		l.cluster.Store(&clusterID)
@@ -193,7 +195,7 @@ func (l *link) try(ctx context.Context, at int64, r request) (_ *response, e *kv
 	if err != nil {
 		// In TLS 1.3, the rejection of a certificate can arrive as a broken connection.
 		if sourcetls.Rejected(err) || l.certified.Load() && life.Err() == nil {
-			l.heard.Store(true)
+			l.heard.Store(&pair.Sight{Alive: true, Rejects: true})
 		}
 		return nil, kv.Errorf(kv.CodeNotReady, "no response: %v", cmp.Or(context.Cause(life), err)), false
 	}
@@ -220,7 +222,10 @@ func (l *link) judge(a *http.Response, body *response) (e *kv.Error, final bool)
 	case body.decode(&p) != nil || p.Code == "":
 		return kv.Errorf(kv.CodeNotReady, "the response %.64q is not from Sett's HTTP API", a.Status), false
 	}
-	l.heard.Store(true)
+	l.heard.Store(&pair.Sight{
+		Alive: true, Rejects: a.StatusCode < http.StatusInternalServerError,
+		Phase: kv.StandbyPhase(a.Header.Get("Sett-Standby")),
+	})
 	switch p.Code {
 	case kv.CodeNotFound:
 		return kv.Errorf(kv.CodeConflict, "this node serves no standby: upgrade all nodes of its cluster, to feature "+

@@ -37,7 +37,7 @@ func TestProbeFindsANodeThatCannotServe(t *testing.T) {
 		{"a proxy without nodes", serve(httptest.NewServer, "<html>"), false},
 	} {
 		s := must(settsource.Open(*way(tt.url), ""))(t)
-		if _, alive := s.Probe(t.Context()); alive != tt.alive {
+		if alive := s.Look(t.Context()).Alive; alive != tt.alive {
 			t.Errorf("%s: alive is %t", tt.name, alive)
 		}
 		s.Close()
@@ -75,17 +75,12 @@ func TestForcedClusterSeesItsClosedSourceReturn(t *testing.T) {
 	wantErr(t, "a lost source", b.CheckOldSource(t.Context()), nil)
 	down.Store(false)
 	await(t, func() error {
-		if !strings.Contains(must(b.Status(t.Context()))(t).Standby.Warning, "BOTH") {
+		if !strings.Contains(must(b.Status(t.Context()))(t).Standby.Warning, "has returned") {
 			return errors.New("no warning")
 		}
 		return nil
 	})
 	wantErr(t, "a probe without a token", b.as("").CheckOldSource(t.Context()), kv.ErrConflict)
-	ended := b.record()
-	ended.Forced = time.Time{}
-	if must(b.node.Replica().StandbyStore().Change(t.Context(), ended))(t).Source.Token != "" {
-		t.Error("the credentials outlast the watch")
-	}
 }
 
 func TestNodeWithoutClientCAServesNobody(t *testing.T) {

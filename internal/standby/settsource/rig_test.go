@@ -124,9 +124,18 @@ func (s *site) restore() kv.Revision {
 	return must(s.Restore(s.t.Context(), bytes.NewReader(must(io.ReadAll(file))(s.t))))(s.t).Revision
 }
 
-// proxy returns the URL of a proxy before the site. before handles a request itself if it returns false, and change
-// edits a response. Both may be nil.
+// proxy returns the URL of a front that hides the site's members, so that a standby can't bypass it.
 func (s *site) proxy(before func(http.ResponseWriter, *http.Request) bool, change func(*http.Response) error) string {
+	return s.front(func(w http.ResponseWriter, r *http.Request) bool {
+		return r.URL.Path != "/v1/cluster" && (before == nil || before(w, r))
+	}, change).URL
+}
+
+// front starts a proxy before the site. before handles a request itself if it returns false, and change edits a
+// response. Both may be nil.
+func (s *site) front(
+	before func(http.ResponseWriter, *http.Request) bool, change func(*http.Response) error,
+) *httptest.Server {
 	p := httputil.NewSingleHostReverseProxy(must(url.Parse(s.url))(s.t))
 	p.ModifyResponse, p.ErrorLog = change, slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -138,7 +147,7 @@ func (s *site) proxy(before func(http.ResponseWriter, *http.Request) bool, chang
 		server.Config.Close()
 		server.Close()
 	})
-	return server.URL
+	return server
 }
 
 // content is what a standby has of its source. It is read without the routes of a source.

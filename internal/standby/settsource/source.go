@@ -55,12 +55,6 @@ func (s *Source) Head(ctx context.Context) (pair.Head, error) {
 	return pair.Head{ClusterID: h.ClusterID, Revision: h.Revision, Time: h.CreatedAt}, err
 }
 
-// Probe implements pair.Source. The error page of a proxy does not count.
-func (s *Source) Probe(ctx context.Context) (clusterID string, alive bool) {
-	head, err := s.Head(ctx)
-	return head.ClusterID, err == nil || s.link.heard.Load()
-}
-
 // Count implements pair.Source.
 func (s *Source) Count(ctx context.Context, rev kv.Revision) (uint64, error) {
 	h, _, err := s.link.describe(ctx, pair.Query{Part: pair.PartHead, Revision: rev})

@@ -6,6 +6,7 @@ import (
 
 	"github.com/settkv/sett/internal/base/author"
 	"github.com/settkv/sett/internal/base/feature"
+	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/kv"
 )
@@ -89,7 +90,13 @@ func IsBig[T kv.Policy | kv.Token](record *T) bool {
 
 func standbyLevel(body []byte) uint64 {
 	d := codec.Decoder{Buf: body}
-	if DecodeStandby(&d).Step != StandbyAccess {
+	step := DecodeStandby(&d).Step
+	if step == StandbyChange {
+		if r := codec.FromJSON[pair.Record](&d); len(r.Members)+len(r.Watches) > 0 {
+			return feature.Watches
+		}
+	}
+	if step != StandbyAccess {
 		return feature.Standby
 	}
 	m := codec.FromJSON[Mirror](&d)

@@ -2,6 +2,7 @@ package command
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/internal/state/codec"
@@ -81,10 +82,14 @@ func describeRecord(d *codec.Decoder) string {
 	return codec.PlainJSON(codec.EncodeJSON(WithoutSecrets(codec.FromJSON[pair.Record](d))))
 }
 
-// WithoutSecrets returns r without the credentials of either cluster.
+// WithoutSecrets returns r without the credentials of any cluster.
 func WithoutSecrets(r pair.Record) pair.Record {
 	r.Source = kv.StandbySource{Kind: r.Source.Kind, Endpoints: r.Source.Endpoints}
 	r.Fence.Back = nil
+	r.Watches = slices.Clone(r.Watches)
+	for i, w := range r.Watches {
+		r.Watches[i].Source = kv.StandbySource{Kind: w.Source.Kind, Endpoints: w.Source.Endpoints}
+	}
 	return r
 }
 

@@ -40,7 +40,6 @@ type timedLease struct {
 	since           codec.Position
 	owner           unique.Handle[string]
 	final           bool
-	void            bool // see mvcc.Resumption.Forced
 	// ending is set once an expiry command for the lease may be in flight. The lease can then no longer be renewed in
 	// memory.
 	ending bool
@@ -114,11 +113,9 @@ func (t *Timer) enter(id kv.LeaseID, row *mvcc.Lease) *timedLease {
 			grace = l.TTL
 		}
 		e = &timedLease{ttl: l.TTL, ends: max(l.Ends, t.start+grace), since: l.Since, owner: unique.Make(l.Owner), final: l.Final}
-		e.void = t.resumed.Voids(row)
+		e.final = e.final || t.resumed.Voids(row)
 		if t.paused {
 			e.ends = codec.Never
-		} else if e.void {
-			e.ends = 0
 		}
 		t.remove(id)
 		t.leases[id], t.next = e, min(t.next, e.ends)
@@ -167,7 +164,7 @@ func (t *Timer) Committed(table *mvcc.LeaseTable, set mvcc.DataSet) {
 			t.remove(id)
 		default:
 			e := t.enter(id, s.Cur)
-			if s.Started && !e.void { // the time of a slow commit doesn't count
+			if s.Started { // the time of a slow commit doesn't count
 				e.ends = max(e.ends, now+e.ttl)
 			}
 		}
@@ -280,7 +277,7 @@ func (t *Timer) Serve(fn func(now uint64, ask Asker) error) error {
 	now := t.Now()
 	return fn(now, func(id kv.LeaseID, renew bool, owns func(string) bool) (byte, kv.Lease, error) {
 		l, err := t.timed(id)
-		if l == nil || l.void {
+		if l == nil {
 			return Absent, kv.Lease{}, err
 		}
 		state := t.answer(l, renew, owns, now)

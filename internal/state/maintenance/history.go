@@ -48,6 +48,9 @@ func (j *Jobs) compact(ctx context.Context, full *int) error {
 		return j.compactAll(ctx, *full > pinsAfter)
 	}
 	*full = 0
+	if j.cfg.FSM.StandbyPhase() == kv.StandbyFenced { // the history does not grow, and the other site may need it
+		return nil
+	}
 	info, s := j.cfg.FSM.Info(), j.store.Settings()
 	s.HistoryRetention = retentionIn(j.cfg.FSM.StandbyPhase(), s.HistoryRetention)
 	now := j.cfg.FSM.Stamp()

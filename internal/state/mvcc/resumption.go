@@ -12,7 +12,8 @@ type Resumption struct {
 	// At is the log position, as entry and number, at which the leases got their full time, and Clock its cluster time.
 	At    [2]uint64 `json:"at"`
 	Clock uint64    `json:"clock"`
-	// Forced is the position before which all leases are void. The leader removes them like expired ones.
+	// Forced is the position before which all leases are void. Their holders may still rely on them, so they
+	// run out like others, but they can't be renewed or get keys.
 	Forced [2]uint64 `json:"forced,omitzero"`
 }
 
@@ -20,7 +21,7 @@ func (l *Lease) startedBefore(at [2]uint64) bool {
 	return slices.Compare([]uint64{l.Since.Index, l.Since.Sub}, at[:]) < 0
 }
 
-// Voids reports whether a forced promotion has ended l.
+// Voids reports whether a forced promotion has made l void.
 func (r *Resumption) Voids(l *Lease) bool { return l.startedBefore(r.Forced) }
 
 // Of returns l as if the resumption had renewed it through the log.

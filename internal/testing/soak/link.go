@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"net/url"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -99,6 +100,11 @@ func (l *link) pass(m message) {
 
 // RoundTrip forwards a request. An order to the source arrives late if its sender has died or given up.
 func (l *link) RoundTrip(req *http.Request) (*http.Response, error) {
+	if req.URL.Path == "/v1/cluster" && req.Header.Get(pair.LevelHeader) != "" {
+		// With the members' own addresses, the standby would bypass the link.
+		body := io.NopCloser(strings.NewReader(`{"code":"forbidden"}`))
+		return &http.Response{StatusCode: http.StatusForbidden, Header: http.Header{}, Body: body}, nil
+	}
 	if req.URL.Query().Get("part") == string(pair.PartCopy) {
 		l.copies.Add(1)
 	}

@@ -200,12 +200,13 @@ func testRestarts(t *testing.T, etcd string) {
 	want := p.awaitEqual()
 	p.wantHistory(2)
 
-	// A new leader finishes the switch, although it has never seen etcd.
+	// A standby that has not seen etcd stop can't know that it has all writes.
 	p.interruptSwitch()
 	p.standby.kill()
 	p.source.kill()
 	p.standby.start()
-	p.must("switch", "--yes")
+	p.fails("could not watch it", "switch", "--yes", "--timeout=3s")
+	p.must("switch", "--yes", "--force")
 	rig.Must(t, has(p.standby, want))
 	p.standby.must(put("a"))
 }

@@ -1,0 +1,63 @@
+package pair
+
+import (
+	"github.com/settkv/sett/internal/base/finding"
+	"github.com/settkv/sett/kv"
+)
+
+// Situation is a cluster's conclusion about the other side. If its endpoints differ, the highest one counts.
+type Situation int
+
+// The situations. Those above Rejoined need an operator, and their findings describe them.
+const (
+	// Quiet means that no other writer is in sight, and Rejoined that the old side follows again.
+	Quiet Situation = iota
+	Rejoined
+
+	Unidentified
+	AwaitsMerge
+	ThirdCluster
+	Returned
+
+	Unfinished
+	Fenced
+	Abandoned
+	Superseded
+)
+
+const (
+	mergeAndFollow = "save the old site's last writes with sett backup --since, and merge them with sett import; " +
+		"then run sett standby follow --discard at the old site"
+	stopOrForget = "if clients can write there, stop all its members, and keep their data; " +
+		"if it is unrelated, run sett standby forget"
+)
+
+var findings = map[Situation]kv.Finding{
+	Unidentified: finding.New(finding.OldSource, "", "a server at the old source's endpoints has no quorum, rejects the "+
+		"stored credentials, or fails the TLS handshake; if it is the old source, BOTH CLUSTERS MAY TAKE WRITES",
+		stopOrForget),
+	AwaitsMerge: finding.New(finding.OldSource, "",
+		"the old source has returned and is fenced; it may have writes that are missing here", mergeAndFollow),
+	ThirdCluster: finding.New(finding.OldSource, "", "another cluster runs at the old source's endpoints, or has taken "+
+		"over from it, so BOTH CLUSTERS MAY TAKE WRITES", stopOrForget),
+	Returned: finding.New(finding.OldSource, "",
+		"the other cluster of the last switch runs again, so BOTH CLUSTERS MAY TAKE WRITES",
+		"choose the one that must give way, stop all its members, and keep their data: the other one lacks its writes"),
+
+	Unfinished: finding.New(finding.StandbyAtRisk, "", "a switch is unfinished", "at the standby, run sett standby "+
+		"switch again to finish, or sett standby switch --abort to give the source its writes back; if the source is "+
+		"lost, run sett standby switch --force"),
+	Fenced: finding.New(finding.Fenced, "", "this cluster takes no writes, because its standby has fenced it in a switch",
+		"run sett standby switch at the standby to finish, or sett standby switch --abort there to take it back. If "+
+			"the standby takes writes already, "+mergeAndFollow+". If it is lost, run sett standby unfence here"),
+	Abandoned: finding.New(finding.Fenced, "", "this cluster is fenced, and the other one neither takes writes nor "+
+		"switches", "run sett standby unfence at the fenced cluster that has the right data"),
+	Superseded: finding.New(finding.Fenced, "", "this cluster is fenced, because its standby was forced to take the "+
+		"writes", mergeAndFollow+". If that switch was a mistake, stop the other cluster, and run sett standby unfence here"),
+}
+
+// Finding describes s and the way out of it. It is zero if s needs no operator.
+func (s Situation) Finding() kv.Finding { return findings[s] }
+
+// Advice returns the Finding as one text.
+func (s Situation) Advice() string { return findings[s].Message + ": " + findings[s].Remedy }

@@ -1,0 +1,353 @@
+package pair
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/kv"
+)
+
+var errSilent = errors.New("no response")
+
+// site is a simulated cluster. Its address stays when it is emptied, and its id does not.
+type site struct {
+	address, id string
+	kind        kv.SourceKind
+	down        bool
+	rec         Record
+	rev         kv.Revision
+	// data names the last write, and is 0 in an empty cluster.
+	data      int
+	promotion Promotion
+	// alarm is the fence of an etcd.
+	alarm Fence
+
+	// Only the checks use the other fields. attempt counts the site's switches. took has the attempt in which it took
+	// the writes of a cluster, and lifted the attempt of a cluster whose fence its operator has lifted.
+	attempt, fencedIn int
+	took, lifted      map[string]int
+}
+
+func (s *site) way() kv.StandbySource {
+	return kv.StandbySource{Kind: s.kind, Endpoints: []string{s.address}}
+}
+
+// active is the probe of the proxy.
+func (s *site) active() bool {
+	return s.rec.Phase == kv.StandbyNone && s.data != 0 && s.alarm == Fence{}
+}
+
+// world has three sites. It models the network, the data and etcd, and leaves each decision to the package.
+type world struct {
+	*testing.T
+	rng   *rand.Rand
+	seed  uint64
+	log   [][3]string
+	seen  map[string]int
+	sites []*site
+	cut   map[string]bool
+	// late has orders that may still arrive, also a second time.
+	late  []func()
+	lossy bool
+	clock int
+	// overruled is set once an operator has forced a site, or has lifted a fence. unlinked is set once a site has
+	// dropped its knowledge of the others.
+	overruled, unlinked bool
+}
+
+func (w *world) note(s *site, event, detail string) {
+	w.log = append(w.log, [3]string{s.id, event, detail})
+	w.seen[event]++
+}
+
+func (w *world) want(holds bool, rule string) {
+	if holds {
+		return
+	}
+	var text strings.Builder
+	for _, line := range w.log {
+		fmt.Fprint(&text, line)
+	}
+	for _, s := range w.sites {
+		fmt.Fprintf(&text, "\n%v", *s)
+	}
+	w.Fatalf("seed %d breaks the rule: %s\n%s", w.seed, rule, &text)
+}
+
+func (w *world) empty(s *site) {
+	w.clock++
+	*s = site{
+		address: s.address, id: fmt.Sprint(s.address, w.clock), kind: kv.SourceSett, rev: 1,
+		took: map[string]int{}, lifted: map[string]int{},
+	}
+}
+
+func line(a, b *site) string { return min(a.address, b.address) + max(a.address, b.address) }
+
+func (w *world) at(way kv.StandbySource) *site { return w.sites[way.Endpoints[0][0]-'a'] }
+
+func (w *world) look(from, to *site) Sight {
+	if to.down || w.cut[line(from, to)] {
+		return Sight{}
+	}
+	return Sight{Alive: true, ID: to.id, Phase: to.rec.Phase, Partner: to.rec.SourceID, Revision: to.rev}
+}
+
+// change is the state machine's part in a step.
+func (w *world) change(s *site, edit func(*Record)) {
+	next := s.rec
+	edit(&next)
+	w.want(s.rec.LeadsTo(next.Phase), "the state machine accepts each step")
+	if next.Phase != s.rec.Phase {
+		w.note(s, "enters "+string(next.Phase), next.SourceID)
+	}
+	next.Settle(s.rec, time.Time{})
+	next.Version++
+	s.rec = next
+	for _, other := range w.sites {
+		if s.rec.Phase == kv.StandbyFollowing {
+			delete(other.took, s.id)
+		}
+	}
+}
+
+// order sends an order of an attempt. The order or its response may be lost, and the order may arrive again.
+func (w *world) order(from, to *site, attempt int, o Order) error {
+	if w.look(from, to).ID != o.Source {
+		return errSilent
+	}
+	if to.kind == kv.SourceEtcd {
+		return to.obeyAsEtcd(o)
+	}
+	deliver := func() error {
+		if to.down || to.id != o.Source {
+			return errSilent
+		}
+		next, err := to.rec.Obey(to.rev, o)
+		if next != nil {
+			if o.Step == kv.SwitchDrain {
+				w.want(to.lifted[o.Fence.Standby] != attempt, "a lifted fence is not raised again")
+				to.fencedIn = attempt
+			}
+			w.change(to, func(r *Record) { *r = *next })
+		}
+		if o.Step == kv.SwitchAbort && to.rec.RetiredBy(o.Fence) {
+			return ErrRetired
+		}
+		return err
+	}
+	if !w.lossy || w.rng.IntN(4) > 0 {
+		return deliver()
+	}
+	w.late = append(w.late, func() { deliver() })
+	if w.rng.IntN(2) == 0 {
+		deliver()
+	}
+	return errSilent
+}
+
+func (s *site) obeyAsEtcd(o Order) error {
+	switch {
+	case s.alarm != Fence{} && s.alarm != o.Fence:
+		if o.Step != kv.SwitchAbort {
+			return errors.New("another alarm is raised")
+		}
+	case o.Step == kv.SwitchDrain:
+		s.alarm = o.Fence
+	case o.Step == kv.SwitchAbort:
+		s.alarm = Fence{}
+	case o.Step == kv.SwitchPromote && s.alarm != o.Fence:
+		return ErrUnfenced
+	case o.Step == kv.SwitchPromote:
+		return ErrRunning
+	}
+	return nil
+}
+
+// work is one round of the leader's job.
+func (w *world) work(s *site) {
+	r := s.rec
+	if s.down || !r.IsStandby() {
+		return
+	}
+	source := w.at(r.Source)
+	order := func(step kv.SwitchStep, final kv.Revision) error {
+		return w.order(s, source, s.attempt, Order{Source: r.SourceID, Step: step, Fence: r.Fence, Final: final})
+	}
+	var err error
+	switch r.Phase {
+	case kv.StandbyFollowing:
+		if w.look(s, source).ID == r.SourceID && source.rev >= s.rev {
+			s.rev, s.data = source.rev, source.data
+			s.rec.Recopy = false
+		}
+	case kv.StandbyDraining:
+		err = order(kv.SwitchDrain, 0)
+		if err == nil {
+			s.rev, s.data = source.rev, source.data
+			w.change(s, func(r *Record) { r.Phase, r.Final = kv.StandbyDrained, s.rev })
+		}
+	case kv.StandbyAborting:
+		if err := order(kv.SwitchAbort, 0); err == nil || errors.Is(err, ErrRetired) {
+			w.change(s, func(r *Record) { r.EndAbort(err) })
+		}
+	case kv.StandbyPromoting:
+		wasStandby, isEtcd := source.rec.IsStandby(), source.kind == kv.SourceEtcd
+		err = order(kv.SwitchPromote, r.RetireAt(s.promotion))
+		if isEtcd && source.down && !w.cut[line(s, source)] {
+			err = nil
+		}
+		err = r.CheckPromotion(s.promotion, err)
+		if err == nil {
+			w.want(s.promotion.Awaited || wasStandby, "only a waiting command promotes")
+			w.want(s.data == source.data, "a switch loses no write")
+			w.note(s, "is promoted from "+string(source.kind), "")
+			w.change(s, func(r *Record) { r.Phase = kv.StandbyNone })
+			if isEtcd {
+				s.took[source.id] = s.attempt
+			}
+		}
+	}
+	if errors.Is(err, ErrUnfenced) {
+		w.change(s, func(next *Record) { next.Fail(r, "unfenced") })
+	}
+}
+
+// guard models the view that a drained standby has of etcd.
+func (w *world) guard(s *site) {
+	r := s.rec
+	if r.Source.Kind != kv.SourceEtcd || r.Phase != kv.StandbyDrained && r.Phase != kv.StandbyPromoting {
+		return
+	}
+	switch etcd := w.at(r.Source); {
+	case s.down || w.cut[line(s, etcd)]:
+		s.promotion.Blind = true
+	case etcd.down:
+	case etcd.rev > r.Final:
+		w.change(s, func(next *Record) { next.Fail(r, "etcd took a write") })
+	default:
+		s.promotion.Blind = false
+	}
+}
+
+// watch is one round of a site's watches. It returns the site's status, and the site that this is about.
+func (w *world) watch(s *site) (status Situation, about *site) {
+	if s.down {
+		return Quiet, nil
+	}
+	for _, watch := range s.rec.Watched() {
+		old := w.at(watch.Source)
+		if s.rec.ShouldFence(s.rev, watch, w.look(s, old)) {
+			w.want(old.kind == kv.SourceSett, "a returning etcd is not fenced")
+			fence := Fence{Standby: s.id, Number: watch.Fence, Back: new(s.way())}
+			w.order(s, old, int(watch.Since.Unix()), Order{Source: watch.ID, Step: kv.SwitchDrain, Fence: fence})
+		}
+		switch now := s.rec.Judge(s.id, watch, w.look(s, old)); {
+		case now == Rejoined:
+			w.change(s, func(r *Record) { r.EndWatch(watch.ID) })
+		case now > status:
+			status, about = now, old
+		}
+	}
+	if s.rec.Switching() || s.rec.Phase == kv.StandbyAborting {
+		return Unfinished, w.at(s.rec.Source)
+	}
+	return status, about
+}
+
+// run runs a command at the site s, and reports whether it was accepted. other is the source for follow.
+func (w *world) run(command string, s, other *site) (ok bool) {
+	if s.down || s.kind == kv.SourceEtcd {
+		return false
+	}
+	switch r := s.rec; command {
+	case "follow --discard":
+		ok = w.follow(s, other)
+	case "switch":
+		ok = w.advance(s)
+	case "switch --abort":
+		ok = r.IsStandby()
+		w.change(s, func(r *Record) { r.AskAbort(s.id) })
+	case "switch --force", "unfence":
+		ok = command == "unfence" && r.Phase == kv.StandbyFenced ||
+			command != "unfence" && r.Phase != kv.StandbyNone && r.MayForce(s.id, w.look(s, w.at(r.Source)))
+		if ok {
+			w.force(s)
+		}
+	case "forget":
+		w.change(s, func(r *Record) { r.Watches = nil })
+		clear(s.took)
+		ok, w.unlinked = true, true
+	}
+	if ok {
+		w.note(s, command, "")
+	}
+	return ok
+}
+
+func (w *world) follow(s, source *site) bool {
+	sight, way := w.look(s, source), source.way()
+	switch {
+	case !sight.Alive || source.data == 0 || s == source:
+		return false
+	case s.data == 0:
+		w.change(s, func(r *Record) { r.Phase, r.Source, r.SourceID, r.Copied = kv.StandbyFollowing, way, source.id, true })
+		w.work(s)
+		return true
+	}
+	way.Discard = true
+	partner := s.rec.SourceID
+	for next := s.rec; source.kind == kv.SourceSett && next.Rejoin(s.rev, way, sight) == nil; next = s.rec {
+		w.change(s, func(r *Record) { *r = next })
+		if s.rec.IsStandby() {
+			w.unlinked = w.unlinked || partner != source.id
+			delete(s.took, source.id)
+			return true
+		}
+	}
+	return false
+}
+
+// advance takes the next step of sett standby switch.
+func (w *world) advance(s *site) bool {
+	r := s.rec
+	if r.Phase != kv.StandbyFollowing {
+		s.promotion.Awaited = r.Switching() && r.AskPromotion() == nil
+		w.change(s, func(next *Record) { *next = r })
+		return s.promotion.Awaited
+	}
+	fence := r.NextFence(s.id, new(s.way()))
+	if r.Recopy || w.order(s, w.at(r.Source), 0, Order{Source: r.SourceID, Step: kv.SwitchCheck, Fence: fence}) != nil {
+		return false
+	}
+	s.attempt++
+	w.change(s, func(next *Record) { next.Begin(r, fence) })
+	return true
+}
+
+func (w *world) force(s *site) {
+	r := &s.rec
+	switch r.Phase {
+	case kv.StandbyFenced:
+		s.lifted[r.SourceID] = s.fencedIn
+	case kv.StandbyFollowing:
+		s.attempt++
+	}
+	if r.IsStandby() {
+		other := w.at(r.Source)
+		w.want(!w.look(s, other).Alive || !other.active(), "no standby is forced beside a writer that it reaches")
+		s.took[r.SourceID] = s.attempt
+	}
+	if slices.Contains([]kv.StandbyPhase{kv.StandbyFollowing, kv.StandbyDraining, kv.StandbyAborting}, r.Phase) {
+		w.clock++
+		s.rev = kv.Revision(1000 * w.clock)
+	}
+	r.WatchOther(time.Unix(int64(s.attempt), 0)) // the time tells the checks the attempt
+	r.Phase, w.overruled = kv.StandbyNone, true
+	r.Version++
+}

@@ -1,0 +1,113 @@
+package settsource
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/settkv/sett/internal/base/pair"
+	"github.com/settkv/sett/internal/base/sourcetls"
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
+)
+
+const (
+	standbyPath = "/v1/standby"
+	// reachTimeout bounds the first contact with a member.
+	reachTimeout = 2 * time.Second
+)
+
+// read gets a response in JSON.
+func (l *link) read(ctx context.Context, path string, form any) error {
+	r := request{method: http.MethodGet, path: path, query: url.Values{}, patience: l.silence, pause: l.silence}
+	res, err := l.send(ctx, r)
+	if err != nil {
+		return err
+	}
+	defer res.Close()
+	return res.broken(res.decode(form))
+}
+
+// Look implements pair.Source. The error page of a proxy does not count.
+func (s *Source) Look(ctx context.Context) pair.Sight {
+	var st wire.Standby
+	if s.link.read(ctx, standbyPath, &st) == nil {
+		return pair.Sight{Alive: true, ID: s.link.clusterID(), Phase: st.Phase, Partner: st.SourceID, Revision: st.Revision}
+	}
+	if heard := s.link.heard.Load(); heard != nil {
+		return *heard
+	}
+	return pair.Sight{}
+}
+
+// member is a node that a source has named. name is empty if it is unknown.
+type member struct{ address, name, cluster string }
+
+// Members implements pair.Source. If the source is itself a standby, the result also has the endpoints of its source,
+// which must block a forced switch too.
+func (s *Source) Members(ctx context.Context, known []string) ([]string, error) {
+	listed, err := s.link.members(ctx)
+	if err != nil {
+		return nil, err
+	}
+	found := make([]string, len(listed))
+	var contacts sync.WaitGroup
+	for i, m := range listed {
+		endpoint := sourcetls.Like(s.link.endpoints, m.address)
+		contacts.Go(func() {
+			isNew := endpoint != "" && !slices.Contains(s.link.endpoints, endpoint)
+			if slices.Contains(known, endpoint) || isNew && s.link.reaches(ctx, endpoint, m) {
+				found[i] = endpoint
+			}
+		})
+	}
+	contacts.Wait()
+	return slices.DeleteFunc(found, func(e string) bool { return e == "" }), nil
+}
+
+func (l *link) members(ctx context.Context) (all []member, err error) {
+	var cluster wire.Cluster
+	if err := l.read(ctx, "/v1/cluster", &cluster); err != nil {
+		return nil, err
+	}
+	for _, m := range cluster.Members {
+		all = append(all, member{m.HTTPAddr, m.ID, l.clusterID()})
+	}
+	var st wire.Standby
+	err = l.read(ctx, standbyPath, &st) // it fails at a node that is cut off, whose list may be old
+	if st.Phase != kv.StandbyNone && st.Kind == kv.SourceSett {
+		for _, endpoint := range slices.Concat(st.Endpoints, st.Members) {
+			all = append(all, member{address: endpoint, cluster: st.SourceID})
+		}
+	}
+	return all, err
+}
+
+// reaches reports whether m runs at the endpoint. At this site its address may lead to another program, so the first
+// request has no token. A member whose certificate only lacks that address counts: it gets no request, but it blocks a
+// forced switch.
+func (l *link) reaches(ctx context.Context, endpoint string, m member) bool {
+	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
+	defer cancel()
+	src := l.given
+	src.Endpoints = []string{endpoint}
+	one, err := newLink(src, m.cluster)
+	if err != nil {
+		return false
+	}
+	defer one.transport.CloseIdleConnections()
+	req, err := http.NewRequestWithContext(ctx, http.MethodHead, one.endpoints[0]+"/livez", nil)
+	if err != nil {
+		return false
+	}
+	res, err := one.transport.RoundTrip(req)
+	if err != nil {
+		return sourcetls.OnlyMisnamed(err, one.transport.TLSClientConfig)
+	}
+	defer res.Body.Close()
+	name := res.Header.Get("Sett-Node")
+	return name != "" && (name == m.name || m.name == "") && one.read(ctx, standbyPath, &wire.Standby{}) == nil
+}

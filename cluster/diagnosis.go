@@ -39,6 +39,9 @@ const (
 		"don't start other nodes with their old data, or two clusters will accept writes"
 	startIt    = "start it if it has stopped; otherwise check whether it is paused or cut off, and read its log"
 	sameSecret = "give all nodes the same cluster-secret"
+	// finishHandback is the remedy for a node that has missed the writes which etcd took on the other members.
+	finishHandback = "etcd may have taken newer writes there, so stop all members, run sett handback on the remaining " +
+		"ones, and start etcd on all of them before you start Sett again"
 	// compareSecrets is less certain than sameSecret, because a proxy in front of a stopped node closes connections too.
 	compareSecrets = "check that all nodes run and have the same cluster-secret, and read their logs"
 	lastResort     = "Only if they are lost for good, see sett node recover --help"
@@ -78,6 +81,8 @@ func (c *Cluster) examine(ctx context.Context, s kv.Server) finding {
 	case id.ServerID == s.ID:
 		f.up = true
 		return say("ask again", "responds only at times")
+	case id.ID == f.name && id.EtcdMember != 0:
+		return say(finishHandback, "has the data of etcd again, as after sett handback")
 	case id.ID == f.name:
 		return say("mount the volume of "+f.name+" if that is missing, or wait until a leader replaces the old server", "runs without its data, so it can't vote")
 	}
@@ -123,7 +128,7 @@ func diagnose(findings []finding) diagnosis {
 			causes = append(causes, f.cause)
 		case f.voter:
 			causes = append(causes, f.cause)
-			if f.remedy == sameSecret || f.remedy == compareSecrets {
+			if f.remedy == sameSecret || f.remedy == compareSecrets || f.remedy == finishHandback {
 				refusing++
 			}
 			if f.remedy != startIt && !slices.Contains(remedies, "; "+f.remedy) {

@@ -16,6 +16,7 @@ func TestDiagnosisGivesSafeAdvice(t *testing.T) {
 		down      = finding{voter: true, cause: "n3 is down", remedy: startIt}
 		secret    = finding{voter: true, cause: "n2 has another secret", remedy: sameSecret}
 		recovered = finding{voter: true, cause: "n2 was recovered", cluster: "c2", recovered: true}
+		handed    = finding{voter: true, cause: "n2 has the data of etcd", remedy: finishHandback}
 		foreign   = finding{voter: true, cause: "n2 is in c2", cluster: "c2"}
 	)
 	const startVoters, moveAway = "start or reconnect the missing voters", "move its data directory away"
@@ -29,6 +30,7 @@ func TestDiagnosisGivesSafeAdvice(t *testing.T) {
 		"replicas":           {[]finding{up, replica, replica, down, down}, "1 of 3 voters respond, and 2 are needed", moveAway, false},
 		"other secret":       {[]finding{up, secret, down}, sameSecret, "sett node recover", false},
 		"other secret, few":  {[]finding{up, secret, down, down, down}, startVoters, moveAway, false},
+		"handed back":        {[]finding{up, handed, down}, "sett handback", "sett node recover", false},
 		"recovered":          {[]finding{up, recovered, down}, moveAway, startVoters, true},
 		"restored":           {[]finding{up, foreign, down}, "If that cluster was restored or recovered", startVoters, false},
 		"recovered by error": {[]finding{up, recovered, up}, "wait for the election", moveAway, false},

@@ -169,6 +169,11 @@ tests:
       - {series: 'sett_standby_different{instance="node1"}', values: "0x60 1x30"}
       - {series: 'sett_standby_warning{instance="node1"}', values: "0x60 1x30"}
       - {series: 'sett_standby_last_equal_seconds{instance="node1"}', values: "600x790"}
+      - {series: 'sett_standby_lag_seconds{instance="source"}', values: "0x790"}
+      - {series: 'sett_standby_warning{instance="source"}', values: "0x790"}
+      - {series: 'sett_standby_last_equal_seconds{instance="source"}', values: "0x790"}
+      - {series: 'sett_standby_last_equal_seconds{instance="third"}', values: "0+60x790"}
+      - {series: 'sett_standby_phase{instance="third", phase="following"}', values: "1x790"}
     alert_rule_test:
       - {eval_time: 1h, alertname: SettStandbyBehind}
       - eval_time: 1h5m

@@ -90,7 +90,7 @@ groups:
           description: A full backup ends the gap. sett snapshot list shows the times. A restore of all keys causes a gap too.
 
       - alert: SettStandbyBehind
-        expr: min(sett_standby_lag_seconds) > 30
+        expr: max(sett_standby_lag_seconds) > 30
         for: 2m
         annotations:
           summary: The standby is {{ $value | humanizeDuration }} behind its source
@@ -103,14 +103,14 @@ groups:
           description: sett standby status names the key. sett standby follow copies anew.
 
       - alert: SettStandbyNotCompared
-        expr: time() - max(sett_standby_last_equal_seconds) > 6 * 3600 and max(sett_standby_phase{phase="following"}) > 0
+        expr: time() - min(sett_standby_last_equal_seconds and ignoring (phase) sett_standby_phase{phase="following"} > 0) > 6 * 3600
         for: 6h
         annotations:
           summary: The standby was not found equal to its source for hours
           description: sett standby status shows the last comparison.
 
       - alert: SettStandbyStuck
-        expr: min(sett_standby_warning) > 0
+        expr: max(sett_standby_warning) > 0
         for: 10m
         annotations:
           summary: The standby needs attention

@@ -32,6 +32,7 @@ type backupMonitor struct {
 	target target.Target // nil without backup-target
 	stop   context.CancelFunc
 	loops  sync.WaitGroup
+	source sourceTime
 
 	unshared atomic.Pointer[string] // why this node does not see the leader's files, or nil
 }
@@ -63,7 +64,7 @@ func (m *backupMonitor) own() schedule.State {
 	if m.target == nil {
 		return schedule.State{}
 	}
-	return m.n.backups.State()
+	return m.lessLag(m.n.backups.State())
 }
 
 // timeOfDay converts a cluster time for users.

@@ -156,7 +156,7 @@ func TestRestoreChoosesAClusterOnlyIfThatIsPlain(t *testing.T) {
 	o.do("backup --now")
 	o.run("restore DIR --at now", exitOther, "choose one")
 	o.run("restore DIR --with-setup --dry-run", exitDone, "would add 2, change 0 and delete 1")
-	o.run("restore DIR", exitOther, `choose one.*\(saved from [^)]* 2 keys\)`)
+	o.run("restore DIR", exitOther, `choose one.*\(revision \d+, saved from [^)]* 2 keys\)`)
 	o.run("restore DIR", exitOther, `\(the running cluster, [^)]* 1 keys\)`)
 
 	id := lost.run("snapshot list DIR", exitDone, `sett-(\S{8})`)[1]

@@ -175,13 +175,17 @@ func (o candidate) closed(ctx context.Context) bool {
 	return err != nil || s != nil && s.Closed
 }
 
-// describe lists the clusters with their times and their numbers of keys.
+// describe lists the clusters with their times, revisions and numbers of keys. A standby that was cut off saves old
+// data at new times, so only the revisions show which of two sites has more.
 func (c chooser) describe(ctx context.Context, all []candidate) string {
 	var items []string
 	for _, o := range all {
 		first, last := o.Extent()
 		text := fmt.Sprintf("saved from %s to %s, %s",
 			input.FormatTime(o.TimeOfDay(first).Local()), input.FormatTime(o.TimeOfDay(last).Local()), c.content(ctx, o))
+		if o.err == nil {
+			text = fmt.Sprintf("revision %d, %s", o.newest.End.Revision, text)
+		}
 		if o.Cluster == c.into.id {
 			text = "the running cluster, " + text
 		}

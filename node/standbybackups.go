@@ -1,0 +1,44 @@
+package node
+
+import (
+	"sync"
+	"time"
+
+	"github.com/settkv/sett/backup/schedule"
+	"github.com/settkv/sett/kv"
+)
+
+// sourceTime bounds the time up to which a standby's backups restore the cluster that takes writes. A backup of 12:00
+// by a standby that was cut off at 09:00 restores 09:00, also after the standby has caught up.
+type sourceTime struct {
+	mu sync.Mutex
+	// The revision rev has the source's changes up to the cluster time until.
+	rev   kv.Revision
+	until time.Time
+}
+
+// lessLag returns s with the time at which its revision was the source's newest one.
+func (m *backupMonitor) lessLag(s schedule.State) schedule.State {
+	if s.Revision == 0 || m.n.replica.Load() == nil { // the follower comes with the replica
+		return s
+	}
+	st := m.n.follower.Status()
+	record, _ := m.n.fsm.BackupRecord()
+	t := &m.source
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch {
+	case s.Revision == t.rev && s.Revision < st.Revision: // the present lag is that of newer data
+	case st.Phase == kv.StandbyNone:
+		t.rev = 0
+		return s
+	case s.Revision == record.Checked.Revision && s.Revision < st.Revision:
+		t.rev, t.until = s.Revision, record.Checked.Time
+	default:
+		t.rev, t.until = s.Revision, m.store.Now().Add(-st.Lag)
+	}
+	if t.until.Before(s.Time) {
+		s.Time = t.until
+	}
+	return s
+}

@@ -16,6 +16,7 @@ func (c *Client) Backup(ctx context.Context, q kv.BackupQuery) (io.ReadCloser, e
 	r := readWith("/v1/snapshot", q.ReadOptions)
 	r.header, r.stream, r.forwarded = http.Header{"Accept-Encoding": {"zstd"}}, true, false
 	setParam(r.query, "since", q.Since, formatRevision)
+	setParam(r.query, "replaced", q.Replaced, formatRevision)
 	a, err := c.do(ctx, r)
 	if err != nil {
 		return nil, err

@@ -49,6 +49,7 @@ func (f *FSM) resolve(im *mvcc.Image, q *kv.Selection, visible func(key string) 
 	if err != nil {
 		return mvcc.Filter{}, nil, err
 	}
+	sets = sets.withoutRepeats()
 	t := f.timelineOf(im)
 	t.replaced = sets[1:]
 	filter, err := t.filter(q, visible)

@@ -10,12 +10,17 @@ import (
 // the values that the newest revision has replaced, which a watch could read. It needs feature level 4.
 func EncodeErase() []byte { return command.OfNumbers(command.KindErase) }
 
-func (b *batch) erase(struct{}) Result {
-	rev := b.f.state.Rev
+func (b *batch) erase(struct{}) Result { return b.eraseTo(b.f.state.Rev) }
+
+// eraseTo discards the values that the revisions up to rev have replaced.
+func (b *batch) eraseTo(rev kv.Revision) Result {
 	r := b.compact(rev)
+	if r.Err != nil || rev < b.f.metadata.erased {
+		return r
+	}
 	b.forgetReplaced(rev)
 	b.f.forgetValues()
-	if r.Compaction.To == rev {
+	if r.Compaction.To >= rev {
 		b.f.metadata.erased = rev
 		b.set(metaErased, codec.EncodeJSON(rev))
 	}
@@ -28,3 +33,10 @@ func (f *FSM) forgetValues() { f.hot.Reset(f.store.Engine(), f.state.Rev) }
 
 // isErased reports whether the values that the oldest revision has replaced are discarded.
 func (f *FSM) isErased(oldest kv.Revision) bool { return f.pub.Load().erased == oldest }
+
+// Erased returns the revision of the last erasure, and the first revision of the current data set. It is for this
+// module.
+func (f *FSM) Erased() (rev, base kv.Revision) {
+	p := f.pub.Load()
+	return p.erased, p.Base
+}

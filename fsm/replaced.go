@@ -155,6 +155,17 @@ func dataSetsOf(newest *mvcc.Image) (dataSets, error) {
 	return sets, err
 }
 
+// withoutRepeats ends the list before a data set whose last revision a standby has copied again. A revision of the
+// history must have one meaning.
+func (sets dataSets) withoutRepeats() dataSets {
+	for i := 1; i < len(sets); i++ {
+		if sets[i].State.Rev == sets[i-1].State.Base {
+			return sets[:i]
+		}
+	}
+	return sets
+}
+
 // at returns an image of the revision rev. If that is not kept, it returns the next one that is.
 func (sets dataSets) at(rev kv.Revision) *mvcc.Image {
 	for len(sets) > 1 && rev < sets[0].State.Base {

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"strings"
 	"time"
@@ -55,6 +56,7 @@ var standbySteps = [...]struct {
 	command.StandbySettings: {(*role).IsStandby, applying(codec.FromJSON[kv.ClusterSettings], (*batch).copySettings)},
 	command.StandbyQuota:    {(*role).IsStandby, deciding(command.DecodeQuota, (*batch).setQuota)},
 	command.StandbyResults:  {(*role).IsStandby, deciding(command.DecodeStoredResults, (*batch).adoptResults)},
+	command.StandbyErase:    {(*role).IsStandby, applying((*codec.Decoder).Revision, (*batch).eraseTo)},
 }
 
 func (b *batch) applyStandby(d *codec.Decoder) (Result, error) {
@@ -131,6 +133,17 @@ func (f *FSM) NeedsCertificate() bool { return f.pub.Load().role.NeedsCertificat
 func (f *FSM) LacksLogins() bool {
 	p := f.pub.Load()
 	return p.role.LockedOut && !p.access.Enabled
+}
+
+// Distrusts reports whether the token with the hash is the copy of a standby that its source rejects. It is for this
+// module.
+func (f *FSM) Distrusts(hash [sha256.Size]byte) bool {
+	p := f.pub.Load()
+	if !p.role.LockedOut || !p.access.Enabled {
+		return false
+	}
+	name, known := p.access.names[hash]
+	return known && !p.own[metaTokens+name]
 }
 
 // AwaitsCopy reports whether the cluster is a standby without its first copy. Reads of keys and leases fail then.

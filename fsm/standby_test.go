@@ -314,6 +314,29 @@ func TestCopyAtTheSameRevisionEndsReadsOfTheOldData(t *testing.T) {
 	l.rejects(kv.CodeConflict, older[2])
 }
 
+func TestCopyAtTheSameRevisionKeepsTheOldData(t *testing.T) {
+	t.Parallel()
+	l := newStandby(t, sourceKey("old", 5, 5))
+	l.must(EncodeLevel(feature.KeptCopies))
+	l.must(l.copyOf(10, sourceKey("new", 5, 5))...)
+	_, err := l.Trim(t.Context())
+	check.Must(t, err, l.Scrub(t.Context()))
+	b, err := l.BackupOfReplaced(10, "n1", nil)
+	check.Must(t, err)
+	defer b.Close()
+	if !b.Next() || b.Entry().Item.Key != "old" || b.Next() || b.Err() != nil {
+		t.Errorf("the kept copy is not the old key: %v", b.Err())
+	}
+	page, err := l.Changes(kv.ChangesQuery{Limit: 1}, func(string) bool { return true }, nil)
+	if err != nil || page.Next != 0 {
+		t.Errorf("the list of changes does not end: %+v, %v", page, err)
+	}
+	l.must(l.stepOf(command.StandbyErase, []byte{10}))
+	if rev := l.LastReplaced(); rev != 0 {
+		t.Errorf("an erasure has kept the data of revision %d", rev)
+	}
+}
+
 func TestCopyAtTheSameRevisionEndsChainsOfBackups(t *testing.T) {
 	t.Parallel()
 	l := newStandby(t, sourceKey("wrong", 5, 5))
@@ -442,8 +465,11 @@ func standbyJSON() []any {
 	}
 	fence := pair.Fence{Standby: "s", Number: 1, Back: &testSource, Members: "m"}
 	comparison := kv.StandbyComparison{Time: codec.TimeOf(1), Revision: 2, Keys: 3, Difference: "d"}
+	features := kv.NodeFeatures{EtcdAPI: true, CertLogin: true, TLS: true, Encrypted: true}
+	traits := pair.Traits{Features: &features, Closed: true, NeedsCertificate: true, Backups: true, EncryptedBackups: true}
 	record := pair.Record{
 		Version: 1, Phase: kv.StandbyDrained, Source: testSource, SourceID: "i", Copied: true, Fence: fence, Final: 2,
+		Traits: &traits,
 		Fences: map[string]uint64{"s": 1}, Comparison: &comparison, Stopped: "s", Recopy: true, Failure: "f",
 		NeedsCertificate: true, LockedOut: true, Forced: codec.TimeOf(1), Fork: kv.StandbyFork{Common: 1, Resumed: 2},
 	}
@@ -452,7 +478,7 @@ func standbyJSON() []any {
 	resumed := mvcc.Resumption{At: [2]uint64{1, 2}, Clock: 3, Forced: [2]uint64{4, 5}}
 	policy := command.Mirrored[kv.Policy]{Entry: kv.Policy{Name: "p"}, Own: true}
 	return []any{
-		source, fence, comparison, record, watch, resumed, policy,
+		source, fence, comparison, record, watch, resumed, policy, features, traits,
 		role{Record: pair.Record{Version: 1}, Blank: true, Recopied: 2, Recovered: true, Resumed: resumed},
 		command.Mirror{
 			Revision: 1, DropTokens: []string{"t"}, DropPolicies: []string{"p"}, Closed: true,

@@ -23,7 +23,7 @@ func (b *batch) changeRole(to pair.Record) (kv.TxnResult, error) {
 	case to.Phase == kv.StandbyAborting || to.Phase == kv.StandbyPromoting:
 		next.Final = old.Final // only the end of a drain sets it
 	}
-	if err := cmp.Or(checkRecordSize(&to), old.checkChange(&next, b.f.state.Rev)); err != nil {
+	if err := cmp.Or(checkRecordSize(&to), old.checkChange(&next, b.f.state.Rev), b.checkSource(&next)); err != nil {
 		return kv.TxnResult{}, err
 	}
 	switch {
@@ -54,8 +54,6 @@ func (r *role) checkChange(next *role, rev kv.Revision) error {
 	switch {
 	case !r.LeadsTo(next.Phase):
 		problem = "no step leads there"
-	case r.IsStandby() && !r.Blank && (next.SourceID != r.SourceID || next.Source.Kind != r.Source.Kind):
-		problem = "its data is that of " + r.other()
 	case next.IsStandby() && next.Copied && !retires && !(r.IsStandby() && r.Copied),
 		!next.Copied && (next.isDrained() || r.Phase == kv.StandbyFollowing && next.Phase == kv.StandbyDraining):
 		problem = "it has no whole copy of its source"
@@ -66,6 +64,16 @@ func (r *role) checkChange(next *role, rev kv.Revision) error {
 	}
 	return kv.NotApplied(kv.CodeConflict, "this cluster can't go from the phase %s to %s: %s",
 		cmp.Or(r.Phase, "none"), cmp.Or(next.Phase, "none"), problem)
+}
+
+// checkSource returns an error if next has another source, and the standby may not move.
+func (b *batch) checkSource(next *role) error {
+	r := b.f.metadata.role
+	mayMove := b.f.state.Level >= feature.NewSources && r.Phase == kv.StandbyFollowing && next.Phase == r.Phase
+	if !r.IsStandby() || r.Blank || mayMove || next.SourceID == r.SourceID && next.Source.Kind == r.Source.Kind {
+		return nil
+	}
+	return kv.NotApplied(kv.CodeConflict, "this standby can't change its source: its data is that of %s", r.other())
 }
 
 func checkRecordSize(r *pair.Record) error {
@@ -150,8 +158,8 @@ func (b *batch) force(above kv.Revision) Result {
 	return Result{}
 }
 
-// noteCopy is called before a standby's copy at the revision rev replaces its data. The source has the way back from
-// its own restores, so a standby keeps no replaced data. Repeated copies would fill its disks.
+// noteCopy is called before a standby's copy at the revision rev replaces its data. The source may have lost writes
+// without a trace, so that data is kept as after a restore.
 func (b *batch) noteCopy(rev kv.Revision) {
 	next := *b.f.metadata.role
 	if rev == b.f.state.Rev && rev != mvcc.FirstRevision {
@@ -159,6 +167,10 @@ func (b *batch) noteCopy(rev kv.Revision) {
 	}
 	next.Copied, next.Blank = true, false
 	b.setRole(next)
-	b.setReplaced(nil)
+	if b.f.state.Level >= feature.KeptCopies {
+		b.keepReplaced(rev)
+	} else {
+		b.setReplaced(nil)
+	}
 	b.setReplayed(b.f.state.Clock)
 }

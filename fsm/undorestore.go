@@ -70,9 +70,17 @@ func (u restoreUndo) verify(ctx context.Context) error {
 		got.Replace(key, nil, recs[0])
 		return nil
 	})
-	if err == nil && got.Digest.Report(want.Rev).Hash != want.Digest {
-		return kv.Errorf(kv.CodeCorruption, "the %d keys that the restore at revision %d replaced do not match their digest",
-			got.Keys, want.Until)
+	if err != nil {
+		return err
 	}
-	return err
+	return want.match(&got)
+}
+
+// match returns a corruption error unless got is the tally of all keys of r.
+func (r *replaced) match(got *integrity.Tally) error {
+	if got.Digest.Report(r.Rev).Hash == r.Digest {
+		return nil
+	}
+	return kv.Errorf(kv.CodeCorruption, "the %d keys that the restore at revision %d replaced do not match their digest",
+		got.Keys, r.Until)
 }

@@ -40,10 +40,11 @@ func (s *Server) getSnapshot(ctx context.Context, x *exchange) error {
 func (s *Server) getBackup(ctx context.Context, x *exchange) error {
 	opts, err := x.readOptions(ctx)
 	since, badSince := x.params.revision("since", "revisions begin at 1; leave it out for a full backup")
-	if err := cmp.Or(err, badSince); err != nil {
+	replaced, badReplaced := x.params.revision("replaced", "revisions begin at 1; leave it out for the current data")
+	if err := cmp.Or(err, badSince, badReplaced); err != nil {
 		return err
 	}
-	b, err := x.session.Backup(ctx, kv.BackupQuery{ReadOptions: opts, Since: since})
+	b, err := x.session.Backup(ctx, kv.BackupQuery{ReadOptions: opts, Since: since, Replaced: replaced})
 	if err != nil {
 		return err
 	}

@@ -11,7 +11,8 @@ import (
 // hides an aborted response. So the response has a Content-Length, and begins once the node has read all data.
 func (s *Server) getBadgerSnapshot(ctx context.Context, x *exchange) error {
 	opts, err := x.readOptions(ctx)
-	err = cmp.Or(err, x.params.reject("a file for Badger has all keys of one revision; leave it out", "since"))
+	err = cmp.Or(err, x.params.reject("a file for Badger has all keys of one revision; leave it out", "since"),
+		x.params.reject("replaced data is saved only in Sett's format", "replaced"))
 	if err != nil {
 		return err
 	}

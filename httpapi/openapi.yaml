@@ -1984,6 +1984,7 @@ paths:
               properties:
                 step: {enum: [check, drain, promote, abort, force, unfence, forget]}
                 back: {$ref: "#/components/schemas/StandbySource"}
+                allow_unfit: {type: boolean, description: lets check and drain pass although the standby can't replace its source}
       responses:
         "200": {$ref: "#/components/responses/Standby"}
         "307": {$ref: "#/components/responses/Redirect"}
@@ -2125,14 +2126,16 @@ paths:
         - name: part
           in: query
           required: true
-          schema: {type: string, enum: [head, setup, leases, keys, copy, changes, results]}
+          schema: {type: string, enum: [head, setup, leases, keys, digests, copy, changes, results]}
         - name: revision
           in: query
-          description: That of head and keys, where 0 means the newest. The changes begin after it.
+          description: That of head, keys and digests, where 0 means the newest. The changes begin after it.
           schema: {type: integer, format: int64, minimum: 0}
         - name: known
           in: query
-          description: The sum of the setup that the standby has, or the cluster time up to which it has the results.
+          description: >-
+            The sum of the setup or of the leases that the standby has, or the cluster time up to which it has the
+            results. For digests, the bytes that the source reads in a second.
           schema: {type: string, pattern: "^[0-9]+$"}
       responses:
         "200":
@@ -2247,6 +2250,7 @@ paths:
             The response begins once the node has read all data, and is complete if it has Content-Length bytes.
           schema: {type: string, enum: [sett, badger], default: sett}
         - {name: since, in: query, description: only what changed after this revision, schema: {type: integer, minimum: 1}}
+        - {name: replaced, in: query, description: the last revision of data that a restore or a standby's new copy has replaced, schema: {type: integer, minimum: 1}}
         - {$ref: "#/components/parameters/consistency"}
         - {$ref: "#/components/parameters/max_staleness"}
         - {$ref: "#/components/parameters/min_revision"}
@@ -3488,6 +3492,8 @@ components:
         revision: {$ref: "#/components/schemas/Revision"}
         source_revision: {$ref: "#/components/schemas/Revision"}
         lag_seconds: {type: number, description: the age of the oldest change that the standby may lack}
+        writer_id: {type: string, description: the cluster that takes the writes}
+        findings: {$ref: "#/components/schemas/Findings"}
         comparison:
           type: object
           required: [time, revision, keys]
@@ -3542,6 +3548,15 @@ components:
         version: {type: string}
         feature_level: {type: integer, minimum: 0, description: "the cluster's value, as far as this node has applied the log"}
         uptime_s: {type: integer, minimum: 0}
+        erased_revision: {type: integer, format: int64, description: the revision of the last compaction that erased values}
+        features:
+          type: object
+          description: optional settings of the node, which a standby compares with its own
+          properties:
+            etcd_api: {type: boolean}
+            cert_login: {type: boolean}
+            tls: {type: boolean}
+            encrypted: {type: boolean}
         oldest_time: {type: string, format: date-time, description: "the time of oldest_revision, back to which an undo reaches"}
         needs_certificate: {type: boolean, description: the node serves no client without a certificate}
         secure: {type: boolean, description: the node has the setting secure}

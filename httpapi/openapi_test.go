@@ -546,6 +546,9 @@ func (d *description) seeBadRequests(t *testing.T) {
 	for _, s := range d.requests {
 		if s.body != "" && !strings.HasPrefix(s.req, "PUT /v1/kv") && !strings.HasPrefix(s.req, "PUT /v1/snapshot") && !strings.HasPrefix(s.req, "POST /v1/kv") && !strings.HasPrefix(s.req, "POST /v1/txn") {
 			s.body, s.status = strings.Repeat(" ", httpapi.MaxAdminBodyBytes+1), 413
+			if strings.Contains(s.req, "/v1/standby") {
+				s.body = strings.Repeat(s.body, 4)
+			}
 			d.see(t, f, s)
 		}
 	}

@@ -172,7 +172,7 @@ func (s *Server) routeTable() []route {
 			methods: only(http.MethodGet, s.getEtcdSnapshot, "consistency"),
 		},
 		{name: "snapshot", path: "/v1/snapshot", audited: true, methods: map[string]endpoint{
-			http.MethodGet:  {handle: s.getSnapshot, params: append(read, "since", "format")},
+			http.MethodGet:  {handle: s.getSnapshot, params: append(read, "since", "replaced", "format")},
 			http.MethodPost: {handle: s.postSnapshot},
 			http.MethodPut:  {handle: s.putBackup, leader: true, params: []string{"keep_revisions", "access_bytes"}},
 		}},

@@ -84,7 +84,7 @@ func (x *exchange) writeFiles(ctx context.Context, feed pair.Feed, w io.Writer) 
 // postSourceFence serves POST /v1/standby/source/fence.
 func (s *Server) postSourceFence(ctx context.Context, x *exchange) error {
 	var o pair.Order
-	if _, err := x.readForm(false, &o); err != nil {
+	if err := readWithCertificates(x, &o); err != nil {
 		return err
 	}
 	return x.writeResult(x.session.Obey(ctx, o))

@@ -59,6 +59,9 @@ type BackupFiles interface {
 type BackupQuery struct {
 	// Since, if not 0, limits the backup to the changes after that revision, deletions included.
 	Since Revision
+	// Replaced, if not 0, selects the data that a restore or a standby's new copy has replaced, by its last revision.
+	// Since and Revision must then be 0.
+	Replaced Revision
 	ReadOptions
 }
 

@@ -59,6 +59,10 @@ type Status struct {
 	NeedsCertificate bool `json:"needs_certificate,omitzero"`
 	// Secure is set if the node has the setting secure.
 	Secure bool `json:"secure,omitzero"`
+	// Features is nil from older versions.
+	Features *NodeFeatures `json:"features,omitzero"`
+	// ErasedRevision is that of the last compaction with Compaction.Erased, or 0.
+	ErasedRevision Revision `json:"erased_revision,omitzero"`
 	// Discovery is nil from older versions.
 	Discovery *Discovery `json:"discovery,omitempty"`
 	// Findings has those that the node knows by itself, the gravest first. It is nil from older versions. It is a

@@ -66,7 +66,8 @@ type StandbyStatus struct {
 	Copy   *StandbyCopy
 	// Revision is the standby's, and SourceRevision the newest one that it has seen at the source.
 	Revision, SourceRevision Revision
-	// Lag is the age of the oldest change that the standby may lack. It grows while the source does not respond.
+	// Lag is the age of the oldest change that the standby may lack, counted from the cluster that takes writes. It
+	// grows while the source does not respond.
 	Lag time.Duration
 	// Comparison is the last complete one, or nil.
 	Comparison *StandbyComparison
@@ -74,6 +75,11 @@ type StandbyStatus struct {
 	Problem string
 	// Fork is zero unless the cluster was forced to take writes, at feature level 5 or above.
 	Fork StandbyFork
+	// WriterID is the id of the cluster that takes the writes, as far as the standby knows. It differs from SourceID if
+	// the source is a standby too.
+	WriterID string
+	// Findings names the ways in which the standby is less safe than its source, or could not replace it.
+	Findings []Finding
 }
 
 // StandbyFork says where a forced switch has parted a standby from its source.
@@ -139,4 +145,6 @@ type Switch struct {
 	// Back says how a source of the kind SourceSett reaches the standby, whose standby it becomes. The steps SwitchCheck
 	// and SwitchDrain need it.
 	Back *StandbySource `json:"back,omitzero"`
+	// AllowUnfit lets those two steps pass although the standby has other ports, logins or backups than its source.
+	AllowUnfit bool `json:"allow_unfit,omitzero"`
 }

@@ -14,6 +14,7 @@ import (
 
 // describe adds the findings to the replica's status, once the node is assembled.
 func (n *Node) describe(s *kv.Status) {
+	s.Features = new(n.features())
 	if n.replica.Load() != nil {
 		s.Findings = new(n.findings())
 	}
@@ -26,7 +27,7 @@ func (n *Node) findings() []kv.Finding {
 		n.levelFindings(),
 		n.leaderFindings(),
 		n.monitor.findings(),
-		finding.OfStandby(n.follower.State()),
+		n.follower.Findings(),
 	)
 	return finding.Merge(nil, finding.WithoutAdvice(list, n.cfg.IgnoreAdvice...))
 }

@@ -79,6 +79,25 @@ func (c standbyCluster) OpenMembers(ctx context.Context) (open []string) {
 	return open
 }
 
+func (c standbyCluster) Traits(ctx context.Context) map[string]pair.Traits {
+	ctx, cancel := context.WithTimeout(ctx, cluster.ReportTimeout)
+	defer cancel()
+	members := map[string]pair.Traits{}
+	for _, r := range c.n.cluster.Reports(ctx) {
+		if r.Status != nil {
+			members[r.ID] = pair.TraitsOf(r.Status, c.n.fsm.Access().Enabled())
+		}
+	}
+	return members
+}
+
+func (n *Node) features() kv.NodeFeatures {
+	etcd := n.cfg.EtcdAddr != ""
+	return kv.NodeFeatures{
+		EtcdAPI: etcd, CertLogin: etcd && n.cfg.EtcdCertLogin, TLS: n.clientTLS != nil, Encrypted: len(n.keys) > 0,
+	}
+}
+
 func (n *Node) registerFollower() {
 	f := n.follower
 	gauge := func(name, help string, labels prometheus.Labels, value func() float64) {

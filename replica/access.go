@@ -213,7 +213,10 @@ func (r *Replica) checkPermit(ctx context.Context, p fsm.Permit) error {
 func has(permission kv.Permission) func(*Session) error {
 	return func(s *Session) error {
 		if s.policy.Has(permission) {
-			return nil
+			if permission == kv.PermissionDebug { // the metrics must report a lockout
+				return nil
+			}
+			return s.distrusted()
 		}
 		return kv.NotApplied(kv.CodeForbidden, "the token %s lacks the permission %s; its policy is %s", s.name, permission, s.policy.Name)
 	}
@@ -395,8 +398,8 @@ func (g *guard) holds() bool {
 	if err == nil && now != g.session {
 		g.session, err = now, g.allowed(now)
 	}
-	if err == nil && !now.own {
-		err = now.r.withheld()
+	if err == nil {
+		err = now.withheld()
 	}
 	g.denied = err
 	return err == nil

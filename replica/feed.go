@@ -152,6 +152,7 @@ func (f *feed) HasSetup() bool { return f.file.Manifest.Setup != nil }
 
 func (f *feed) Close() {
 	f.file.Close()
+	f.files.Close()
 	if f.release != nil {
 		time.AfterFunc(standbyGrace, f.release)
 	}

@@ -49,15 +49,6 @@ func (r *Replica) sourceCheck() []kv.Check {
 	return nil
 }
 
-// withheld returns an error if this standby is open, and can't copy the tokens that its source demands.
-func (r *Replica) withheld() error {
-	if !r.fsm.LacksLogins() {
-		return nil
-	}
-	return kv.NotApplied(kv.CodeForbidden, "the source demands a login, and this standby has none, so it serves no "+
-		"data; run sett standby follow with the credentials of the source's administrator")
-}
-
 // Standby returns the leader's view of the standby. Causes can name keys, so they need kv.PermissionSnapshots.
 func (s *Session) Standby(ctx context.Context, w *kv.Trace) (kv.StandbyStatus, error) {
 	if s.r.FeatureLevel() < feature.Standby {
@@ -66,8 +57,11 @@ func (s *Session) Standby(ctx context.Context, w *kv.Trace) (kv.StandbyStatus, e
 		}
 	}
 	st, err := s.askFollower(ctx, anyCaller, standbyRequest{}, w)
-	if err != nil || s.May(ctx, kv.PermissionSnapshots) == nil {
+	if err != nil {
 		return st, err
+	}
+	if _, denied := s.allow(ctx, hasInLockout(kv.PermissionSnapshots)); denied == nil {
+		return st, nil
 	}
 	hide := func(cause *string) {
 		if *cause != "" {
@@ -110,7 +104,7 @@ func (s *Session) Switch(ctx context.Context, step kv.Switch, w *kv.Trace) (kv.S
 }
 
 func (s *Session) changeStandby(ctx context.Context, q standbyRequest, w *kv.Trace) (kv.StandbyStatus, error) {
-	st, err := s.askFollower(ctx, has(kv.PermissionAuth), q, w)
+	st, err := s.askFollower(ctx, q.allows, q, w)
 	if err == nil {
 		s.r.showChange(ctx)
 	}

@@ -199,7 +199,7 @@ func (s *Session) onLeaseTimer(ctx context.Context, w *kv.Trace, do func(context
 	return s.r.whileServing(ctx, func(ctx context.Context) error {
 		return s.r.onLeader(ctx, atMostOnce, func(ctx context.Context, leader kv.LeaderInfo) error {
 			now, err := s.allow(ctx, anyCaller)
-			if err := cmp.Or(err, s.r.withheld()); err != nil {
+			if err := cmp.Or(err, s.withheld()); err != nil {
 				return err
 			}
 			w.By = leader.ID

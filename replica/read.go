@@ -68,13 +68,22 @@ func (s *Session) Backup(ctx context.Context, q kv.BackupQuery, w *kv.Trace) (kv
 	if err := s.prepare(ctx, has(kv.PermissionSnapshots), o, w); err != nil {
 		return nil, err
 	}
-	b, err := s.r.fsm.Backups().Open(backupstream.Options{
-		Node: s.r.cfg.ID, Memory: backend.CallOf(ctx).Hold, Revision: q.Revision, Since: q.Since,
-	})
+	b, err := s.r.openBackup(q, backend.CallOf(ctx))
 	if err != nil {
 		return nil, err
 	}
 	return &guardedBackup{s.r.skew().shownBackup(b), guard{session: s, allowed: has(kv.PermissionSnapshots)}}, nil
+}
+
+func (r *Replica) openBackup(q kv.BackupQuery, call backend.Call) (kv.Backup, error) {
+	if q.Replaced == 0 {
+		opts := backupstream.Options{Node: r.cfg.ID, Memory: call.Hold, Revision: q.Revision, Since: q.Since}
+		return r.fsm.Backups().Open(opts)
+	}
+	if q.Since != 0 || q.Revision != 0 {
+		return nil, kv.Errorf(kv.CodeInvalidArgument, "a backup of replaced data takes no other revision or time")
+	}
+	return r.fsm.BackupOfReplaced(q.Replaced, r.cfg.ID, call.Hold)
 }
 
 // View evaluates the read-only transaction t at one revision. admit is called before each item is read.
@@ -154,8 +163,8 @@ func (s *Session) prepare(ctx context.Context, allowed func(*Session) error, o k
 	if err == nil && (!now.current() || s.r.tooOpen()) {
 		_, err = s.allow(ctx, allowed)
 	}
-	if err == nil && !s.own {
-		err = s.r.withheld()
+	if err == nil {
+		err = s.withheld()
 	}
 	return err
 }

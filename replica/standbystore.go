@@ -87,6 +87,27 @@ func (s standbyStore) Force(ctx context.Context, version uint64) error {
 	return s.execute(ctx, format.StandbyForce, version, e.Buf)
 }
 
+func (s standbyStore) Age() time.Duration {
+	if _, made, err := s.r.fsm.NewestTime(); err == nil && !made.IsZero() {
+		return time.Since(made)
+	}
+	return 0
+}
+
+func (s standbyStore) KeptCopy() kv.Revision { return s.r.fsm.LastReplaced() }
+
+// Erase ignores an erasure from before the current copy, because it must not destroy the kept one.
+func (s standbyStore) Erase(ctx context.Context, version uint64, rev kv.Revision) error {
+	erased, base := s.r.fsm.Erased()
+	pinned := slices.ContainsFunc(s.r.fsm.Pins(), func(p kv.Pin) bool { return p.Revision < rev })
+	if rev <= max(erased, base) || rev > s.r.Revision() || pinned {
+		return nil
+	}
+	var e codec.Encoder
+	e.Uvarint(uint64(rev))
+	return s.execute(ctx, format.StandbyErase, version, e.Buf)
+}
+
 func (s standbyStore) Keys(_ context.Context, start string) (kv.Backup, error) {
 	b, err := s.r.fsm.Backups().Open(backupstream.Options{Start: start})
 	if err != nil {

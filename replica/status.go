@@ -14,6 +14,7 @@ import (
 func (r *Replica) Status() kv.Status {
 	i := r.fsm.Info()
 	leader, _ := r.Leader()
+	erased, _ := r.fsm.Erased()
 	digest := r.fsm.Digest()
 	if _, verified := r.fsm.ScrubProgress(); !verified.IsZero() {
 		digest.VerifiedAt = verified.UTC().Format(time.RFC3339)
@@ -21,7 +22,8 @@ func (r *Replica) Status() kv.Status {
 	oldest, _ := r.fsm.OldestTime() // the status of a node that can't read its data lacks it
 	s := kv.Status{
 		ID: r.cfg.ID, ServerID: r.cfg.ServerID, Role: r.consensus.Role(), Term: r.consensus.Term(), Leader: leader.ID,
-		CommitIndex: r.consensus.CommitIndex(), AppliedIndex: i.Applied, LastLogIndex: r.consensus.LastIndex(),
+		ErasedRevision: erased,
+		CommitIndex:    r.consensus.CommitIndex(), AppliedIndex: i.Applied, LastLogIndex: r.consensus.LastIndex(),
 		SnapshotIndex: r.consensus.SnapshotIndex(), Revision: i.Revision, OldestRevision: i.Oldest, Keys: i.Keys,
 		Digest: digest, Disk: r.cfg.Disk.Status(), OldestTime: oldest, Backup: r.backupState(),
 		Standby: r.standbyState(), Secure: r.cfg.Secure,

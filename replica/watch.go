@@ -34,7 +34,7 @@ func (s *Session) Watch(ctx context.Context, w kv.Watch) (kv.Watcher, error) {
 // WatchDozing is Watch for the front ends of this module, which can wait without a goroutine.
 func (s *Session) WatchDozing(ctx context.Context, w kv.Watch) (backend.Dozer, error) {
 	r := s.r
-	allowed := func(s *Session) error { return cmp.Or(r.withheld(), s.watch(&w)) }
+	allowed := func(s *Session) error { return cmp.Or(s.withheld(), s.watch(&w)) }
 	begin := r.catchUp
 	if w.MinRevision != 0 {
 		begin = func(ctx context.Context) error { return r.fsm.WaitRevision(ctx, w.MinRevision) }
@@ -180,13 +180,13 @@ func (r *Replica) guardWatches() {
 	for r.serve.Err() == nil {
 		access := r.fsm.Access() // before Store, so that no watch with the new context has decided by older rules
 		skew := r.skew()         // a correction of the clocks changes how long each token has left
-		withheld := r.fsm.LacksLogins()
+		withheld := r.lockedOut()
 		ctx, cancel := context.WithCancelCause(context.Background())
 		end := func(cause error) { cancel(cause); r.fsm.RouseWatchers() }
 		r.watches.Store(&ctx)
 		interrupt(errAccessChanged) // after Store, so that the watches that go on find the new context
 		reason := r.mayWatch()
-		for reason == nil && r.fsm.Access() == access && r.skew() == skew && r.fsm.LacksLogins() == withheld {
+		for reason == nil && r.fsm.Access() == access && r.skew() == skew && r.lockedOut() == withheld {
 			sleep.For(r.serve, sleep.UntilTick(guardPeriod))
 			reason = r.mayWatch()
 		}

@@ -23,6 +23,8 @@ type Standby struct {
 	Comparison     *kv.StandbyComparison `json:"comparison,omitzero"`
 	Problem        string                `json:"problem,omitzero"`
 	Fork           kv.StandbyFork        `json:"fork,omitzero"`
+	WriterID       string                `json:"writer_id,omitzero"`
+	Findings       []kv.Finding          `json:"findings,omitempty"`
 }
 
 type standbyCopy struct {
@@ -39,6 +41,7 @@ func NewStandby(s kv.StandbyStatus) Standby {
 		Members: s.Members, FencesOnReturn: s.FencesOnReturn,
 		Copied: s.Copied, Copy: (*standbyCopy)(s.Copy), Revision: s.Revision, SourceRevision: s.SourceRevision,
 		LagSeconds: s.Lag.Round(time.Millisecond).Seconds(), Comparison: s.Comparison, Problem: s.Problem, Fork: s.Fork,
+		WriterID: s.WriterID, Findings: s.Findings,
 	}
 }
 
@@ -50,5 +53,6 @@ func (s Standby) Status() kv.StandbyStatus {
 		Members: s.Members, FencesOnReturn: s.FencesOnReturn,
 		Copied: s.Copied, Copy: (*kv.StandbyCopy)(s.Copy), Revision: s.Revision, SourceRevision: s.SourceRevision,
 		Lag: lag, Comparison: s.Comparison, Problem: s.Problem, Fork: s.Fork,
+		WriterID: s.WriterID, Findings: s.Findings,
 	}
 }

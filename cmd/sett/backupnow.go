@@ -27,7 +27,9 @@ waits until that is verified.`
 		if len(args) > 0 {
 			return usagef("--now saves at the cluster's backup-target; leave out --now or the file")
 		}
-		for _, name := range []string{"since", "from", "rate", "force", "at", "revision", "pass-file", "key-file"} {
+		for _, name := range []string{
+			"since", "replaced", "from", "rate", "force", "at", "revision", "pass-file", "key-file",
+		} {
 			if cmd.Flags().Changed(name) {
 				return usagef("--now uses the cluster's backup settings; leave out --%s", name)
 			}

@@ -22,7 +22,7 @@ func (a *app) compactCommand() *cobra.Command {
 afterwards, whatever undo-window says. REV may be a time, such as 1h (ago) or now.
 
 "sett compact now" also erases the values that the newest revision has replaced or deleted,
-such as a secret. Backups keep their copies.`,
+such as a secret. Backups keep their copies. A standby of feature level 5 repeats the erasure.`,
 	}
 	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
 		res, err := a.compact(ctx, cl, args[0])

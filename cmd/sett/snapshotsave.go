@@ -28,7 +28,7 @@ import (
 const minRate = 256 << 10
 
 func (a *app) snapshotSaveCommand() *cobra.Command {
-	var since, speed, from string
+	var since, speed, from, replaced string
 	var force bool
 	cmd := &cobra.Command{
 		Use:   "save FILE [--since REV|FILE] [--from NODE]",
@@ -50,6 +50,8 @@ standard output or a pipe.`,
 	cmd.Flags().Var((*nonEmpty)(&speed), "rate", "limit in bytes per second, such as 10MiB (default none)")
 	config.DeclareLimit(cmd.Flags(), "rate")
 	cmd.Flags().BoolVar(&force, "force", false, "replace FILE if it exists")
+	cmd.Flags().Var((*nonEmpty)(&replaced), "replaced",
+		"save the data that a restore or a standby's new copy has replaced, which ended at this revision")
 	var reading kv.ReadOptions
 	a.atFlag(cmd, &reading)
 	secrets := addSecretFlags(cmd)
@@ -65,6 +67,13 @@ standard output or a pipe.`,
 			return usagef("the backup would replace %s, which has its key; save it under another name",
 				input.Printable(args[0]))
 		}
+		var old kv.Revision
+		if replaced != "" {
+			old, err = parseRevision("--replaced", replaced)
+			if err != nil {
+				return err
+			}
+		}
 		base, secret, err := findBase(since, args[0], secrets)
 		if err != nil {
 			return err
@@ -74,6 +83,7 @@ standard output or a pipe.`,
 				Client: cl, Query: kv.BackupQuery{Since: base.Revision, ReadOptions: reading}, BaseFile: since, BaseCluster: base.ClusterID,
 				Secret: secret, Rate: perSecond, Progress: a.backupProgress,
 			}
+			s.Query.Replaced = old
 			if from != "" {
 				node, err := conn.surveyor(cl).DialMember(ctx, from)
 				if err != nil {

@@ -50,6 +50,11 @@ if it is copying, stuck, far behind or different, and during a switch.`,
 // printStandby prints st, and returns an error if the cluster needs attention.
 func (c *connection) printStandby(st kv.StandbyStatus) error {
 	err := c.printResult(wire.NewStandby(st), cmp.Or(st.Phase, "none"), switchover.Line(st, time.Now()))
+	for _, f := range st.Findings {
+		if f.Gravity != kv.GravityGrave { // the problem names those
+			fmt.Fprintf(c.app.err, "sett: %s: %s: %s\n", f.Gravity, f.Message, f.Remedy)
+		}
+	}
 	return cmp.Or(err, switchover.Trouble(st))
 }
 

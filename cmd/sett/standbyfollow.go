@@ -38,8 +38,8 @@ func (a *app) followCommand() *cobra.Command {
 endpoints and credentials, and go on following after this command has ended. The standby
 gets the source's users and tokens, and is closed if the source is.
 
-Run it again to replace the endpoints and the credentials, or to copy anew after a
-comparison has found a difference.`,
+Run it again to replace the endpoints and the credentials, to follow the cluster that has
+replaced the source, or to copy anew after a comparison has found a difference.`,
 		Example: `  sett standby follow --from-etcd https://etcd-1:2379 --etcd-cacert ca.crt
   sett standby follow --from https://east-1:8080 --from-token-file east.token`,
 		Args: cobra.NoArgs,
@@ -108,6 +108,9 @@ func (f *following) run(ctx context.Context, cl *client.Client, src kv.StandbySo
 	for errors.Is(err, kv.ErrTimeout) && sleep.For(ctx, copyPoll) {
 		fmt.Fprintln(f.conn.app.err, "waiting: "+advice.Line(err))
 		st, err = ask(follow)
+	}
+	if err != nil && cl == copied && kv.AsError(err).Code == kv.CodeUnauthenticated {
+		return fmt.Errorf("%w; the standby may not have copied this token: give an older one, or run sett auth recover", err)
 	}
 	if err != nil {
 		return err

@@ -23,6 +23,7 @@ type switching struct {
 	conn              *connection
 	line              string // of --run
 	abort, force, yes bool
+	allowUnfit        bool
 	back              peerFlags
 }
 
@@ -52,6 +53,7 @@ So never use --force for a drill.`,
 	flags.Var((*nonEmpty)(&s.line), "run", "shell command to run while neither cluster takes writes")
 	flags.BoolVar(&s.abort, "abort", false, "end an unfinished switch, and give the source its writes back")
 	flags.BoolVar(&s.force, "force", false, "take writes although the other cluster is lost, with its last writes")
+	flags.BoolVar(&s.allowUnfit, "allow-unfit", false, "switch although ports, logins or backups differ from the source")
 	flags.BoolVarP(&s.yes, "yes", "y", false, "don't ask; needed without a terminal")
 	s.back.add(cmd, "back", "URLs at which the source's nodes reach this cluster, comma separated")
 	cmd.RunE = func(*cobra.Command, []string) error {
@@ -86,7 +88,7 @@ func (s *switching) checkFlags() error {
 
 func (s *switching) run(ctx context.Context, cl *client.Client, back kv.StandbySource) error {
 	o := &switchover.Operator{
-		Cluster: cl, Log: s.conn.app.err, Confirm: s.confirm,
+		Cluster: cl, Log: s.conn.app.err, Confirm: s.confirm, AllowUnfit: s.allowUnfit,
 		Back: func(ctx context.Context) (*kv.StandbySource, error) { return s.conn.completeBack(ctx, cl, back) },
 	}
 	do := o.Switch

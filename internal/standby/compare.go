@@ -4,15 +4,23 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
+	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/kv"
 )
 
 // comparison compares all keys of the store with the source's, in their order.
 type comparison struct {
 	job *job
+	// rate is the number of bytes that the source hashes in a second.
+	rate int64
+	// last, if not zero, is the time of the last comparison. This one is then a routine, and may fail with errNotDue.
+	last time.Time
+	// byKeys is set once the digests have differed, or if the source has none.
+	byKeys bool
 	// pace is called after each key with its size. Its error interrupts the comparison.
 	pace func(ctx context.Context, bytes int64) error
 	// next is the start of the keys that remain.
@@ -25,6 +33,53 @@ type comparison struct {
 // resume compares the remaining keys at the store's newest revision, up to the first difference. After an error it can
 // be called again. So a comparison ends even if the source keeps no revision for long enough to read it whole.
 func (c *comparison) resume(ctx context.Context) error {
+	if !c.byKeys {
+		if err := c.compareDigests(ctx); !errors.Is(err, errNeedsKeys) {
+			return err
+		}
+		c.byKeys = true
+	}
+	return c.compareKeys(ctx)
+}
+
+var (
+	errNeedsKeys = errors.New("the digests do not show that both sides are equal")
+	errNotDue    = errors.New("the source has sent all its keys recently")
+)
+
+// compareDigests returns nil if all keys are equal. After errNeedsKeys, those before c.next are.
+func (c *comparison) compareDigests(ctx context.Context) error {
+	ours, err := c.job.store.Keys(ctx, "")
+	if err != nil {
+		return err
+	}
+	defer ours.Close()
+	h, ended := ours.Header(), false
+	c.next, c.result = "", kv.StandbyComparison{Revision: h.Revision}
+	err = pair.ErrNoDigests
+	if src, ok := c.job.src.(pair.DigestSource); ok {
+		err = src.Digests(ctx, h.Revision, c.rate, func(theirs []byte) error {
+			d, err := pair.NextDigest(ours)
+			if err != nil || !bytes.Equal(d.Sum, theirs) {
+				return cmp.Or(err, errNeedsKeys)
+			}
+			ended = d.Keys == 0
+			if !ended {
+				c.next, c.result.Keys = d.Last+"\x00", c.result.Keys+d.Keys
+			}
+			return c.pace(ctx, 0)
+		})
+	}
+	switch {
+	case errors.Is(err, pair.ErrNoDigests) && time.Since(c.last).Abs() < downloadPause(h.Bytes):
+		return errNotDue
+	case errors.Is(err, pair.ErrNoDigests), err == nil && !ended:
+		return errNeedsKeys
+	}
+	return err
+}
+
+func (c *comparison) compareKeys(ctx context.Context) error {
 	ours, err := c.job.store.Keys(ctx, c.next)
 	if err != nil {
 		return err

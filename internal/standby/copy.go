@@ -16,6 +16,9 @@ import (
 // restFactor is the ratio of a pause to the work before it, for work that costs the source much.
 const restFactor = 4
 
+// idleLeasePause is the time for each lease between two lists of an idle etcd.
+const idleLeasePause = 2 * time.Millisecond
+
 // copy replaces the data by the source's, and ends the job. The store serves the old data until then. gap is empty for
 // the first copy, and for one that an operator has asked for.
 func (j *job) copy(ctx context.Context, gap string) error {
@@ -41,7 +44,6 @@ func (j *job) copy(ctx context.Context, gap string) error {
 		return cmp.Or(in.err, err)
 	}
 	rev := j.revision()
-	j.view.sawHead(asked, rev, rev)
 	j.log.Info("the standby has a whole copy", "event", "standby-copied", "revision", rev, "keys", in.progress.Keys)
 	return j.done(func(r *pair.Record) { r.Recopy, r.Comparison = false, nil })
 }
@@ -103,7 +105,7 @@ func (j *job) mirrorSetup(ctx context.Context) error {
 
 // noteLockout returns err, which may be nil, or a verdict if it is the source's first rejection of the credentials.
 //
-// Invariant (as closed as the source): the tokens can't be copied then, so an open standby stops serving its data.
+// Invariant (as closed as the source): the tokens can't be copied then, so only the standby's own ones read its data.
 func (j *job) noteLockout(err error) error {
 	if isLockout(err) && !j.rec.LockedOut {
 		return j.done(func(r *pair.Record) { r.LockedOut = true })
@@ -142,13 +144,22 @@ func (f *Follower) checkClosed(ctx context.Context, s pair.Setup) error {
 // mirrorLeases copies the leases, and then rests for so long that even many of them cost the source little.
 func (j *job) mirrorLeases(ctx context.Context) error {
 	began := time.Now()
+	rev, ticket := j.revision(), j.drawn.Load()
 	all, err := j.src.Leases(ctx)
 	if err == nil {
 		err = j.store.SetLeases(ctx, j.rec.Version, all)
 	}
-	if err == nil {
-		j.view.report(taskLeases, nil)
-		sleep.For(ctx, restFactor*time.Since(began))
+	if err != nil {
+		return err
 	}
-	return err
+	j.view.report(taskLeases, nil)
+	sleep.For(ctx, restFactor*time.Since(began))
+	// etcd sends the whole list each time. A write or the check of a switch ends this pause.
+	idle := min(time.Duration(len(all))*idleLeasePause, time.Minute) - mirrorPause
+	for j.rec.Source.Kind == kv.SourceEtcd && time.Since(began) < idle && j.revision() == rev && j.drawn.Load() == ticket {
+		if !sleep.For(ctx, headPause) {
+			break
+		}
+	}
+	return nil
 }

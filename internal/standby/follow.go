@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/kv"
 )
@@ -26,36 +27,32 @@ func (f *Follower) Follow(ctx context.Context, src kv.StandbySource) error {
 		src.Discard = discard
 		return f.rejoin(ctx, src, head.ClusterID)
 	}
-	return f.update(ctx, func(r *pair.Record) error {
-		switch {
-		case r.Phase == kv.StandbyNone: // the store checks again that the cluster is empty
-			r.Phase, r.SourceID = kv.StandbyFollowing, head.ClusterID
-			r.Fence, r.Final = pair.Fence{}, 0
-			r.Copied, r.Comparison = false, nil
-			r.Stopped, r.Recopy = "", false
-			r.Failure = ""
-		case r.Phase == kv.StandbyFenced:
-			return refuse("%s", f.watchAdvice(*r))
-		case r.Source.Kind != src.Kind || r.SourceID != head.ClusterID:
-			return refuse("this standby follows the %s cluster %s, but the endpoints lead to the %s cluster %s: "+
-				"correct them, or follow that source with a new, empty cluster",
-				r.Source.Kind, r.SourceID, src.Kind, head.ClusterID)
-		case head.Revision < own:
-			return refuse("the source went back in time: it is at revision %d, and the standby at %d. Revisions can't "+
-				"fall, so follow it with a new, empty cluster. To go on with the standby's data, stop the source and "+
-				"run sett standby switch --force", head.Revision, own)
-		case r.Phase != kv.StandbyFollowing:
-			if discard {
-				return refuse("a switch is in progress: end it with sett standby switch --abort first")
-			}
-		case r.Stopped != "" && !discard:
-			return refuse("%s", fault(*r))
-		case r.Copied && (discard || differs(*r)):
-			r.Stopped, r.Recopy = "", true
+	if rec := f.record(); rec.Phase == kv.StandbyFenced {
+		return refuse("%s", f.watchAdvice(rec))
+	}
+	q := pair.FollowRequest{
+		Self: f.cfg.Cluster.ID(kv.SourceSett), Writer: f.Status().WriterID, Own: own, Level: f.cfg.Cluster.Level(),
+		Source: src, Discard: discard, Head: head,
+	}
+	tried := f.tried.Load()
+	known := tried != nil && tried.id == head.ClusterID
+	err = f.update(ctx, func(r *pair.Record) error {
+		if known && q.Level >= feature.SourceSurveys {
+			r.Traits = &tried.Traits
 		}
-		r.Source = src
-		return nil
+		return r.Follow(q)
 	})
+	if err == nil && known {
+		f.view.assessed(tried.found)
+	}
+	return err
+}
+
+// triedSource is the result of trySetup.
+type triedSource struct {
+	id string
+	pair.Traits
+	found []kv.Finding
 }
 
 // maxEndpoints bounds the connections to a source.
@@ -85,7 +82,11 @@ func (f *Follower) try(ctx context.Context, src kv.StandbySource) (pair.Head, er
 		return pair.Head{}, kv.NotApplied(kv.CodeInvalidArgument, "%s", cause(err))
 	}
 	defer s.Close()
-	head, err := s.Head(ctx)
+	read := s.Head
+	if sett, ok := s.(pair.RoleSource); ok {
+		read = sett.HeadWithRole
+	}
+	head, err := read(ctx)
 	if err != nil {
 		return head, refuse("the leader of this cluster can't read the source: %s", cause(err))
 	}
@@ -117,5 +118,14 @@ func (f *Follower) trySetup(ctx context.Context, src kv.StandbySource, clusterID
 	if err != nil {
 		return refuse("the source's users and permissions can't be copied: %s", cause(err))
 	}
+	survey, found, err := f.assess(ctx, s)
+	if err != nil {
+		return refuse("the source's settings can't be read: %s", cause(err))
+	}
+	// A standby that exists must be able to get new credentials.
+	if causes := describe(found, isGrave); causes != "" && !f.record().IsStandby() {
+		return refuse("%s", causes)
+	}
+	f.tried.Store(&triedSource{clusterID, survey.Traits, found})
 	return f.checkClosed(ctx, setup)
 }

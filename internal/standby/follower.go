@@ -30,6 +30,8 @@ type Cluster interface {
 	LeaderStatus(ctx context.Context) (kv.StandbyStatus, error)
 	// OpenMembers names the members that serve clients without a certificate.
 	OpenMembers(ctx context.Context) []string
+	// Traits describes the members that respond, by their ids.
+	Traits(ctx context.Context) map[string]pair.Traits
 }
 
 // Config holds the settings of New. All fields are required.
@@ -49,6 +51,7 @@ type Follower struct {
 	warnings seldom.Limiter
 	view     view
 	errands  errands
+	tried    atomic.Pointer[triedSource]
 	// A check draws a ticket. A comparison serves the tickets that were drawn before it began.
 	drawn, served atomic.Uint64
 	// changing is held from reading the record to writing it. A comparison keeps the record's version, so a concurrent

@@ -30,6 +30,7 @@ const (
 	taskHead
 	taskData
 	taskLeases
+	taskSurvey
 	taskResults
 	taskProof
 	taskSweep
@@ -39,6 +40,7 @@ const (
 func (t task) String() string {
 	return [tasks]string{
 		"take the next step", "reach the source", "copy the source's data", "copy the source's leases",
+		"compare its settings with the source's",
 		"copy the results of idempotency keys", "compare itself with the source", "confirm that the source is not fenced",
 	}[t]
 }
@@ -59,6 +61,8 @@ type job struct {
 	src pair.Source
 	// proved is the end of the last comparison. Only prove uses it.
 	proved time.Time
+	// surveyed is set if the source has responded to the last survey. Only survey uses it.
+	surveyed bool
 
 	settingUp *semaphore.Weighted // is held from reading the setup to storing it
 	setup     *pair.Setup         // the last one that was stored
@@ -108,7 +112,7 @@ func (j *job) tasks() []action {
 	case kv.StandbyAborting:
 		return []action{j.every(0, taskPhase, j.unfence)}
 	}
-	all := []action{j.every(headPause, taskHead, j.readHead), j.trackMembers}
+	all := []action{j.every(headPause, taskHead, j.readHead), j.every(surveyPause, taskSurvey, j.survey), j.trackMembers}
 	if j.rec.Source.Kind == kv.SourceEtcd && j.rec.Fence.Number != 0 {
 		// etcd does not remember ended fences. The request of a deposed leader may arrive at any time after the abort.
 		all = append(all, j.every(sweepPause, taskSweep, func(ctx context.Context) error {

@@ -107,7 +107,16 @@ func (j *job) bridge(ctx context.Context, gap error) error {
 	if at := kv.AsError(gap).RestoredAt; at > own {
 		return j.wentBack("a restore has replaced its data at revision %d", at)
 	}
-	c := comparison{job: j, pace: newPace(checkRate).wait}
+	if src, ok := j.src.(pair.LogSource); ok {
+		restored, err := src.WasRestored(ctx, own)
+		if err != nil {
+			return err
+		}
+		if restored {
+			return j.wentBack("its Raft log has begun anew since revision %d, as after the restore of a snapshot", own)
+		}
+	}
+	c := comparison{job: j, rate: checkRate, pace: newPace(checkRate).wait}
 	if err := c.resume(ctx); err != nil && !errors.Is(err, pair.ErrGap) {
 		return err
 	}

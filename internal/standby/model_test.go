@@ -39,6 +39,7 @@ func (m items) apply(r pair.Revision) {
 type world struct {
 	*testing.T
 	f *Follower
+	sites
 
 	mu      sync.Mutex
 	changed chan struct{}
@@ -380,7 +381,7 @@ func (s *modelSource) Close() {}
 
 func (s *modelSource) Head(ctx context.Context) (pair.Head, error) {
 	return ask(ctx, s, "head", func(w *world) (pair.Head, error) {
-		return pair.Head{ClusterID: w.id, Revision: w.head()}, nil
+		return pair.Head{ClusterID: w.id, Revision: w.head(), Role: w.role}, nil
 	})
 }
 
@@ -594,7 +595,10 @@ func (s modelStore) SetSetup(ctx context.Context, version uint64, setup pair.Set
 }
 
 func (s modelStore) Keys(context.Context, string) (b kv.Backup, _ error) {
-	s.with(func() { b = list(s.data, s.rev, "") })
+	s.with(func() {
+		l := list(s.data, s.rev, "")
+		b, l.header.Bytes = l, s.bytes
+	})
 	return b, nil
 }
 

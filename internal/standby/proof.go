@@ -16,7 +16,15 @@ const (
 	checkRate = 64 << 20
 	// proofPause is the time between two routine comparisons.
 	proofPause = time.Minute
+	// A source without digests sends all its keys for a comparison. That happens so seldom that it takes downloadRate
+	// bytes a second on average, but at least every longestPause.
+	downloadRate = 8 << 10
+	longestPause = 6 * time.Hour
 )
+
+func downloadPause(bytes uint64) time.Duration {
+	return min(time.Duration(bytes/downloadRate)*time.Second, longestPause)
+}
 
 var errCheckWaits = errors.New("a check needs a newer comparison")
 
@@ -40,19 +48,32 @@ func (j *job) prove(ctx context.Context) error {
 		return err
 	}
 	p := newPace(rate)
-	c := comparison{job: j, pace: func(ctx context.Context, bytes int64) error {
+	c := comparison{job: j, rate: rate, pace: func(ctx context.Context, bytes int64) error {
 		if j.drawn.Load() != ticket {
 			return errCheckWaits
 		}
 		j.view.report(taskProof, nil)
 		return p.wait(ctx, bytes)
 	}}
+	if ticket > served {
+		_, found, err := j.assess(ctx, j.src)
+		if err != nil {
+			return err
+		}
+		j.view.assessed(found)
+	} else if rec.Comparison != nil {
+		c.last = rec.Comparison.Time
+	}
 	whole := false
 	err := j.retry(ctx, taskProof, func(ctx context.Context) error {
 		for {
 			before := c.next
 			err := c.resume(ctx)
 			whole = err == nil
+			if errors.Is(err, errNotDue) {
+				j.proved = time.Now()
+				return nil
+			}
 			if whole || errors.Is(err, errCheckWaits) {
 				return nil
 			}
@@ -106,4 +127,14 @@ func (p *pace) wait(ctx context.Context, bytes int64) error {
 		p.bytes, p.since = 0, time.Now()
 	}
 	return ctx.Err()
+}
+
+// renewProof runs the check for a drain without a recent comparison, as during a downloadPause.
+func (f *Follower) renewProof(ctx context.Context, back *kv.StandbySource) error {
+	rec := f.record()
+	old := rec.Comparison == nil || time.Since(rec.Comparison.Time).Abs() > proofAge
+	if problem, _ := f.view.problem(); !old || problem != "" || rec.Failure != "" {
+		return nil
+	}
+	return f.check(ctx, back)
 }

@@ -1,8 +1,10 @@
 package standby
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 	"time"
@@ -38,29 +40,54 @@ func weight(r pair.Revision) int64 {
 	return min(n, queueBytes)
 }
 
-// readHead measures the lag, and notices a source that is behind the standby.
+// readHead measures the lag. It fails if the source gets no writes.
 func (j *job) readHead(ctx context.Context) error {
+	role, err := j.measure(ctx)
+	switch self := j.cfg.Cluster.ID(kv.SourceSett); {
+	case err != nil:
+		return err
+	case role.CopiesFrom(self):
+		return errors.New("the source is a standby of this cluster, so no cluster takes writes; " +
+			"run sett standby switch --force at one of them")
+	case role.Phase == kv.StandbyFenced && role.SourceID != self:
+		return fmt.Errorf("the cluster %.64s has fenced it; if that takes the writes, give its endpoints to "+
+			"sett standby follow", role.SourceID)
+	}
+	return nil
+}
+
+// measure records the source's head, and notices a source that is behind the standby.
+func (j *job) measure(ctx context.Context) (pair.Role, error) {
 	asked, own := time.Now(), j.revision() // first, because the standby may pass an older response
 	head, err := j.src.Head(ctx)
 	if err != nil {
-		return j.noteLockout(err)
+		return head.Role, j.noteLockout(err)
 	}
 	j.view.sawRevision(head.Revision)
-	switch {
+	j.view.sawWriter(cmp.Or(head.Role.WriterID, head.Role.SourceID, head.ClusterID))
+	switch at, known := currentAt(asked, head.Role); {
 	case j.rec.Stopped != "":
 	case head.Revision < own:
-		return j.wentBack("it was at revision %d after the standby had reached %d", head.Revision, own)
-	case j.rec.Copied:
-		j.view.sawHead(asked, head.Revision, own)
+		err = j.wentBack("it was at revision %d after the standby had reached %d", head.Revision, own)
+	case known:
+		j.view.sawHead(at, head.Revision, own)
 	}
-	return nil
+	return head.Role, err
+}
+
+// currentAt returns the time up to which a source with the role had all writes, when it responded to a request of the
+// time asked. That is unknown for one that is fenced or switches, because the other side may have been forced.
+//
+// Invariant (lag from the writer): only a response of the cluster that takes writes lowers a lag.
+func currentAt(asked time.Time, role pair.Role) (at time.Time, known bool) {
+	return asked.Add(-role.Lag), role.Phase == kv.StandbyNone || role.Phase == kv.StandbyFollowing
 }
 
 // follow keeps the setup and the keys current. It returns only with an error.
 //
 // Invariant (as closed as the source): no key arrives before the setup, or while the setup can't be copied.
 func (j *job) follow(ctx context.Context) error {
-	if err := j.readHead(ctx); err != nil {
+	if _, err := j.measure(ctx); err != nil {
 		return err
 	}
 	if err := j.mirrorSetup(ctx); err != nil {

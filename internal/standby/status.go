@@ -21,6 +21,8 @@ const (
 	// Nodes that don't lead ask the leader for its status.
 	observePause   = 500 * time.Millisecond
 	observeTimeout = 5 * time.Second
+
+	seeStatus = ": see sett standby status"
 )
 
 // Status describes the standby as this node knows it. Only the leader knows the causes of problems.
@@ -32,10 +34,14 @@ func (f *Follower) Status() kv.StandbyStatus {
 	}
 	st.Members, st.FencesOnReturn = rec.Members, rec.FencesOnReturn() && f.cfg.Cluster.Level() >= feature.Watches
 	st.Problem = f.watchAdvice(rec)
+	if slices.Contains(f.situations(rec), pair.Superseded) { // the other side took writes long before its fence arrived
+		st.Lag = max(st.Lag, f.store.Age())
+	}
 	if !rec.IsStandby() {
 		return st
 	}
 	f.view.fill(&st)
+	st.Findings = f.standbyFindings(rec, st.WriterID)
 	if rec.Copied && rec.Stopped == "" {
 		st.SourceRevision = max(st.SourceRevision, rev)
 	}
@@ -53,12 +59,14 @@ func (f *Follower) Status() kv.StandbyStatus {
 	case st.Problem == "" && st.Copy == nil && st.Lag > farBehind:
 		st.Problem = behind(st.Lag)
 	}
+	st.Problem = sentences(st.Problem, describe(st.Findings, isGrave))
 	return st
 }
 
 // State summarizes the Status without naming keys or addresses. It is zero in a sound cluster that takes writes.
-func (f *Follower) State() kv.StandbyState {
-	st := f.Status()
+func (f *Follower) State() kv.StandbyState { return f.stateOf(f.Status()) }
+
+func (f *Follower) stateOf(st kv.StandbyStatus) kv.StandbyState {
 	if st.Phase == kv.StandbyNone && st.Problem == "" {
 		return kv.StandbyState{}
 	}
@@ -66,22 +74,23 @@ func (f *Follower) State() kv.StandbyState {
 	if c := st.Comparison; c != nil && c.Difference == "" {
 		s.ComparedAt = c.Time
 	}
-	const see = ": see sett standby status"
 	switch {
 	case st.Phase == kv.StandbyNone || st.Phase == kv.StandbyFenced:
 		s.Warning = st.Problem
 	case st.Phase != kv.StandbyFollowing:
-		s.Warning = "a switch is not finished, so perhaps neither cluster takes writes" + see
+		s.Warning = "a switch is not finished, so perhaps neither cluster takes writes" + seeStatus
 	case f.record().Stopped != "":
-		s.Warning = "the standby has stopped, because its source went back in time" + see
+		s.Warning = "the standby has stopped, because its source went back in time" + seeStatus
+	case slices.ContainsFunc(st.Findings, isGrave):
+		s.Warning = describe(st.Findings, isGrave)
 	case st.Copy != nil:
-		s.Warning = "the standby is copying its source, and has no current data until then" + see
+		s.Warning = "the standby is copying its source, and has no current data until then" + seeStatus
 	case st.Comparison != nil && st.Comparison.Difference != "":
-		s.Warning = "the standby differs from its source" + see
+		s.Warning = "the standby differs from its source" + seeStatus
 	case st.Lag > farBehind:
 		s.Warning = behind(st.Lag)
 	case st.Problem != "":
-		s.Warning = "the standby has a problem with following its source" + see
+		s.Warning = "the standby has a problem with following its source" + seeStatus
 	}
 	return s
 }
@@ -90,10 +99,7 @@ func (f *Follower) State() kv.StandbyState {
 func fault(r pair.Record) string {
 	switch {
 	case r.Stopped != "":
-		return "the standby has stopped and keeps its data, because the source went back in time: " + r.Stopped +
-			". To go on with the standby's data, stop the source and run sett standby switch --force. " +
-			"To replace it by the source's, run sett standby follow again with --discard, " +
-			"or follow with a new cluster if the source's revision is lower"
+		return r.StoppedAdvice()
 	case differs(r) && !r.Recopy:
 		return fmt.Sprintf("the standby differs from its source at revision %d: %s. If the source's data is right, "+
 			"run sett standby follow again, which makes a new copy", r.Comparison.Revision, r.Comparison.Difference)
@@ -131,6 +137,10 @@ func (f *Follower) observeLeader(ctx context.Context) {
 			f.view.sawHead(asked.Add(-st.Lag), st.Revision, f.revision())
 			f.view.sawRevision(st.SourceRevision)
 			f.view.copying(st.Copy)
+		}
+		if err == nil {
+			f.view.sawWriter(st.WriterID)
+			f.view.assessed(onlyLacks(st.Findings))
 		}
 		if st.Problem != "" {
 			err = errors.New(st.Problem)

@@ -44,7 +44,7 @@ func (f *Follower) Switch(ctx context.Context, s kv.Switch) error {
 	case rec.Phase == kv.StandbyNone && rec.Fence.Standby != f.cfg.Cluster.ID(kv.SourceSett):
 		return refuse("this cluster takes writes, and is no standby: send the command to the standby")
 	}
-	err := step(ctx)
+	err := f.ifFit(ctx, s, step)
 	if err != nil && ctx.Err() != nil {
 		st := f.Status()
 		return kv.NotApplied(kv.CodeTimeout, "the step %s has not ended yet: %s", s.Step,

@@ -174,7 +174,11 @@ func TestDrainNeedsRecentComparisonAndSmallLag(t *testing.T) {
 		w.with(func() {
 			w.slow["keys"], w.rec.Comparison = time.Second, &kv.StandbyComparison{Time: time.Now().Add(-2 * proofAge)}
 		})
+		w.failing("keys")
+		w.pass(2 * proofPause)
 		w.refused(w.steps(kv.SwitchDrain), "was not compared")
+		w.failing("")
+		w.pass(3 * time.Second)
 		w.ok(w.steps(kv.SwitchCheck))
 		w.with(func() { w.slow["replay"] = time.Hour })
 		w.put("d")

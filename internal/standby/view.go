@@ -35,6 +35,11 @@ type view struct {
 	progress       kv.StandbyCopy
 	copies         bool
 	problems       [tasks]problem
+	// writer is kv.StandbyStatus.WriterID, and found the result of the last comparison of the traits.
+	writer string
+	found  []kv.Finding
+	// fenced is when this node learned that its cluster is fenced.
+	fenced time.Time
 }
 
 // begin forgets the last job. It keeps the lag, which a change of the leader must not reset.
@@ -42,10 +47,17 @@ func (v *view) begin(rec pair.Record) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.problems, v.copies = [tasks]problem{}, false
+	v.writer = ""
+	if rec.Phase != kv.StandbyFenced {
+		v.fenced = time.Time{}
+	} else if v.fenced.IsZero() {
+		v.fenced = time.Now()
+	}
 	switch {
 	case !rec.IsStandby():
 		v.began, v.current = time.Time{}, time.Time{}
 		v.heads, v.sourceRevision = nil, 0
+		v.found = nil
 	case v.began.IsZero():
 		v.began = time.Now()
 	}
@@ -58,6 +70,25 @@ func (v *view) sawRevision(rev kv.Revision) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.sourceRevision = max(v.sourceRevision, rev)
+}
+
+func (v *view) sawWriter(id string) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.writer = id
+}
+
+func (v *view) assessed(found []kv.Finding) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.found = found
+}
+
+// lacks returns a copy of the last argument of assessed.
+func (v *view) lacks() []kv.Finding {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return slices.Clone(v.found)
 }
 
 // sawHead records the source's response rev to a request of the time asked. own is the standby's revision.
@@ -83,6 +114,8 @@ func (v *view) lag(rec pair.Record, own kv.Revision) time.Duration {
 	defer v.mu.Unlock()
 	v.reachLocked(own)
 	switch {
+	case rec.Phase == kv.StandbyFenced && !v.fenced.IsZero():
+		return time.Since(v.fenced)
 	case !rec.IsStandby() || rec.Phase == kv.StandbyDrained || rec.Phase == kv.StandbyPromoting:
 	case !v.current.IsZero():
 		return time.Since(v.current)
@@ -138,11 +171,11 @@ func (v *view) problem() (string, time.Duration) {
 	return "", 0
 }
 
-// fill sets the source's revision and the progress of a copy.
+// fill sets the source's revision, the writer and the progress of a copy.
 func (v *view) fill(st *kv.StandbyStatus) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	st.SourceRevision = v.sourceRevision
+	st.SourceRevision, st.WriterID = v.sourceRevision, v.writer
 	if v.copies {
 		st.Copy = new(v.progress)
 	}

@@ -63,6 +63,9 @@ const (
 	Watches         = Level5 // a standby records its source's members, and watches and fences old sides (ADR 0069)
 	BigMetadata     = Level5 // policies, tokens and other records that exceed one value of the data store
 	UsersWithSwitch = Level5 // the last command of a restore can also change tokens and policies (ADR 0071)
+	NewSources      = Level5 // a standby can move to the cluster that has replaced its source
+	KeptCopies      = Level5 // a standby keeps the data that a new copy replaces
+	SourceSurveys   = Level5 // a standby records the traits of its source, and repeats its erasures
 	RollingRecord   = Level5 // the cluster records the progress of a rolling restore, and its last undo
 	Origins         = Level5 // a restore and a forced switch record which revision of another cluster they continue
 

@@ -21,7 +21,8 @@ const (
 	// PartHead has no entries. Its header has the exact number of keys.
 	PartHead Part = "head"
 	// PartSetup has no entries. Its manifest has the setup, unless Query.Known is the sum of that.
-	PartSetup  Part = "setup"
+	PartSetup Part = "setup"
+	// PartLeases has all leases. If Query.Known is their LeaseSum, it may have only that, as its SetupSum.
 	PartLeases Part = "leases"
 	// PartKeys is a full backup. PartCopy is one of the newest revision that begins with all leases.
 	PartKeys Part = "keys"
@@ -32,6 +33,9 @@ const (
 	// PartResults is a series of files whose values are a Result each. It has those that were stored from the cluster
 	// time Query.Known on, in milliseconds.
 	PartResults Part = "results"
+	// PartDigests is a series of files whose values are the Sum of a Digest each. Query.Known is the number of bytes
+	// that the source reads in a second. A source of version 0.2.0 rejects it as an invalid argument.
+	PartDigests Part = "digests"
 )
 
 // Long reports whether the part has the values of keys.
@@ -40,7 +44,7 @@ func (p Part) Long() bool { return p == PartKeys || p == PartCopy || p == PartCh
 // Query asks a source for a part.
 type Query struct {
 	Part Part
-	// Revision is that of PartHead and PartKeys, where 0 means the newest one. PartChanges begins after it.
+	// Revision is that of PartHead, PartKeys and PartDigests, where 0 means the newest one. PartChanges begins after it.
 	Revision kv.Revision
 	Known    uint64
 }

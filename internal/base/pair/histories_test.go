@@ -29,6 +29,7 @@ func TestHistoriesKeepOneWriter(t *testing.T) {
 		w.leadOut()
 	}
 	events := []string{"is promoted from sett", "is promoted from etcd", "switch --force", "unfence", "is emptied"}
+	events = append(events, "moves")
 	for _, s := range []Situation{AwaitsMerge, ThirdCluster, Returned, Unfinished, Fenced, Superseded} {
 		events = append(events, fmt.Sprint("leaves situation ", s))
 	}

@@ -39,6 +39,8 @@ type Record struct {
 	NeedsCertificate bool `json:"needs_certificate,omitzero"`
 	// LockedOut is set from the source's rejection of the standby's credentials until its setup is copied again.
 	LockedOut bool `json:"locked_out,omitzero"`
+	// Traits are the source's at the last contact. They need feature.SourceSurveys.
+	Traits *Traits `json:"traits,omitzero"`
 	// Forced is the time of a forced switch below feature.Watches. It stands for a Watch of Source without a fence.
 	Forced time.Time `json:"forced,omitzero"`
 	// Fork is that of the last forced switch. It lets an import tell the changes of the two sides apart.

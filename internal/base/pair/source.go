@@ -3,6 +3,7 @@ package pair
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/settkv/sett/kv"
@@ -39,6 +40,8 @@ type Head struct {
 	Revision  kv.Revision
 	// Time is the time of day by the cluster's clock. It is zero for etcd, whose keys have no expiry times.
 	Time time.Time
+	// Role is zero if the source takes writes.
+	Role Role
 }
 
 // Setup is the state of a source that has no revisions, except for its leases.
@@ -52,6 +55,11 @@ type Setup struct {
 	Quotas   []kv.DirectoryQuota
 }
 
+// Closed reports whether the source's clients must log in.
+func (s Setup) Closed() bool {
+	return slices.ContainsFunc(s.Access, func(c kv.AccessChange) bool { return c.Enable || c.Edit != nil })
+}
+
 // Source is a cluster that a standby follows. It is safe for concurrent use, bounds each wait for a response, and
 // rejects every response of a cluster other than the one that it was opened for.
 type Source interface {
@@ -63,7 +71,8 @@ type Source interface {
 	Members(ctx context.Context, known []string) ([]string, error)
 	// Setup returns the current setup. It is cheap while that does not change.
 	Setup(ctx context.Context) (Setup, error)
-	// Leases returns the ID, TTL and Owner of all current leases, by ID.
+	Survey(ctx context.Context) (Survey, error)
+	// Leases returns the ID, TTL and Owner of all current leases, by ID. The caller must not change them.
 	Leases(ctx context.Context) ([]kv.Lease, error)
 	// Keys returns the keys at rev in their order, for a comparison. It may leave out those before start. It or the
 	// result may fail with ErrGap.

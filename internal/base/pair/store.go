@@ -2,6 +2,7 @@ package pair
 
 import (
 	"context"
+	"time"
 
 	"github.com/settkv/sett/kv"
 )
@@ -32,6 +33,13 @@ type Store interface {
 	AddResults(ctx context.Context, version uint64, some []Result) error
 	// SetSetup makes the setup equal to s. The cluster's own tokens stay.
 	SetSetup(ctx context.Context, version uint64, s Setup) error
+	// Erase discards the history up to rev, as sett compact now did at the source. It does nothing if the store has yet
+	// to reach rev, or while a pin holds that history. It needs feature.SourceSurveys.
+	Erase(ctx context.Context, version uint64, rev kv.Revision) error
+	// KeptCopy returns the revision of the newest data that a copy has replaced, or 0 if none is kept.
+	KeptCopy() kv.Revision
+	// Age returns the time since the newest revision was made, or 0 if that is unknown.
+	Age() time.Duration
 
 	// Keys returns the keys at the newest revision in their order. It may leave out those before start. Its header has
 	// the revision and the number of all keys.

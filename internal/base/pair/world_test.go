@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/kv"
 )
 
@@ -295,8 +296,19 @@ func (w *world) follow(s, source *site) bool {
 	switch {
 	case !sight.Alive || source.data == 0 || s == source:
 		return false
-	case s.data == 0:
-		w.change(s, func(r *Record) { r.Phase, r.Source, r.SourceID, r.Copied = kv.StandbyFollowing, way, source.id, true })
+	case s.data == 0 || s.rec.IsStandby():
+		next, role := s.rec, Role{Phase: sight.Phase, SourceID: sight.Partner}
+		head := Head{ClusterID: sight.ID, Revision: sight.Revision, Role: role}
+		q := FollowRequest{Self: s.id, Own: s.rev, Level: feature.Highest, Source: way, Discard: true, Head: head}
+		if s.rec.SourceID == sight.ID || next.Follow(q) != nil {
+			return false
+		}
+		if s.rec.IsStandby() {
+			w.note(s, "moves", sight.ID)
+			w.unlinked = true
+		}
+		next.Copied = true
+		w.change(s, func(r *Record) { *r = next })
 		w.work(s)
 		return true
 	}

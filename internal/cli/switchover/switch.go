@@ -30,7 +30,7 @@ type Cluster interface {
 	Switch(ctx context.Context, s kv.Switch) (kv.StandbyStatus, error)
 }
 
-// Operator switches one cluster. Only Run is optional.
+// Operator switches one cluster. Only Run and AllowUnfit are optional.
 type Operator struct {
 	Cluster Cluster
 	// Log gets the plan and the progress.
@@ -41,6 +41,8 @@ type Operator struct {
 	Back func(context.Context) (*kv.StandbySource, error)
 	// Run leads the clients to the standby.
 	Run func(context.Context) error
+	// AllowUnfit is kv.Switch.AllowUnfit.
+	AllowUnfit bool
 }
 
 // Result is the end of a command.
@@ -52,6 +54,13 @@ type Result struct {
 }
 
 func (o *Operator) say(format string, args ...any) { fmt.Fprintf(o.Log, format+"\n", args...) }
+
+// sayFindings names the ways in which the standby falls short of its source.
+func (o *Operator) sayFindings(st kv.StandbyStatus) {
+	for _, f := range st.Findings {
+		o.say("%s: %s: %s", f.Gravity, f.Message, f.Remedy)
+	}
+}
 
 // status returns the status, or an error if the command belongs to the other cluster of the pair.
 func (o *Operator) status(ctx context.Context) (kv.StandbyStatus, error) {
@@ -134,7 +143,7 @@ func (o *Operator) prepare(ctx context.Context, st kv.StandbyStatus) (back *kv.S
 	}
 	if st.Phase == kv.StandbyFollowing {
 		o.say("comparing all keys with %s", other(st))
-		st, err = o.step(ctx, kv.Switch{Step: kv.SwitchCheck, Back: back})
+		st, err = o.step(ctx, kv.Switch{Step: kv.SwitchCheck, Back: back, AllowUnfit: o.AllowUnfit})
 		if err != nil {
 			return nil, fmt.Errorf("the check failed, and nothing was changed: %w", err)
 		}
@@ -148,13 +157,14 @@ func (o *Operator) prepare(ctx context.Context, st kv.StandbyStatus) (back *kv.S
 	default:
 		o.say("--run must stop every member of etcd. The only way back is a snapshot.")
 	}
+	o.sayFindings(st)
 	return back, o.Confirm(ctx)
 }
 
 // finish takes the steps during which no cluster takes writes.
 func (o *Operator) finish(ctx context.Context, st kv.StandbyStatus, back *kv.StandbySource) (kv.StandbyStatus, error) {
 	if undrained(st) {
-		drained, err := o.step(ctx, kv.Switch{Step: kv.SwitchDrain, Back: back})
+		drained, err := o.step(ctx, kv.Switch{Step: kv.SwitchDrain, Back: back, AllowUnfit: o.AllowUnfit})
 		if err != nil {
 			return st, err
 		}
@@ -253,6 +263,7 @@ func (o *Operator) Force(ctx context.Context) (Result, error) {
 		o.say("%s\n%s\nThe other cluster, %s, MUST STAY DOWN: otherwise both may take writes.",
 			Line(st, time.Now()), loss(st), located(st))
 	}
+	o.sayFindings(st)
 	if err := o.Confirm(ctx); err != nil {
 		return Result{}, err
 	}

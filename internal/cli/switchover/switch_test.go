@@ -27,6 +27,7 @@ func (s *scripted) Standby(ctx context.Context) (kv.StandbyStatus, error) {
 	return kv.StandbyStatus{
 		Phase: s.phase, Kind: kv.SourceEtcd, SourceID: "8e9e05c52164694d", Endpoints: []string{"a.test"},
 		Copied: true, Revision: 7, SourceRevision: 10, Lag: 12 * time.Millisecond,
+		Findings: []kv.Finding{{Gravity: kv.GravityWarning, Message: "no backups", Remedy: "set a target"}},
 	}, ctx.Err()
 }
 
@@ -69,6 +70,8 @@ func TestCommandsContinueFromThePhase(t *testing.T) {
 		{abort, "drained", nil, "abort", "is not fenced"},
 		{abort, "", nil, "", "error: this cluster takes writes"},
 		{force, "following", nil, "ask force", "after revision 7 are missing: 3 revisions"},
+		{force, "following", nil, "ask force", "warning: no backups: set a target"},
+		{turn, "following", failing{"ask": no}, "check ask", "warning: no backups"},
 		{force, "fenced", failing{"ask": no}, "ask", "MUST STAY DOWN"},
 	} {
 		var out strings.Builder

@@ -15,7 +15,7 @@ const frameBytes = 1 << 20
 // feedBuffers has the memory that each part takes while it is sent.
 var feedBuffers = map[pair.Part]int64{
 	pair.PartHead: streamBytes, pair.PartSetup: streamBytes, pair.PartLeases: frameBytes, pair.PartResults: frameBytes,
-	pair.PartKeys: backupBytes, pair.PartCopy: backupBytes, pair.PartChanges: backupBytes,
+	pair.PartKeys: backupBytes, pair.PartCopy: backupBytes, pair.PartChanges: backupBytes, pair.PartDigests: frameBytes,
 }
 
 // Feed reads a part of the state for a standby. The call must be Metered. ctx bounds only the start, and life is the
@@ -23,11 +23,12 @@ var feedBuffers = map[pair.Part]int64{
 func (s Session) Feed(ctx context.Context, q pair.Query) (f pair.Feed, life context.Context, err error) {
 	c := s.c
 	buffers, known := feedBuffers[q.Part]
+	dated := []pair.Part{pair.PartHead, pair.PartKeys, pair.PartDigests, pair.PartChanges}
 	invalid := cmp.Or(
-		require(known, "the part is head, setup, leases, keys, copy, changes or results"),
+		require(known, "the part is head, setup, leases, keys, digests, copy, changes or results"),
 		require(q.Revision != 0 || q.Part != pair.PartChanges, "the part changes needs a revision"),
-		require(q.Revision == 0 || slices.Contains([]pair.Part{pair.PartHead, pair.PartKeys, pair.PartChanges}, q.Part),
-			"only the parts head, keys and changes take a revision"))
+		require(q.Revision == 0 || slices.Contains(dated, q.Part),
+			"only the parts head, keys, digests and changes take a revision"))
 	err = s.read("", invalid, func() error {
 		f, err = c.backend.Supply(c.bound(ctx), q, &c.Trace)
 		if err != nil {

@@ -1,6 +1,7 @@
 package etcdsource
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -31,7 +32,7 @@ func (w *watch) receive(ctx context.Context, newest kv.Revision) error {
 	for {
 		read := w.keepUp
 		if newest >= w.folder.done+minBacklog {
-			n := min(int((newest-w.folder.done)/stretch), maxStretches)
+			n := min(int((newest-w.folder.done)/stretch), cmp.Or(w.stretches, maxStretches))
 			read = func(ctx context.Context) error { return w.catchUp(ctx, n) }
 		}
 		streams, closeStreams := context.WithCancel(ctx)
@@ -40,6 +41,7 @@ func (w *watch) receive(ctx context.Context, newest kv.Revision) error {
 		if err != nil {
 			return err
 		}
+		w.streams = 0
 		newest, err = etcdimport.Newest(ctx, w.conn)
 		if err != nil {
 			return err
@@ -65,6 +67,7 @@ func (w *watch) catchUp(ctx context.Context, n int) (err error) {
 		if err != nil {
 			return err
 		}
+		w.streams++
 	}
 	// The standby may take long for the first response. Meanwhile etcd would keep the whole backlog for each watch.
 	endSoon := sync.OnceFunc(func() { time.AfterFunc(sendTime, func() { endWatches(streams) }) })

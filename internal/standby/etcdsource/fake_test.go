@@ -37,6 +37,9 @@ type fakeEtcd struct {
 	alarms         []*pb.AlarmMember
 	items          []*mvccpb.KeyValue
 	leases         map[int64]int64
+	// index is 0 without a leader.
+	index      uint64
+	maxStreams uint32
 	// authRevision is 0 for etcd 3.4.
 	authRevision uint64
 	silent       uint64         // a member
@@ -77,7 +80,7 @@ func (e *fakeEtcd) serveAt(id uint64, addr string) *fakeMember {
 	l, err := net.Listen("tcp", addr)
 	check.Must(e.t, err)
 	m := &fakeMember{etcd: e, id: id, url: "http://" + l.Addr().String()}
-	s := grpc.NewServer(grpc.UnaryInterceptor(m.respond))
+	s := grpc.NewServer(grpc.UnaryInterceptor(m.respond), grpc.MaxConcurrentStreams(e.maxStreams))
 	pb.RegisterKVServer(s, pb.UnimplementedKVServer{})
 	pb.RegisterLeaseServer(s, pb.UnimplementedLeaseServer{})
 	pb.RegisterAuthServer(s, pb.UnimplementedAuthServer{})
@@ -117,6 +120,9 @@ func (m *fakeMember) respond(ctx context.Context, r any, info *grpc.UnaryServerI
 		before := func(item *mvccpb.KeyValue) bool { return string(item.Key) < string(r.Key) }
 		return &pb.RangeResponse{Header: header, Kvs: slices.DeleteFunc(slices.Clone(e.items), before)}, nil
 	case *pb.StatusRequest:
+		if e.index != 0 {
+			return &pb.StatusResponse{Header: header, RaftIndex: e.index}, nil
+		}
 		return nil, rpctypes.ErrGRPCNoLeader
 	case *pb.MemberListRequest:
 		return &pb.MemberListResponse{Header: header, Members: e.members}, nil

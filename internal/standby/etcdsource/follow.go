@@ -37,7 +37,13 @@ func (s *Source) Follow(ctx context.Context, after kv.Revision, do func(pair.Rev
 			return fmt.Errorf("etcd went back in time: it is at revision %d, and the standby at %d", newest, after)
 		}
 		w := watch{conn: conn, patience: s.patience, folder: folder{done: after, do: do}}
+		w.stretches = int(s.stretches.Swap(0))
 		ended = w.run(ctx, newest)
+		// etcd may limit the streams of a connection. A request beyond the limit waits, as if etcd were silent.
+		if w.streams > 0 && status.Code(ended) == codes.DeadlineExceeded {
+			s.stretches.Store(int64(max(w.streams/2, 1)))
+			ended = fmt.Errorf("%w, or raise its --max-concurrent-streams", ended)
+		}
 		return ended
 	})
 	return cmp.Or(ended, err)
@@ -48,6 +54,8 @@ type watch struct {
 	conn     *etcdimport.Conn
 	patience patience
 	folder   folder
+	// stretches, if not 0, replaces maxStretches. streams counts the open streams of a catch-up.
+	stretches, streams int
 	// awaited is the next revision while the watch waits for a response, and otherwise nil. Each wait has a new pointer.
 	awaited atomic.Pointer[kv.Revision]
 	// broken is set when the first connection has ended. gRPC connects again, but etcd may have been restored by then.

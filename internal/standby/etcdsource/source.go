@@ -43,7 +43,12 @@ type Source struct {
 	// askedForCertificate is set by a handshake in which etcd did so. etcd asks only if it requires one.
 	askedForCertificate atomic.Bool
 	// users is empty while a call reads them.
-	users chan users
+	users   chan users
+	hasUser bool
+	// index is the highest index of etcd's log that a survey has seen since the last copy.
+	index atomic.Uint64
+	// stretches, if not 0, replaces maxStretches in the next call of Follow.
+	stretches atomic.Int64
 }
 
 var _ pair.Source = (*Source)(nil)
@@ -55,7 +60,7 @@ func Open(src kv.StandbySource, clusterID string, scratch etcdfile.Disk) (*Sourc
 }
 
 func open(src kv.StandbySource, clusterID string, scratch etcdfile.Disk, p patience) (_ *Source, err error) {
-	s := &Source{patience: p, users: make(chan users, 1)}
+	s := &Source{patience: p, users: make(chan users, 1), hasUser: src.User != ""}
 	s.users <- users{}
 	cfg := etcdimport.Config{
 		Endpoints: src.Endpoints, User: src.User, Password: src.Password,
@@ -140,6 +145,7 @@ func (s *Source) Copy(ctx context.Context) (kv.BackupFiles, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.index.Store(0)
 	return data{all}, nil
 }
 

@@ -44,7 +44,7 @@ func (l *link) get(ctx context.Context, q pair.Query) (*files, error) {
 		"revision": {strconv.FormatUint(uint64(q.Revision), 10)},
 		"known":    {strconv.FormatUint(q.Known, 10)},
 	}}
-	if q.Part == pair.PartKeys || q.Part == pair.PartCopy {
+	if q.Part == pair.PartKeys || q.Part == pair.PartCopy || q.Part == pair.PartDigests {
 		r.pause *= slowFactor
 	}
 	res, err := l.send(ctx, r)

@@ -200,6 +200,7 @@ func (l *link) try(ctx context.Context, at int64, r request) (_ *response, e *kv
 		return nil, kv.Errorf(kv.CodeNotReady, "no response: %v", cmp.Or(context.Cause(life), err)), false
 	}
 	res.body = a.Body
+	res.phase = kv.StandbyPhase(a.Header.Get("Sett-Standby"))
 	if r.path != loginPath || a.StatusCode != http.StatusOK { // a login does not name its cluster
 		e, final = l.judge(a, res)
 	}
@@ -242,6 +243,7 @@ func (l *link) clusterID() string { return *cmp.Or(l.cluster.Load(), new("")) }
 // response is a body whose Read fails if the node stays silent. The time between two calls does not count.
 type response struct {
 	endpoint string
+	phase    kv.StandbyPhase
 	body     io.ReadCloser
 	cancel   context.CancelCauseFunc
 	avoid    func()

@@ -25,6 +25,8 @@ type Series struct {
 	memory *budget.Hold
 	// next is the key in the index of stored results at which the next file begins.
 	next []byte
+	// keys is open from the first file of the part digests until Close.
+	keys kv.Backup
 	// setups counts the changes of access and settings.
 	setups   uint64
 	access   Access
@@ -41,10 +43,21 @@ func (s *Series) Next(ctx context.Context) (Stream, error) {
 	switch s.q.Part {
 	case pair.PartChanges:
 		return s.journal(ctx)
-	case pair.PartKeys, pair.PartCopy, pair.PartLeases:
+	case pair.PartDigests:
+		return s.digest(ctx)
+	case pair.PartLeases:
+		return s.leases(ctx)
+	case pair.PartKeys, pair.PartCopy:
 		return s.full()
 	}
 	return s.withoutKeys(ctx)
+}
+
+// Close ends the series. It is idempotent.
+func (s *Series) Close() {
+	if s.keys != nil {
+		s.keys.Close()
+	}
 }
 
 // withoutKeys returns a file of the parts head, setup and results.
@@ -88,7 +101,8 @@ func (s *Series) addResults(im *mvcc.Image, file *listedBackup) (err error) {
 
 func (s *Series) full() (Stream, error) {
 	b, err := s.o.Open(Options{
-		Node: s.node, Memory: s.memory, Revision: s.q.Revision, Leases: s.q.Part != pair.PartKeys,
+		Node: s.node, Memory: s.memory, Revision: s.q.Revision,
+		Leases: s.q.Part == pair.PartCopy || s.q.Part == pair.PartLeases,
 	})
 	if err != nil {
 		return b, err

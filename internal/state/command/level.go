@@ -92,9 +92,12 @@ func standbyLevel(body []byte) uint64 {
 	d := codec.Decoder{Buf: body}
 	step := DecodeStandby(&d).Step
 	if step == StandbyChange {
-		if r := codec.FromJSON[pair.Record](&d); len(r.Members)+len(r.Watches) > 0 {
-			return feature.Watches
+		if r := codec.FromJSON[pair.Record](&d); len(r.Members)+len(r.Watches) > 0 || r.Traits != nil {
+			return max(feature.Watches, feature.SourceSurveys)
 		}
+	}
+	if step == StandbyErase {
+		return feature.SourceSurveys
 	}
 	if step != StandbyAccess {
 		return feature.Standby

@@ -22,6 +22,7 @@ const (
 	StandbySettings = 8  // body: kv.ClusterSettings as JSON
 	StandbyQuota    = 9  // body: that of KindQuota
 	StandbyResults  = 10 // body: stored results up to the end of the command, each with its length
+	StandbyErase    = 11 // body: the revision up to which the source has erased its history
 )
 
 // standbySteps is to the steps what kinds is to commands. No description shows a secret.
@@ -36,6 +37,7 @@ var standbySteps = [...]kindInfo{
 	StandbySettings: {Name: "settings", check: checking(codec.FromJSON[kv.ClusterSettings]), describe: codec.DescribeJSON},
 	StandbyQuota:    {Name: "quota", check: checking(checkQuota), describe: describeQuota},
 	StandbyResults:  {Name: "results", check: checking(DecodeStoredResults), describe: describeSize},
+	StandbyErase:    {Name: "erase", check: checking((*codec.Decoder).Revision), describe: codec.DescribeNumbers},
 }
 
 // Standby is the head of a KindStandby.

@@ -50,6 +50,11 @@ var newNames = map[string]string{
 	"cluster.Cluster.Equals":          "maintenance needs the readiness and the links of the preferred leaders",
 	"cluster.Cluster.Timing":          "maintenance scales its wait for a preferred leader with the other intervals",
 
+	"fsm.FSM.BackupOfReplaced": "replica serves the backup of a standby's old copy",
+	"fsm.FSM.LastReplaced":     "a standby's status names its old copy",
+	"fsm.FSM.Distrusts":        "replica rejects copied tokens during a lockout",
+	"fsm.FSM.Erased":           "a standby repeats the erasures of its source",
+
 	"fsm.FSM.LevelNeeded":                     "the level of an edit depends on the stored roles",
 	"fsm.FSM.ReplacedBeyond":                  "maintenance holds the replaced data sets to the budget of history",
 	"snapshot.Store.InstallFailure":           "a node that is not ready names the cause of its failed install",

@@ -379,7 +379,7 @@ var ours = map[string][]string{
 	"scripts/kube-test": {"kv"},
 	"internal/state/backupstream": {
 		"internal/base/budget", "internal/state/codec", "internal/state/integrity", "internal/state/mvcc",
-		"internal/state/results", "internal/storage/manifest", "kv",
+		"internal/base/sleep", "internal/state/results", "internal/storage/manifest", "kv",
 	},
 	"internal/transfer": {
 		"internal/state/setup", "internal/storage/manifest", "internal/transfer/format", "kv", "wire",

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"strconv"
 	"strings"
 
@@ -64,14 +63,7 @@ func (c *Conn) AuthMark(ctx context.Context, last AuthMark) (m AuthMark, err err
 func (c *Conn) metric(ctx context.Context, name string) uint64 {
 	ctx, cancel := context.WithTimeout(ctx, c.client.cfg.Timeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+c.Address+"/metrics", nil)
-	if err != nil {
-		return 0
-	}
-	if c.secure {
-		req.URL.Scheme = "https"
-	}
-	res, err := (&http.Transport{TLSClientConfig: c.client.cfg.TLS, DisableKeepAlives: true}).RoundTrip(req)
+	res, err := c.get(ctx, "/metrics")
 	if err != nil {
 		return 0
 	}

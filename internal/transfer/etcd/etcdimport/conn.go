@@ -48,6 +48,7 @@ type Conn struct {
 	grpc   *grpc.ClientConn
 	logins pb.AuthClient
 	token  atomic.Pointer[string] // nil before a login, and empty if etcd needs none
+	sett   atomic.Pointer[bool]   // the result of IsSett
 }
 
 // Connect returns a connection to any member, which the caller must close. It logs in at the client's endpoints,

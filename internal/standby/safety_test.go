@@ -1,0 +1,211 @@
+package standby
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/internal/base/feature"
+	"github.com/settkv/sett/internal/base/finding"
+	"github.com/settkv/sett/internal/base/pair"
+	"github.com/settkv/sett/kv"
+)
+
+// sites has the facts of a world that concern more than its data.
+type sites struct {
+	role   pair.Role
+	survey pair.Survey
+	traits pair.Traits // of the standby
+	newLog bool
+	bytes  uint64 // the size that the store reports
+}
+
+func (w *world) Traits(context.Context) (members map[string]pair.Traits) {
+	w.with(func() { members = map[string]pair.Traits{"n1": w.traits} })
+	return members
+}
+
+func (s *modelSource) Survey(ctx context.Context) (pair.Survey, error) {
+	return ask(ctx, s, "survey", func(w *world) (pair.Survey, error) { return w.survey, nil })
+}
+
+func (s *modelSource) WasRestored(ctx context.Context, _ kv.Revision) (bool, error) {
+	return ask(ctx, s, "log", func(w *world) (bool, error) { return w.newLog, nil })
+}
+
+func (s modelStore) Erase(context.Context, uint64, kv.Revision) error { return nil }
+func (s modelStore) KeptCopy() kv.Revision                            { return 0 }
+func (s modelStore) Age() time.Duration                               { return time.Hour }
+
+func (w *world) wantFinding(code kv.FindingCode) {
+	w.Helper()
+	found := slices.DeleteFunc(w.f.Findings(), func(f kv.Finding) bool { return f.Code == finding.StandbyAtRisk })
+	if len(found) != 1 || found[0].Code != code {
+		w.Fatalf("got the findings %v, want %s", found, code)
+	}
+}
+
+func TestLagCountsFromTheWriter(t *testing.T) {
+	for want, role := range map[string]pair.Role{
+		"behind":                  {Phase: kv.StandbyFollowing, SourceID: "west", Lag: time.Hour},
+		"behind its":              {Phase: kv.StandbyDrained, SourceID: "west"},
+		"west has fenced it":      {Phase: kv.StandbyFenced, SourceID: "west"},
+		"no cluster takes writes": {Phase: kv.StandbyFollowing, SourceID: "west", WriterID: "standby", Lag: time.Hour},
+	} {
+		following(t, kv.SourceSett, func(w *world) {
+			w.with(func() { w.role = role })
+			w.pass(40 * time.Second)
+			if lag := w.f.Status().Lag; lag < 40*time.Second {
+				w.Fatalf("%+v: the lag is %s", role, lag)
+			}
+			w.wantText(w.f.Status().Problem, want)
+			w.with(func() { w.role = pair.Role{Phase: kv.StandbyFollowing, SourceID: "west", Lag: time.Second} })
+			w.pass(2 * time.Second)
+			w.wantEqual()
+			w.wantFinding(finding.StandbyChained)
+		})
+	}
+}
+
+func TestStandbyMovesOnlyToTheSuccessorOfItsSource(t *testing.T) {
+	src := kv.StandbySource{Kind: kv.SourceSett}
+	forced := func(q *pair.FollowRequest) { q.Head.Role.Fork = kv.StandbyFork{Common: 8, Resumed: 90} }
+	for i, c := range []struct {
+		refusal string
+		change  func(*pair.FollowRequest)
+	}{
+		{"", func(*pair.FollowRequest) {}},
+		{"", func(q *pair.FollowRequest) { q.Head.Role.SourceID, q.Writer = "south", "west" }},
+		{"", func(q *pair.FollowRequest) { forced(q); q.Own = 8 }},
+		{"", func(q *pair.FollowRequest) { forced(q); q.Discard = true }},
+		{"--since 8", forced},
+		{"lead to", func(q *pair.FollowRequest) { q.Head.Role.SourceID, q.Discard = "", true }},
+		{"level 5", func(q *pair.FollowRequest) { q.Level = feature.Level4 }},
+		{"takes no writes", func(q *pair.FollowRequest) { q.Head.Role.Phase = kv.StandbyFollowing }},
+		{"back in time", func(q *pair.FollowRequest) { q.Head.Revision = 8 }},
+		{"of this cluster", func(q *pair.FollowRequest) { q.Head.Role = pair.Role{Phase: "following", WriterID: "north"} }},
+	} {
+		q := pair.FollowRequest{Self: "north", Own: 9, Level: feature.Highest, Source: src}
+		q.Head = pair.Head{ClusterID: "west", Revision: 99, Role: pair.Role{SourceID: "east"}}
+		c.change(&q)
+		r := pair.Record{Phase: kv.StandbyFollowing, Source: src, SourceID: "east", Copied: true}
+		err := r.Follow(q)
+		moved := err == nil && r.SourceID == "west" && r.Recopy == q.Discard
+		if moved != (c.refusal == "") || !strings.Contains(fmt.Sprint(err), c.refusal) {
+			t.Errorf("case %d: %v, %+v; want %q", i, err, r, c.refusal)
+		}
+	}
+}
+
+func TestEachLackNamesItsSettingAndMembers(t *testing.T) {
+	with := func(f kv.NodeFeatures) pair.Traits { return pair.Traits{Features: &f, Closed: true} }
+	bare := with(kv.NodeFeatures{})
+	for remedy, c := range map[string]struct {
+		source, own pair.Traits
+		blocks      string
+	}{
+		"backup-key-file": {pair.Traits{Backups: true, EncryptedBackups: true}, pair.Traits{Backups: true}, "etcd sett"},
+		"backup-target":   {pair.Traits{Backups: true, EncryptedBackups: true}, pair.Traits{}, ""},
+		"etcd-addr":       {with(kv.NodeFeatures{EtcdAPI: true}), bare, "etcd"},
+		"tls-cert":        {with(kv.NodeFeatures{TLS: true}), bare, "etcd"},
+		"or off":          {bare, with(kv.NodeFeatures{TLS: true}), "etcd"},
+		"without them":    {pair.Traits{}, bare, "etcd sett"},
+		"tls-client-ca":   {pair.Traits{}, pair.Traits{NeedsCertificate: true}, "etcd sett"},
+		"etcd-cert-login": {with(kv.NodeFeatures{CertLogin: true}), bare, "etcd sett"},
+		"key-file":        {with(kv.NodeFeatures{Encrypted: true}), bare, ""},
+	} {
+		found := lacks(c.source, map[string]pair.Traits{"n1": c.source, "n2": c.own})
+		if len(found) != 1 || !strings.HasSuffix(found[0].Remedy, remedy+" on n2") {
+			t.Errorf("%s: %v", remedy, found)
+		}
+		for _, kind := range []kv.SourceKind{kv.SourceEtcd, kv.SourceSett} {
+			if err := mayReplace(kind, found); (err != nil) != strings.Contains(c.blocks, string(kind)) {
+				t.Errorf("%s, from %s: %v", remedy, kind, err)
+			}
+		}
+	}
+}
+
+func TestUnfitStandbyNeedsConsentOrForce(t *testing.T) {
+	following(t, kv.SourceEtcd, func(w *world) {
+		w.with(func() {
+			w.survey.Traits.Features, w.traits.Features = &kv.NodeFeatures{EtcdAPI: true}, &kv.NodeFeatures{}
+		})
+		w.refused(w.steps(kv.SwitchCheck), "etcd-addr on n1")
+		w.refused(w.steps(kv.SwitchDrain), "--allow-unfit")
+		w.ok(w.f.Switch(w.Context(), kv.Switch{Step: kv.SwitchCheck, AllowUnfit: true}))
+		w.pass(2 * surveyPause)
+		w.stop()
+		w.with(func() { w.down = true })
+		w.start()
+		w.pass(time.Second)
+		w.wantFinding(finding.StandbyPorts)
+		w.ok(w.steps(kv.SwitchForce))
+	})
+}
+
+func TestPlainBackupsOfAnEncryptingSourceAreRefused(t *testing.T) {
+	simulate(t, kv.SourceSett, func(w *world) {
+		w.with(func() { w.level = feature.Level4 })
+		w.with(func() { w.survey.Traits.EncryptedBackups, w.traits.Backups = true, true })
+		w.refused(w.follow(false), "backup-key-file")
+		w.with(func() { w.traits.EncryptedBackups = true })
+		w.ok(w.follow(false))
+		w.with(func() { w.traits.EncryptedBackups = false })
+		w.pass(2 * surveyPause)
+		w.wantText(w.f.State().Warning, "plain text")
+		w.ok(w.follow(false))
+		w.want("a record of level 4", func() bool { return w.rec.Traits == nil })
+	})
+}
+
+func TestRestoreThatLooksLikeDeletesStopsTheStandby(t *testing.T) {
+	following(t, kv.SourceEtcd, func(w *world) {
+		w.apart(func() {
+			w.write(nil, "b", "c")
+			w.with(func() { w.oldest, w.newLog = w.head(), true })
+		})
+		w.wantText(w.f.Status().Problem, "Raft log")
+		w.want("all keys", func() bool { return len(w.data) == 3 })
+	})
+}
+
+func TestSourceWithoutDigestsIsReadSeldom(t *testing.T) {
+	following(t, kv.SourceEtcd, func(w *world) {
+		calls := map[string]int{}
+		w.with(func() {
+			w.bytes, w.leases = 1<<30, make([]kv.Lease, 30_000)
+			w.hook = func(call string) error { calls[call]++; return nil }
+		})
+		w.pass(proofAge + time.Minute)
+		w.want("few reads", func() bool { return calls["keys"] == 0 && calls["leases"] < 20 })
+		w.with(func() { delete(w.data, "b") })
+		w.refused(w.steps(kv.SwitchDrain), `only the source has the key "b"`)
+	})
+}
+
+func TestDigestCoversEachField(t *testing.T) {
+	variants := []kv.Item{
+		{}, {Key: "a"}, {Value: []byte("a")}, {ContentType: "a"}, {CreateRevision: 1}, {ModRevision: 1}, {Version: 1},
+		{Lease: 1}, {ExpiresAt: time.UnixMilli(1)},
+	}
+	var sums []string
+	for _, it := range variants {
+		d, err := pair.NextDigest(list(items{"": it}, 1, ""))
+		if err != nil || slices.Contains(sums, string(d.Sum)) {
+			t.Errorf("%+v has the digest of another item: %v", it, err)
+		}
+		sums = append(sums, string(d.Sum))
+	}
+	if len(variants) != reflect.TypeFor[kv.Item]().NumField()+1 {
+		t.Error("kv.Item has a new field, which the digest must cover")
+	}
+	if _, err := pair.NextDigest(&listing{err: errDown}); !errors.Is(err, errDown) {
+		t.Errorf("a failed read gave %v", err)
+	}
+}

@@ -1,0 +1,55 @@
+package replica
+
+import (
+	"slices"
+
+	"github.com/settkv/sett/kv"
+)
+
+// A standby that its source rejects can't copy the tokens any more. A rotation after a leak has just that effect, so
+// each copied token may be revoked. Such a token keeps only the commands that end the lockout, and the status.
+
+// withheld returns an error if the caller may read no data during a lockout.
+func (s *Session) withheld() error {
+	if s.own || !s.r.fsm.LacksLogins() {
+		return s.distrusted()
+	}
+	return kv.NotApplied(kv.CodeForbidden, "the source demands a login, and this standby has none, so it serves no "+
+		"data; run sett standby follow with the credentials of the source's administrator")
+}
+
+// distrusted returns an error during a lockout if the caller's token is a copy of the source's.
+func (s *Session) distrusted() error {
+	if s.own || !s.r.fsm.Distrusts(s.hash) {
+		return nil
+	}
+	return kv.NotApplied(kv.CodeForbidden, "the source rejects this standby, which can't know whether the token %s is "+
+		"still valid; run sett standby follow with the same endpoints and new credentials, or get a token of the "+
+		"standby with sett auth recover", s.name)
+}
+
+// hasInLockout is like has, and also accepts a distrusted token.
+func hasInLockout(permission kv.Permission) func(*Session) error {
+	return func(s *Session) error {
+		if s.policy.Has(permission) {
+			return nil
+		}
+		return has(permission)(s)
+	}
+}
+
+// allows accepts a caller who may send q. A distrusted token must not name a server that would confirm it.
+func (q standbyRequest) allows(s *Session) error {
+	record, _, _ := s.r.fsm.Standby()
+	isNew := func(endpoint string) bool { return !slices.Contains(record.Source.Endpoints, endpoint) }
+	if q.Follow != nil && slices.ContainsFunc(q.Follow.Endpoints, isNew) {
+		return has(kv.PermissionAuth)(s)
+	}
+	return hasInLockout(kv.PermissionAuth)(s)
+}
+
+// lockedOut reports whether the cluster is a standby that its source rejects.
+func (r *Replica) lockedOut() bool {
+	record, _, _ := r.fsm.Standby()
+	return record.LockedOut
+}

@@ -80,7 +80,9 @@ func (a *app) authRecoverCommand() *cobra.Command {
 		Use:   "recover --cluster-secret-file FILE",
 		Short: "Create a new administrator's token with the cluster secret",
 		Long: `Replace the token named admin, using the cluster secret, and print the new one. The old
-one is revoked. FILE has the first of the cluster's secrets in its first line.`,
+one is revoked. FILE has the first of the cluster's secrets in its first line.
+
+A standby can't replace a token of its source, so the name there is admin-standby.`,
 		Args: cobra.NoArgs,
 	}
 	cmd.Flags().StringVar(&file, "cluster-secret-file", "", "file with the cluster secret, as given to the nodes")
@@ -105,13 +107,12 @@ one is revoked. FILE has the first of the cluster's secrets in its first line.`,
 			if err := checkPrivate(cl.Endpoints()); err != nil {
 				return err
 			}
-			if err := cl.PutPolicy(ctx, kv.Policy{Name: "admin", Cluster: []kv.Permission{kv.PermissionAuth}}); err != nil {
-				if kv.AsError(err).Code == kv.CodeUnauthenticated {
-					return fmt.Errorf("the node does not have the secret in the first line of %s; use the file that it was started with", file)
-				}
-				return err
+			err := a.recoverToken(ctx, cl, token)
+			if err != nil && kv.AsError(err).Code == kv.CodeUnauthenticated {
+				return fmt.Errorf("the node does not have the secret in the first line of %s; "+
+					"use the file that it was started with", file)
 			}
-			return a.printToken(token, cl.PutToken(ctx, "admin", "admin", token, time.Time{}))
+			return err
 		})
 		if err != nil {
 			return err

@@ -73,7 +73,7 @@ type SettingsChange struct {
 	MaxRevisionKeys       *uint64        `json:"max_revision_keys,omitempty"`
 	UndoWindow            *time.Duration `json:"undo_window,omitempty"`
 	UndoWindowBytes       *uint64        `json:"undo_window_bytes,omitempty"`
-	PreferredLeaders      *string        `json:"preferred_leaders,omitempty"` // "" prefers no node
+	PreferredLeaders      *string        `json:"preferred_leaders,omitzero"` // "" prefers no node
 }
 
 // Apply returns s with the change applied. A change that lowers HistoryRetention lowers UndoWindow to the same, unless it sets that

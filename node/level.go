@@ -28,7 +28,7 @@ func (n *Node) levelFindings() []kv.Finding {
 			"remove the setting; the only way back is to restore a backup into a new cluster of the older version")}
 	case held < feature.Highest:
 		return []kv.Finding{finding.New(finding.LevelHeld, n.cfg.ID,
-			fmt.Sprintf("hold-feature-level is %d, so the features of level %d are off", held, feature.Highest),
+			fmt.Sprintf("%s has hold-feature-level %d, so the features of level %d are off", n.cfg.ID, held, feature.Highest),
 			"to end the trial of this version, remove the setting and restart each node; there is no way back then")}
 	}
 	return nil

@@ -43,6 +43,8 @@ func (p production) setUp() {
 	p.prints("https://host1:8080,https://host2:8080,https://host3:8080", "sett init host1 --cluster-secret-file secret")
 	p.sh("cp .config/sett/default/ca.pem first.pem; sett put shop/greeting hello")
 	p.ordinaryClients("first.pem")
+	p.sh(`sett settings set preferred-leaders host2 && sett settings set preferred-leaders none
+		sett settings -o json | jq -e '.preferred_leaders == null'`)
 
 	// The load reads its authorities only once, so it gets that of the next secret now.
 	p.sh(`sett secret new --file secret.new

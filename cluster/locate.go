@@ -48,11 +48,11 @@ func (g *gossip) meet(ctx context.Context, to string) (gossipAddr string, err er
 	switch {
 	case noSign == nil && sign.Gossip && g.tunnel == nil:
 		err = g.exchange(to)
-		if err == nil {
-			return g.advertisedBy(sign, to), nil
+		if at := g.advertisedBy(sign, to); err == nil && g.seesAt(at) {
+			return at, nil
 		}
 		found, why := g.follow(ctx, to, sign) // gossip gives no reason, but the Raft port does
-		if closedAtOnce(err) || errors.As(why, new(otherClusterError)) {
+		if err != nil && closedAtOnce(err) || errors.As(why, new(otherClusterError)) {
 			return found, why
 		}
 		return g.advertisedBy(sign, to), err
@@ -147,11 +147,11 @@ func (g *gossip) exchangeWith(id identity) error {
 		return errors.New("it " + onlyLocal(id.GossipAddr))
 	}
 	err := g.exchange(id.GossipAddr)
+	if differ(g.c.ClusterID(), id.ClusterID) { // the exchange succeeds if the two have met before their formation
+		return otherClusterError{cmp.Or(err, errors.New("it belongs to cluster "+id.ClusterID))}
+	}
 	if err == nil {
 		return nil
-	}
-	if differ(g.c.ClusterID(), id.ClusterID) {
-		return otherClusterError{err}
 	}
 	if tunnels := portOf(id.GossipAddr) == portOf(id.RaftAddr); tunnels != (g.tunnel != nil) {
 		return errors.New("only one of the two nodes has its gossip-addr equal to its raft-addr; all or none must")

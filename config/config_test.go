@@ -310,6 +310,9 @@ func TestBadSettingsAreRejected(t *testing.T) {
 		{"probes without a certificate", input{args: []string{"--probe-tls"}}, `probe-tls (flag --probe-tls) needs tls-cert and tls-key`},
 		{"cipher suite", input{args: []string{"--tls-cipher-suites", "RC5"}}, `bad value "RC5" for tls-cipher-suites (flag --tls-cipher-suites): want names such as…`},
 		{"old TLS", input{args: []string{"--tls-min-version", "1.1"}}, `bad value "1.1" for tls-min-version (flag --tls-min-version): want 1.2 or 1.3`},
+		{"secure and alone", input{args: strings.Fields("--secure --cluster-secret-file f --bootstrap-expect 1 --join a,b")},
+			"bootstrap-expect (flag --bootstrap-expect) is 1, so each node of join could form a cluster of its own: " +
+				"remove it, and form a new cluster with sett init"},
 		{"dead too soon", input{args: []string{"--remove-dead-after", "30s"}}, `remove-dead-after (flag --remove-dead-after) must be 0 or more than replace-after (30s)`},
 		{"stall", input{args: []string{"--badger-num-level0-tables", "8"}}, `badger.num_level0_tables_stall (default) must be more than badger.num_level0_tables (8)`},
 		{"tiny cache", input{args: []string{"--badger-index-cache-size", "10"}}, `badger.index_cache_size (flag --badger-index-cache-size) must be 0 or at least 16MiB…`},

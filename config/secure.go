@@ -23,12 +23,17 @@ func (l *Loaded) listenEverywhere() {
 	}
 }
 
-// checkSecure rejects the setting secure without a secret. It warns if tls-names has no effect.
+// checkSecure rejects the setting secure without a secret, or with settings that split the cluster. It warns if
+// tls-names has no effect.
 func (l *Loaded) checkSecure() error {
 	c := &l.Config
 	if c.Secure && len(c.ClusterSecrets) == 0 && c.ClusterSecretFile == "" {
 		return l.conflict("secure", "needs a cluster secret: make one with `sett secret new --file cluster.secret`, "+
 			"copy the file to all nodes, and set cluster-secret-file to its path")
+	}
+	if c.Secure && c.BootstrapExpect == 1 && len(c.Join) > 1 {
+		return l.conflict("bootstrap-expect", "is 1, so each node of join could form a cluster of its own: "+
+			"remove it, and form a new cluster with sett init")
 	}
 	if len(c.TLSNames) > 0 && withoutAuthority.holds(c) {
 		l.warn("tls-names", "has no effect: %s", withoutAuthority.reason)

@@ -6,5 +6,5 @@
 // because browsers accept no Ed25519.
 //
 // With several secrets, the first one's authority signs the node's certificate, and each other authority signs the
-// first one. The node sends all these certificates, so a client that trusts any of the authorities finds a chain.
+// one before. The node sends all these certificates, so a client that trusts any of the authorities finds a chain.
 package authority

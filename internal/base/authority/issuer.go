@@ -25,7 +25,7 @@ const (
 // Issuer makes and renews the certificates of one node. Their keys exist only in memory. It is safe for concurrent use.
 type Issuer struct {
 	signer authority
-	links  [][]byte // the signer's certificate, signed by each other authority
+	links  [][]byte // each authority, signed by the next; OpenSSL tries only one path
 	proof  *tls.Certificate
 
 	mu      sync.Mutex
@@ -40,11 +40,13 @@ func NewIssuer(secrets [][]byte) (*Issuer, error) {
 		return nil, err
 	}
 	i := &Issuer{signer: all[0]}
-	for _, other := range all[1:] {
-		if other.cert.Equal(i.signer.cert) {
+	signed := i.signer
+	for n, other := range all {
+		if slices.ContainsFunc(all[:max(n, 1)], func(a authority) bool { return a.cert.Equal(other.cert) }) {
 			continue
 		}
-		template := *i.signer.cert
+		template := *signed.cert
+		signed = other
 		template.SerialNumber = nil // x509 chooses a random one
 		link, err := x509.CreateCertificate(rand.Reader, &template, other.cert, template.PublicKey, other.key)
 		if err != nil {

@@ -27,6 +27,7 @@ type clientTLS struct {
 	log          *slog.Logger
 	now          atomic.Pointer[tls.Config]
 	clientCAs    atomic.Pointer[[]*x509.Certificate]
+	unusable     atomic.Bool // the last reload has failed
 	wake         chan struct{}
 	seen         [4]os.FileInfo // of the files in use
 	derived      *derivedTLS    // nil without a cluster secret
@@ -164,6 +165,7 @@ func (c *clientTLS) follow(ctx context.Context) {
 		}
 		c.derived.updateNames()
 		changed, err := c.reload()
+		c.unusable.Store(err != nil)
 		text := ""
 		switch {
 		case err != nil:

@@ -45,10 +45,14 @@ func (n *Node) facts() finding.Node {
 		f.Now = n.opts.WallClock()
 	}
 	if n.cfg.TLS.Cert != "" { // a certificate from the cluster secret renews itself
-		f.TLS.Cert, f.TLS.Advertised = n.clientTLS.now.Load().Certificates[0].Leaf, []string{n.httpAddr, n.etcdAddr}
+		own := n.clientTLS.now.Load().Certificates[0]
+		f.TLS.Cert, f.TLS.Advertised = own.Leaf, []string{n.httpAddr, n.etcdAddr}
+		if len(own.Certificate) > 1 {
+			f.TLS.Issuer, _ = x509.ParseCertificate(own.Certificate[1]) // nil after an error
+		}
 	}
 	if n.clientTLS != nil {
-		f.TLS.ClientCAs = *n.clientTLS.clientCAs.Load()
+		f.TLS.ClientCAs, f.TLS.Unusable = *n.clientTLS.clientCAs.Load(), n.clientTLS.unusable.Load()
 	}
 	return f
 }

@@ -94,10 +94,12 @@ func (c *connection) ownNodeByTLS(ctx context.Context, cl *client.Client) *clien
 
 // checkDates rejects a certificate that no client would accept at this time, whichever authority it trusts.
 func checkDates(s tls.ConnectionState) error {
-	roots := x509.NewCertPool()
-	roots.AddCert(s.PeerCertificates[0])
-	if _, err := s.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: roots}); err != nil {
-		return &tls.CertificateVerificationError{UnverifiedCertificates: s.PeerCertificates, Err: err}
+	for _, c := range s.PeerCertificates[:min(2, len(s.PeerCertificates))] { // the node's, and its issuer
+		roots := x509.NewCertPool()
+		roots.AddCert(c)
+		if _, err := c.Verify(x509.VerifyOptions{Roots: roots}); err != nil {
+			return &tls.CertificateVerificationError{UnverifiedCertificates: s.PeerCertificates, Err: err}
+		}
 	}
 	return nil
 }

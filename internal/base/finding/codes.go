@@ -16,6 +16,7 @@ const (
 	TokenEnds       kv.FindingCode = "token-ends"
 	CertEnds        kv.FindingCode = "certificate-ends"
 	CertInvalid     kv.FindingCode = "certificate-invalid"
+	TLSUnusable     kv.FindingCode = "tls-files-unusable"
 	CertLacksHost   kv.FindingCode = "certificate-lacks-address"
 	ClientCAEnds    kv.FindingCode = "client-ca-ends"
 	ClientCAExpired kv.FindingCode = "client-ca-expired"
@@ -52,7 +53,7 @@ var gravities = map[kv.Gravity][]kv.FindingCode{
 	},
 	kv.GravityWarning: {
 		SecureDiffers, CertInvalid, ClientCAExpired, SplitsCluster, NodeDown, NotReady, CannotServe, VoterGone,
-		LinkBroken, OtherCluster, DiskFull, BackupAtRisk, BackupDiffers, BackupWeakened, LevelPassed,
+		LinkBroken, OtherCluster, DiskFull, BackupAtRisk, BackupDiffers, BackupWeakened, LevelPassed, TLSUnusable,
 	},
 	kv.GravityGrave: {DataDiffers, Split},
 }

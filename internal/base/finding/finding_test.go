@@ -170,3 +170,17 @@ func TestReferenceListsEachCodeWithItsGravity(t *testing.T) {
 		t.Errorf("findings.md has\n%v, want\n%v", listed, Codes())
 	}
 }
+
+func TestFaultsBesideAValidCertificate(t *testing.T) {
+	for want, spoil := range map[kv.FindingCode]func(*TLS){
+		CertEnds:    func(c *TLS) { c.Issuer = cert("", day) },
+		CertInvalid: func(c *TLS) { c.Issuer = cert("", -day) },
+		TLSUnusable: func(c *TLS) { c.Unusable = true },
+	} {
+		n := soundNode()
+		spoil(&n.TLS)
+		if got := OfNode(n); len(got) != 1 || got[0].Code != want {
+			t.Errorf("got %v, want %s", got, want)
+		}
+	}
+}

@@ -18,27 +18,39 @@ const certNotice = 21 * 24 * time.Hour
 type TLS struct {
 	// Cert is the node's tls-cert, or nil.
 	Cert *x509.Certificate
+	// Issuer follows it in the file, or is nil. Later ones may be expired links that no client needs.
+	Issuer *x509.Certificate
+	// Unusable is set if the files have changed, and can't be read.
+	Unusable bool
 	// Advertised has the node's addresses for clients, as host:port. Empty ones are ignored.
 	Advertised []string
 	ClientCAs  []*x509.Certificate
 }
 
 func (n Node) certificate() (list []kv.Finding) {
+	if n.TLS.Unusable {
+		list = append(list, New(TLSUnusable, n.ID, "the TLS files of "+n.ID+" have changed and are unusable, so it "+
+			"keeps the old ones, and would not start again", "repair them; the node's log names the cause"))
+	}
 	c := n.TLS.Cert
 	if c == nil {
-		return nil
+		return list
 	}
 	const renew = "replace tls-cert and tls-key, which needs no restart"
 	add := func(code kv.FindingCode, clause, remedy string) {
 		list = append(list, New(code, n.ID, "the certificate of "+n.ID+" "+clause, remedy))
 	}
+	end, which := c.NotAfter, ""
+	if i := n.TLS.Issuer; i != nil && i.NotAfter.Before(end) {
+		end, which = i.NotAfter, "has an issuer that "
+	}
 	switch {
-	case n.Now.After(c.NotAfter):
-		add(CertInvalid, n.ends(c.NotAfter)+", so clients reject it", renew)
+	case n.Now.After(end):
+		add(CertInvalid, which+n.ends(end)+", so clients reject it", renew)
 	case n.Now.Before(c.NotBefore):
 		add(CertInvalid, "is not valid before "+timestamp(c.NotBefore), "check the clocks, or "+renew)
-	case c.NotAfter.Sub(n.Now) <= certNotice:
-		add(CertEnds, n.ends(c.NotAfter), renew)
+	case end.Sub(n.Now) <= certNotice:
+		add(CertEnds, which+n.ends(end), renew)
 	}
 	for _, addr := range n.TLS.Advertised {
 		if host, _, err := net.SplitHostPort(addr); err == nil && c.VerifyHostname(host) != nil {

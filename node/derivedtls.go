@@ -4,7 +4,6 @@ import (
 	"crypto/tls"
 	"log/slog"
 	"net"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -33,7 +32,7 @@ func newDerivedTLS(cfg *config.Config, secrets [][]byte, now func() time.Time, l
 		now = time.Now
 	}
 	d := &derivedTLS{
-		issuer: issuer, onlyProof: cfg.TLS.Cert != "", configured: configuredHosts(cfg), machine: machineHosts,
+		issuer: issuer, onlyProof: cfg.TLS.Cert != "", configured: configuredHosts(cfg), machine: authority.MachineHosts,
 		now: now, log: log,
 	}
 	d.updateNames()
@@ -78,21 +77,6 @@ func configuredHosts(cfg *config.Config) []string {
 	for _, addr := range cfg.Join {
 		if at, err := signpost.Parse(addr); err == nil {
 			hosts = append(hosts, at.Host)
-		}
-	}
-	return hosts
-}
-
-// machineHosts returns the machine's name and addresses, as far as the system tells them. It leaves out link-local
-// addresses, because each container of the machine adds one.
-func machineHosts() []string {
-	name, _ := os.Hostname()
-	short, _, _ := strings.Cut(name, ".")
-	hosts := []string{name, short}
-	addrs, _ := net.InterfaceAddrs()
-	for _, a := range addrs {
-		if n, ok := a.(*net.IPNet); ok && !n.IP.IsLinkLocalUnicast() {
-			hosts = append(hosts, n.IP.String())
 		}
 	}
 	return hosts

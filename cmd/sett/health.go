@@ -6,13 +6,17 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/base/authority"
 	"github.com/settkv/sett/internal/base/finding"
+	"github.com/settkv/sett/internal/base/signpost"
 	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/internal/cli/survey"
 	"github.com/settkv/sett/kv"
@@ -27,6 +31,7 @@ func (a *app) healthCommand() *cobra.Command {
 and 1 if not, or if it does not respond; the reason is on standard error. The container
 image uses this command as its health check. On a terminal, with a context and with several
 endpoints, standard error names the node. To check another node, give it in --endpoints.
+Of a context's endpoints, one with this machine's name or address comes first.
 
 With --cluster, ask all endpoints whether the cluster has a leader that a majority of the
 voters follows. The exit code is 0 if it has, even if some members are down. It is 1 if it
@@ -77,6 +82,15 @@ func (c *connection) probe(ctx context.Context, cl *client.Client, live bool) (e
 	case node.HTTPAddr != "" && c.context == "": // a context has its own endpoints, and its token stays with them
 		setting = "http-addr"
 		cl, err = c.dial(localURL(node.HTTPAddr, node.TLS.Cert != ""))
+	case c.context != "" && !c.cmd.Flags().Changed("endpoints"):
+		all := cl.Endpoints()
+		if i := slices.IndexFunc(all, isThisMachine); i > 0 {
+			cl, err = c.dial(slices.Concat(all[i:], all[:i])...)
+			if err != nil {
+				return err
+			}
+			defer cl.Close()
+		}
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %s", setting, advice.Line(err))
@@ -124,6 +138,17 @@ func (c *connection) probe(ctx context.Context, cl *client.Client, live bool) (e
 		fmt.Fprintln(c.app.err, c.fit(note))
 	}
 	return c.app.printf("%s\n", state)
+}
+
+// isThisMachine reports whether a URL has the name or an address of this machine. It asks no DNS.
+func isThisMachine(endpoint string) bool {
+	u, err := url.Parse(endpoint)
+	if err != nil {
+		return false
+	}
+	host, own := strings.ToLower(u.Hostname()), authority.MachineHosts()
+	short, _, _ := strings.Cut(host, ".")
+	return signpost.IsLoopback(host) || slices.Contains(own, host) || slices.Contains(own, short)
 }
 
 // checkFindings prints the warnings of a ready node, and returns an error if it has a grave finding.

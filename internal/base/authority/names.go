@@ -1,7 +1,9 @@
 package authority
 
 import (
+	"net"
 	"net/netip"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -29,4 +31,19 @@ func canonical(hosts []string) (names []string) {
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
+}
+
+// MachineHosts returns the machine's name and addresses, as far as the system tells them. It leaves out link-local
+// addresses, because each container of the machine adds one.
+func MachineHosts() []string {
+	name, _ := os.Hostname()
+	short, _, _ := strings.Cut(name, ".")
+	hosts := []string{name, short}
+	addrs, _ := net.InterfaceAddrs()
+	for _, a := range addrs {
+		if n, ok := a.(*net.IPNet); ok && !n.IP.IsLinkLocalUnicast() {
+			hosts = append(hosts, n.IP.String())
+		}
+	}
+	return canonical(hosts)
 }

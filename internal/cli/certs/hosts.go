@@ -2,11 +2,9 @@ package certs
 
 import (
 	"crypto/x509"
-	"net"
-	"os"
 	"slices"
-	"strings"
-	"unicode"
+
+	"github.com/settkv/sett/internal/base/authority"
 )
 
 // Hosts returns the hosts for a new certificate: the named ones, and loopback. Without named ones it takes those of
@@ -17,7 +15,7 @@ func Hosts(named []string, old *x509.Certificate) (hosts []string) {
 	if len(named) == 0 && old != nil {
 		all = slices.Concat(HostsOf(old), loopback)
 	} else if len(named) == 0 {
-		all = append(all, machineHosts()...)
+		all = append(all, authority.MachineHosts()...)
 	}
 	for _, host := range all {
 		if !slices.Contains(hosts, host) {
@@ -35,21 +33,6 @@ func HostsOf(c *x509.Certificate) []string {
 	hosts := slices.Clone(c.DNSNames)
 	for _, ip := range c.IPAddresses {
 		hosts = append(hosts, ip.String())
-	}
-	return hosts
-}
-
-// machineHosts returns the name and the addresses of this machine, as far as they are known and fit a certificate.
-func machineHosts() (hosts []string) {
-	name, _ := os.Hostname()
-	if name != "" && !strings.ContainsFunc(name, func(r rune) bool { return r > unicode.MaxASCII }) {
-		hosts = append(hosts, name)
-	}
-	addresses, _ := net.InterfaceAddrs()
-	for _, address := range addresses {
-		if n, ok := address.(*net.IPNet); ok && n.IP.IsGlobalUnicast() {
-			hosts = append(hosts, n.IP.String())
-		}
 	}
 	return hosts
 }

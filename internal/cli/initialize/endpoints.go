@@ -60,9 +60,12 @@ func (t *Target) oneEach(c *Cluster, usable []string) []string {
 	for _, m := range c.Info.Members {
 		for _, e := range t.addresses(c, m) {
 			owner[e] = m.ID
+			// With another port, the target is a proxy.
+			if m.ID == c.Status.ID && strings.HasSuffix(t.Endpoint, e[strings.LastIndex(e, ":"):]) {
+				owner[t.Endpoint] = m.ID
+			}
 		}
 	}
-	owner[t.Endpoint] = c.Status.ID
 	return slices.DeleteFunc(usable, func(e string) bool {
 		again := listed[owner[e]]
 		listed[owner[e]] = true

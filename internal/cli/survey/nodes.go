@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -64,7 +66,8 @@ func (c *Surveyor) Nodes(ctx context.Context, s View, dialAll bool) []Node {
 	var nodes []Node
 	for _, r := range s.reports {
 		n := endpointRow(r)
-		if i := slices.IndexFunc(members, func(m kv.Member) bool { return s.isMember(r, m) || r.Node == "" && r.Endpoint == advertised(m) }); i >= 0 {
+		is := func(m kv.Member) bool { return s.isMember(r, m) || s.isSilent(r, m) }
+		if i := slices.IndexFunc(members, is); i >= 0 {
 			n.member = &members[i]
 		}
 		nodes = append(nodes, n)
@@ -142,6 +145,17 @@ func (n Node) Reachable() error {
 		return fmt.Errorf("node %s does not respond at %s: %s", n.ID, n.Endpoint, n.problem)
 	}
 	return fmt.Errorf("node %s does not respond at %s: start it, or add an address of it to --endpoints", n.ID, n.Endpoint)
+}
+
+// isSilent reports whether r has had no response from the address of m, or from the host by which join names m.
+func (s View) isSilent(r client.EndpointReport, m kv.Member) bool {
+	at := Advertised(m, s.Best.Endpoint)
+	u, err := url.Parse(at)
+	if err == nil && at != r.Endpoint && s.Best.Status != nil && s.Best.Status.Discovery != nil {
+		u.Host = net.JoinHostPort(s.Best.Status.Discovery.Hosts[m.ID], u.Port())
+		at = u.String()
+	}
+	return r.Node == "" && r.Endpoint == at
 }
 
 // isMember reports whether r comes from the member m.

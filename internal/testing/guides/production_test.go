@@ -71,7 +71,11 @@ func (p production) load(name string, l *blackbox.Ledger) (stop func()) {
 }
 
 func (p production) replaceMachine() {
+	// A context on a host must not make its checks ask another node, nor stop the change of the secret.
+	p.sh("for host in host2 host3; do ssh $host sett init host1 --cluster-secret-file /etc/sett/secret; done")
+	p.fails("host3:8080", "ssh host3 'systemctl stop sett; sett health'")
 	p.sh("new-host host3")
+	p.sh("sett status -o json | jq -e 'length == 3'")
 	p.follow(productionPage, "Replace a machine")
 	_, err := blackbox.AwaitVoters(p.ctx, endpoints, len(hosts))
 	check.Must(p.t, err)

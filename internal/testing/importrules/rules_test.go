@@ -24,16 +24,15 @@ var ours = map[string][]string{
 
 	// The command line. It needs kv for the codes that determine exit codes.
 	"cmd/sett": {
-		"backup", "backup/target", "client", "config", "internal/base/files", "internal/base/sleep",
-		"internal/cli/advice", "internal/cli/backups", "internal/cli/bench", "internal/cli/certs",
-		"internal/cli/cmdline", "internal/cli/contexts", "internal/cli/daemon", "internal/cli/devcluster",
-		"internal/cli/initialize",
-		"internal/cli/kubebench", "internal/cli/manpage", "internal/cli/rolling", "internal/cli/supervise",
-		"internal/cli/survey", "internal/cli/switchover", "internal/standin", "internal/standin/etcdflags",
-		"internal/standin/handback", "internal/standin/takeover", "internal/transfer",
-		"internal/transfer/badger/badgerfile", "internal/transfer/etcd/etcdimport", "internal/transfer/format",
-		"internal/transfer/json/dump", "internal/transfer/remote", "internal/transfer/sett",
-		"internal/transfer/sett/archive", "internal/transfer/source", "kv", "node", "wire",
+		"backup", "backup/target", "client", "config", "internal/base/files", "internal/base/signpost",
+		"internal/base/sleep", "internal/cli/advice", "internal/cli/backups", "internal/cli/bench",
+		"internal/cli/certs", "internal/cli/cmdline", "internal/cli/contexts", "internal/cli/daemon",
+		"internal/cli/devcluster", "internal/cli/initialize", "internal/cli/kubebench", "internal/cli/manpage",
+		"internal/cli/rolling", "internal/cli/supervise", "internal/cli/survey", "internal/cli/switchover",
+		"internal/standin", "internal/standin/etcdflags", "internal/standin/handback", "internal/standin/takeover",
+		"internal/transfer", "internal/transfer/badger/badgerfile", "internal/transfer/etcd/etcdimport",
+		"internal/transfer/format", "internal/transfer/json/dump", "internal/transfer/remote",
+		"internal/transfer/sett", "internal/transfer/sett/archive", "internal/transfer/source", "kv", "node", "wire",
 	},
 	// Saves backups.
 	"internal/cli/backups": {
@@ -96,7 +95,9 @@ var ours = map[string][]string{
 	// Writes the pages of sett man.
 	"internal/cli/manpage": {},
 	// Creates the certificates of sett cert.
-	"internal/cli/certs": {"internal/base/files"},
+	"internal/cli/certs": {
+		"internal/base/authority", "internal/base/files",
+	},
 	// Sorts keys in a temporary database.
 	"internal/transfer/scratch/tempindex": {"engine", "internal/base/files", "internal/transfer/scratch"},
 	// Keeps a standby equal to its source, and switches their roles.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/base/signpost"
+	"github.com/settkv/sett/kv"
 )
 
 // resolveJoinWithin bounds the wait for DNS at the start of a machine with several addresses.
@@ -59,4 +60,28 @@ func routeSource(to netip.Addr) netip.Addr {
 	defer c.Close()
 	local, _ := netip.ParseAddrPort(c.LocalAddr().String()) // after an error, the address is zero
 	return local.Addr()
+}
+
+// KeepHost replaces the address of this machine that was chosen for the advertised addresses by the one in the node's
+// record, if the machine still has that. Clients and firewalls rely on it, wherever join leads. It reports whether c
+// has changed.
+func (c *Config) KeepHost(r kv.MemberRecord) bool {
+	own, _ := machineAddrs() // without them nothing is kept
+	return c.keepHost(r, own)
+}
+
+func (c *Config) keepHost(r kv.MemberRecord, own []netip.Addr) (changed bool) {
+	recorded := [...]string{r.HTTPAddr, r.GossipAddr, r.GossipAddr, r.EtcdURL} // it has no Raft address
+	for i, advertise := range [...]*string{&c.HTTPAdvertise, &c.RaftAdvertise, &c.GossipAdvertise, &c.EtcdAdvertise} {
+		bound, port, err := net.SplitHostPort(c.derived[i].bind)
+		if err != nil || !isWildcard(bound) || *advertise != c.derived[i].advertise {
+			continue
+		}
+		old, _ := signpost.Parse(recorded[i]) // after an error it has no host
+		if ip, _ := netip.ParseAddr(old.Host); slices.Contains(own, ip) && !ip.IsLoopback() {
+			*advertise = net.JoinHostPort(old.Host, port)
+			changed = changed || *advertise != c.derived[i].advertise
+		}
+	}
+	return changed
 }

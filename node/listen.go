@@ -62,3 +62,19 @@ func withPort(advertise string, bound net.Addr) string {
 	}
 	return host + ":" + port
 }
+
+// keepHost lets a member of a cluster of several nodes go on advertising the same address of its machine.
+func (n *Node) keepHost() {
+	record, member := n.fsm.Record(n.identity.ServerID)
+	if !member || len(n.fsm.Records()) < 2 || !n.cfg.KeepHost(record) {
+		return
+	}
+	for addr, advertise := range map[*string]string{
+		&n.httpAddr: n.cfg.HTTPAdvertise, &n.raftAddr: n.cfg.RaftAdvertise, &n.etcdAddr: n.cfg.EtcdAdvertise,
+	} {
+		host, _, _ := net.SplitHostPort(advertise)
+		if _, port, err := net.SplitHostPort(*addr); err == nil {
+			*addr = net.JoinHostPort(host, port)
+		}
+	}
+}

@@ -61,6 +61,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 	}
 	ports, err := n.listenAndOpenStores(ctx)
 	if err == nil {
+		n.keepHost()
 		err = n.openConsensus(ports.raft)
 	}
 	if err == nil {

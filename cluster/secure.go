@@ -17,12 +17,16 @@ func (c *Cluster) SecureNode() string {
 	return ""
 }
 
-// AllSecure reports whether all members run, and have the setting secure.
+// AllSecure reports whether all running members have the setting secure, and are a majority.
 func (c *Cluster) AllSecure() bool {
-	for _, s := range c.cfg.Consensus.Configuration() {
-		if p, _ := c.gossip.peer(s.ID); s.ID != c.cfg.ServerID && !p.Secure {
+	servers, secure := c.cfg.Consensus.Configuration(), 0
+	for _, s := range servers {
+		switch p, runs := c.gossip.peer(s.ID); {
+		case s.ID == c.cfg.ServerID, runs && p.Secure:
+			secure++
+		case runs:
 			return false
 		}
 	}
-	return c.cfg.Secure
+	return c.cfg.Secure && secure >= quorum(len(servers))
 }

@@ -133,7 +133,7 @@ func (p *Plan) decideKeys() error {
 // in a second run. Other clusters accept that, as they did in all releases.
 func (p *Plan) onlyRewinds() bool {
 	t := p.From.Target
-	return p.SetupIfSecure && p.To.Status.Secure && p.To.used() && t != nil && !t.Named && !t.Dated &&
+	return p.SetupIfSecure && p.To.Status.Secure && p.To.used() && t != nil && !t.Named && !t.Dated && !p.DryRun &&
 		p.From.Header.ClusterID == p.To.Cluster.ID
 }
 

@@ -77,8 +77,7 @@ func (p production) replaceMachine() {
 	p.sh("new-host host3")
 	p.sh("sett status -o json | jq -e 'length == 3'")
 	p.follow(productionPage, "Replace a machine")
-	_, err := blackbox.AwaitVoters(p.ctx, endpoints, len(hosts))
-	check.Must(p.t, err)
+	p.prints("3 of 3 voters", "sett health --cluster")
 }
 
 func (p production) changeSecret() {

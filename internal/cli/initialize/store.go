@@ -62,6 +62,10 @@ func (t *Target) Store(ctx context.Context, c *Cluster, path, name string) (out 
 			errs := t.probeAll(ctx, out.Endpoints, t.Trust.RootCAs)
 			out.Endpoints, err = t.oneEach(c, t.usable(out.Endpoints, errs)), errs[0]
 		}
+		if err == nil && f.Current != "" && f.Current != name {
+			t.Warn("commands and jobs without --context go to this cluster from now on; to keep them at the other, " +
+				"run sett context use " + f.Current)
+		}
 		f.Contexts[name], f.Current = out.Profile, name
 		return err
 	})

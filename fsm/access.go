@@ -59,7 +59,7 @@ func (b *batch) changeAccess(c kv.AccessChange) Result {
 	case r.Err != nil:
 	case d.locksOut():
 		r = rejected(kv.CodeConflict, command.MsgLastAdministrator)
-	case b.f.metadata.role.IsStandby():
+	case !b.f.metadata.role.takesWrites():
 		r.Err = b.claimAccess(d)
 	}
 	if r.Err == nil {

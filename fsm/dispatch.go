@@ -103,7 +103,7 @@ func (b *batch) applyCommand(cmd []byte, wanted bool) (Result, error) {
 
 // run applies c regardless of its permit and its idempotency key.
 func (b *batch) run(c *command.Parsed, wanted bool) (Result, error) {
-	if r := b.f.metadata.role; !r.takesWrites() && !r.allows(c) {
+	if r := b.f.metadata.role; !r.takesWrites() && !r.allows(c, b.f.state.Level) {
 		return Result{Err: r.rejection(), Txn: kv.TxnResult{Revision: b.f.state.Rev}}, nil
 	}
 	b.view.resumed = &b.f.metadata.role.Resumed

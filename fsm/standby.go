@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/command"
@@ -72,10 +73,10 @@ func (b *batch) applyStandby(d *codec.Decoder) (Result, error) {
 	return standbySteps[c.Step].apply(b, d)
 }
 
-// allows reports whether a cluster that takes no writes applies c.
+// allows reports whether a cluster that takes no writes applies c at a feature level.
 //
 // Invariant (one writer): a kind of command that is not listed here is rejected.
-func (r *role) allows(c *command.Parsed) bool {
+func (r *role) allows(c *command.Parsed, level uint64) bool {
 	switch c.Kind {
 	case command.KindStandby, command.KindInit, command.KindMember, command.KindLevel, command.KindRecover,
 		command.KindLead, command.KindClock, command.KindBackups, command.KindRolling,
@@ -84,7 +85,8 @@ func (r *role) allows(c *command.Parsed) bool {
 	case command.KindExpire: // it removes only stored results; see expiryTime
 		return true
 	case command.KindAccess, command.KindPolicyIf: // see claimAccess
-		return r.IsStandby()
+		// Other clients of a fenced source must retry at the new writer, or it would lack their changes.
+		return r.IsStandby() || level >= feature.FencedTokens && c.Permitted && Permit(c.Permit) == PermitAlways
 	case command.KindSettings, command.KindQuota, command.KindQuotaIf: // etcd has none to copy
 		return r.IsStandby() && r.Source.Kind == kv.SourceEtcd || setsOnlyLeaders(c)
 	case command.KindRestore: // an abort tells a client whether its restore came before the fence

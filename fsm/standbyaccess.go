@@ -44,7 +44,8 @@ func (a *access) entries() map[string]bool {
 
 func (b *batch) ownAllAccess() { b.setOwn(b.f.metadata.access.entries()) }
 
-// claimAccess makes the entries that a client changes on a standby its own. It rejects a change of a copied entry.
+// claimAccess makes the entries that a client changes on a standby or a fenced source its own. It rejects a change of
+// an entry that both sites have.
 //
 // Invariant (as closed as the source): no client opens a standby.
 func (b *batch) claimAccess(d draft) *kv.Error {
@@ -54,10 +55,14 @@ func (b *batch) claimAccess(d draft) *kv.Error {
 		return m.role.rejection()
 	}
 	for name, v := range d.writes {
-		if exists[name] && !own[name] {
+		switch {
+		case !exists[name] || own[name]:
+			own[name] = v != nil
+		case m.role.IsStandby():
 			return m.role.rejection()
+		default: // a client would retry that rejection until the fence ends
+			return kv.NotApplied(kv.CodeConflict, "this cluster is fenced, and takes only tokens and policies with new names")
 		}
-		own[name] = v != nil
 	}
 	own[metaAccess] = own[metaAccess] || d.Enabled && !m.access.Enabled
 	b.setOwn(own)

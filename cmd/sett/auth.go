@@ -82,7 +82,7 @@ func (a *app) authRecoverCommand() *cobra.Command {
 		Long: `Replace the token named admin, using the cluster secret, and print the new one. The old
 one is revoked. FILE has the first of the cluster's secrets in its first line.
 
-A standby can't replace a token of its source, so the name there is admin-standby.`,
+A standby or a fenced cluster can't replace that token, so the name there is admin-standby.`,
 		Args: cobra.NoArgs,
 	}
 	cmd.Flags().StringVar(&file, "cluster-secret-file", "", "file with the cluster secret, as given to the nodes")

@@ -9,8 +9,8 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// recoverToken replaces the administrator's token and policy, and prints the token. A standby rejects the names that
-// it has copied from its source, so recoverToken tries admin, admin-standby, admin-standby2 and so on.
+// recoverToken replaces the administrator's token and policy, and prints the token. A standby and a fenced source
+// reject the names that both sites have, so recoverToken tries admin, admin-standby, admin-standby2 and so on.
 func (a *app) recoverToken(ctx context.Context, cl *client.Client, token string) error {
 	name := "admin"
 	for n := 1; ; n++ {
@@ -19,7 +19,9 @@ func (a *app) recoverToken(ctx context.Context, cl *client.Client, token string)
 			t := kv.Token{Name: name, Policy: name, Hash: kv.HashToken(token)}
 			err = a.printToken(token, cl.ChangeAccess(ctx, kv.AccessChange{SetToken: &t}))
 		}
-		if !errors.Is(err, kv.ErrStandby) || cl.StandbyPhase() != kv.StandbyFollowing {
+		shared := errors.Is(err, kv.ErrStandby) && cl.StandbyPhase() == kv.StandbyFollowing ||
+			errors.Is(err, kv.ErrConflict) && cl.StandbyPhase() == kv.StandbyFenced
+		if !shared {
 			return err
 		}
 		name = "admin-standby"

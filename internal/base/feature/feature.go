@@ -66,6 +66,7 @@ const (
 	NewSources      = Level5 // a standby can move to the cluster that has replaced its source
 	KeptCopies      = Level5 // a standby keeps the data that a new copy replaces
 	SourceSurveys   = Level5 // a standby records the traits of its source, and repeats its erasures
+	FencedTokens    = Level5 // the bearer of the cluster secret can make tokens at a fenced source
 	RollingRecord   = Level5 // the cluster records the progress of a rolling restore, and its last undo
 	Origins         = Level5 // a restore and a forced switch record which revision of another cluster they continue
 

@@ -1,0 +1,78 @@
+package fsm
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/internal/base/feature"
+	"github.com/settkv/sett/internal/base/pair"
+	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/kv"
+)
+
+func TestOnlyTheSecretMakesTokensAtAFencedSource(t *testing.T) {
+	t.Parallel()
+	token := func(p Permit, name string) []byte {
+		made := kv.Token{Name: name, Policy: "admin", Hash: kv.HashToken(name)}
+		return EncodePermitted(p, EncodeAccess(kv.AccessChange{SetToken: &made}))
+	}
+	l := newPaired(t)
+	admin := kv.Token{Name: "admin", Policy: "admin", Hash: kv.HashToken("first")}
+	l.must(EncodeAccess(kv.AccessChange{
+		SetPolicy: &kv.Policy{Name: "admin", Cluster: []kv.Permission{kv.PermissionAuth}}, SetToken: &admin, Enable: true,
+	}))
+	l.enterPhases(kv.StandbyFenced)
+	l.rejects(kv.CodeStandby, token(PermitAlways, "new"))
+	l.must(EncodeLevel(feature.FencedTokens))
+	l.rejects(kv.CodeStandby, token(l.Access().Permit(admin), "new"))
+	l.rejects(kv.CodeConflict, token(PermitAlways, "admin"))
+	l.must(token(PermitAlways, "new"))
+	l.enterPhases(kv.StandbyFollowing)
+	if all, _ := l.StandbyAccess(); len(all.Tokens) != 2 || all.Tokens[0].Own || !all.Tokens[1].Own {
+		t.Errorf("only the new token must outlast a copy: %+v", all.Tokens)
+	}
+}
+
+func TestStandbyOfTheFifthLevelIsGolden(t *testing.T) {
+	t.Parallel()
+	l := newStandby(t, sourceKey("a", 5, 5))
+	l.must(EncodeLevel(feature.Level5), l.replayOf(revisionOf(11, sourceKey("b", 11, 11))))
+	var out []byte
+	apply := func(step byte, body []byte) {
+		cmd := l.stepOf(step, body)
+		if _, err := Check(cmd); err != nil || CommandLevel(cmd) != feature.Level5 {
+			t.Errorf("%s has the level %d: %v", command.Describe(cmd), CommandLevel(cmd), err)
+		}
+		out = fmt.Appendf(out, "%s\n%q\n", command.Describe(cmd), cmd)
+		l.must(cmd)
+	}
+	stored := func(name string) {
+		check.Must(t, l.reading(func(im *mvcc.Image) error {
+			value, _, err := im.Reader.Get(mvcc.MetadataKey(name))
+			out = fmt.Appendf(out, "stored %s: %q\n", name, value)
+			return err
+		}))
+	}
+	r, _, _ := l.Standby()
+	r.Members, r.Traits = []string{"http://b:1"}, &pair.Traits{Closed: true}
+	apply(command.StandbyChange, codec.EncodeJSON(r))
+	stored(metaStandby)
+	apply(command.StandbyErase, []byte{11})
+	stored(metaErased)
+	window := kv.ClusterSettings{UndoWindow: time.Hour, UndoWindowBytes: 1 << 20}
+	l.must(l.stepOf(command.StandbySettings, codec.EncodeJSON(window)))
+	l.must(l.copyOf(20, sourceKey("c", 15, 15))...)
+	stored(metaReplaced)
+	l.must(l.stepOf(command.StandbyForce, []byte{0}))
+	stored(metaStandby)
+	checkGolden(t, "standby5.golden", out)
+
+	l.restart()
+	if r, _, _ := l.Standby(); len(r.Watches) != 1 || l.LastReplaced() != 11 {
+		t.Errorf("after a restart, the kept copy ends at %d, and the record is %+v", l.LastReplaced(), r)
+	}
+}

@@ -32,7 +32,7 @@ func (r retaining) Propose(_ context.Context, cmd []byte) (fsm.Result, error) {
 	return r.machine.Apply(cmd)[0], nil
 }
 
-func TestStandbyHasNoEndlessRetention(t *testing.T) {
+func TestFencedSiteKeepsItsHistoryAndStandbyHasNoEndlessOne(t *testing.T) {
 	m := testfsm.New(t)
 	m.MustApply(1, fsm.EncodeLevel(feature.Level4), m.Command(testfsm.Put("a", "")))
 	m.ObserveLeaderTime(uint64(2*time.Hour/time.Millisecond), time.Now())
@@ -43,7 +43,7 @@ func TestStandbyHasNoEndlessRetention(t *testing.T) {
 		compacts  bool
 	}{
 		{kv.StandbyNone, kv.HistoryRetentionBound, false},
-		{kv.StandbyFenced, kv.HistoryRetentionBound, false},
+		{kv.StandbyFenced, time.Minute, false},
 		{kv.StandbyFollowing, 3 * time.Hour, false},
 		{kv.StandbyFollowing, kv.HistoryRetentionBound, true},
 	} {

@@ -103,16 +103,19 @@ func (w world) await(script string) {
 	}))
 }
 
-var shellBlock = regexp.MustCompile("(?s)```sh\n(.*?)```")
-
 // blocks returns the shell blocks under a heading of a page in docs/run.
-func (w world) blocks(page, heading string) (scripts []string) {
+func (w world) blocks(page, heading string) []string {
+	w.t.Helper()
+	return w.blocksIn("sh", page, heading)
+}
+
+func (w world) blocksIn(language, page, heading string) (scripts []string) {
 	w.t.Helper()
 	text, err := os.ReadFile(filepath.Join("../../../docs/run", page))
 	check.Must(w.t, err)
 	_, section, _ := strings.Cut(string(text), "# "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n##")
-	for _, m := range shellBlock.FindAllStringSubmatch(section, -1) {
+	for _, m := range regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(section, -1) {
 		scripts = append(scripts, m[1])
 	}
 	if len(scripts) == 0 {

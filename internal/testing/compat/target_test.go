@@ -39,8 +39,9 @@ type goldenContent struct {
 	AdminToken, ShopToken string
 	Unfinished            *unfinished // nil before version 0.2.0
 	BigRole               bool
-	PreferredLeaders      string // only in the directory
-	SwitchToken           string // came with the switch of a restore
+	PreferredLeaders      string         // only in the directory
+	SwitchToken           string         // came with the switch of a restore
+	Forced                *forcedStandby // nil below level 5
 }
 
 func targetFlags(dir string) []string {
@@ -132,6 +133,9 @@ func writeClusterGolden(t *testing.T, path, bin string, level int) {
 		want.Items = c.export(m)
 		c.stop(m)
 	}
+	if level >= 5 {
+		want.Forced = writeForcedStandby(t, bin, dir)
+	}
 	text, err := json.Marshal(want)
 	must(t, errors.Join(err, os.WriteFile(filepath.Join(dir, "content.json"), text, 0o600)))
 	must(t, os.Rename(m.Dir, filepath.Join(dir, "data")))
@@ -193,6 +197,9 @@ func openClusterGolden(t *testing.T, path string) {
 			c.hasJobs(m, `"waiting":2,"taken":0,"dead":1`) // a restore ends the claims
 		}
 	})
+	if want.Forced != nil {
+		t.Run("forced standby", func(t *testing.T) { want.Forced.open(t, this, dir) })
+	}
 	t.Run("directory", func(t *testing.T) {
 		c, m := stopped(t)
 		must(t, os.Rename(filepath.Join(dir, "data"), m.Dir))

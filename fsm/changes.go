@@ -45,11 +45,10 @@ func (t *timeline) RevisionAt(ms uint64) (kv.Revision, error) {
 
 // resolve returns the filter of a selection, which may reach back beyond restores, and the data sets of im's commit.
 func (f *FSM) resolve(im *mvcc.Image, q *kv.Selection, visible func(key string) bool) (mvcc.Filter, dataSets, error) {
-	sets, err := dataSetsOf(im)
+	sets, err := historyOf(im)
 	if err != nil {
 		return mvcc.Filter{}, nil, err
 	}
-	sets = sets.withoutRepeats()
 	t := f.timelineOf(im)
 	t.replaced = sets[1:]
 	filter, err := t.filter(q, visible)
@@ -181,7 +180,8 @@ func (t *timeline) extend(page *kv.Changes, filter mvcc.Filter, q kv.ChangesQuer
 	if err != nil {
 		return err
 	}
-	undoable := slices.ContainsFunc(t.f.pub.Load().replaced, func(r replaced) bool { return r.Until == s.Base })
+	isBefore := func(r replaced) bool { return r.Until == s.Base && !r.ByCopy }
+	undoable := slices.ContainsFunc(t.f.pub.Load().replaced, isBefore)
 	restore := base.Cause == kv.CauseRestore && (s.Compact == s.Base || undoable) &&
 		filter.From <= s.Base && s.Base <= filter.To && len(q.Kinds) == 0 && (q.Author == "" || q.Author == base.Author)
 	filter.From, filter.To = max(filter.From, s.Compact+1), min(filter.To, s.Rev)

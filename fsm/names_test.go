@@ -60,7 +60,7 @@ func loggedAsJSON() []any {
 		integrity.TermStart{Term: 1, Index: 2, Clock: 3},
 		replaced{
 			Until: 1, Set: 2, Base: 3, Compact: 4, Rev: 5, Clock: 6, Keys: 7, Live: 8, History: 9, Digest: "hash",
-			BaseClock: 10, BaseAuthor: "ann",
+			BaseClock: 10, BaseAuthor: "ann", ByCopy: true,
 		},
 		daytime.Correction{From: 1, Offset: -2, Stopped: 3},
 		checked, BackupRecord{Version: 1, Target: "/backups", Keys: "age1", Weakened: checked.Time, Checked: checked},

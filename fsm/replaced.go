@@ -30,6 +30,8 @@ type replaced struct {
 	// BaseClock and BaseAuthor describe the restore that made the data set, if one did.
 	BaseClock  uint64 `json:"base_clock,omitzero"`
 	BaseAuthor string `json:"base_author,omitzero"`
+	// ByCopy is set if a standby's copy has replaced the data set. It needs feature.KeptCopies.
+	ByCopy bool `json:"by_copy,omitzero"`
 }
 
 // keepReplaced records that the restore with the revision until replaces the current data set.
@@ -43,6 +45,7 @@ func (b *batch) keepReplaced(until kv.Revision) {
 	r := replaced{
 		Until: until, Set: s.Set, Base: s.Base, Compact: s.Compact, Rev: s.Rev, Clock: s.Clock,
 		Keys: s.Keys, Live: s.Live, History: s.History, Digest: b.f.digest.Report(s.Rev).Hash,
+		ByCopy: m.role.IsStandby(),
 	}
 	r.BaseClock, r.BaseAuthor, _ = m.restoreAt(s.Base)
 	b.setReplaced(appendLast(m.replaced, r, maxReplaced))
@@ -155,15 +158,15 @@ func dataSetsOf(newest *mvcc.Image) (dataSets, error) {
 	return sets, err
 }
 
-// withoutRepeats ends the list before a data set whose last revision a standby has copied again. A revision of the
-// history must have one meaning.
-func (sets dataSets) withoutRepeats() dataSets {
-	for i := 1; i < len(sets); i++ {
-		if sets[i].State.Rev == sets[i-1].State.Base {
-			return sets[:i]
-		}
+// historyOf is like dataSetsOf, and ends with a standby's newest copy. That stands for all changes that the source made
+// meanwhile, so an undo of it would revert writes of any age.
+func historyOf(newest *mvcc.Image) (dataSets, error) {
+	list, err := replacedIn(newest)
+	sets := dataSets{newest}
+	for i := len(list) - 1; i >= 0 && !list[i].ByCopy; i-- {
+		sets = append(sets, list[i].image(newest))
 	}
-	return sets
+	return sets, err
 }
 
 // at returns an image of the revision rev. If that is not kept, it returns the next one that is.

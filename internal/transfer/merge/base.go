@@ -31,8 +31,8 @@ type base struct {
 	checked kv.Revision
 }
 
-// findBase returns the base of the chain that begins with h. A full backup has one only if this cluster has taken the
-// place of its cluster: its old values must not revert the writes since.
+// findBase returns the base of the chain that begins with h. A full backup has one only if the writes have moved
+// between two sites: its old values must not revert the writes since.
 func (r *run) findBase(ctx context.Context, h kv.BackupHeader) (*base, error) {
 	standby, err := r.Client.Standby(ctx)
 	if err != nil && !errors.Is(err, kv.ErrInternal) { // an old node lacks the route
@@ -41,14 +41,8 @@ func (r *run) findBase(ctx context.Context, h kv.BackupHeader) (*base, error) {
 	paired := standby.SourceID == h.ClusterID && standby.Copied
 	f := standby.Fork
 	forked := paired && h.Base < f.Resumed
-	switch {
-	case h.Base == 0 && !paired:
-		return nil, nil
-	case h.Base == 0 && !forked:
-		// No fork is known, as below feature level 5. But this cluster's own writes have revisions above the backup's.
-		r.result.Warn(fmt.Sprintf("this cluster has taken the place of the backup's, so keys that it has changed "+
-			"after revision %d stay; sett restore --prefix or --missing-only brings older keys back", h.Revision))
-		return &base{revision: 1, until: h.Revision, restored: true}, nil
+	if h.Base == 0 && !forked {
+		return r.baseWithoutFork(ctx, h, standby)
 	}
 	restores, err := r.Client.Restores(ctx)
 	if errors.Is(err, kv.ErrForbidden) {
@@ -84,6 +78,25 @@ func (r *run) findBase(ctx context.Context, h kv.BackupHeader) (*base, error) {
 		"is not known to share that revision, so no key is replaced or deleted; name the full backup before it to "+
 		"let all their values win", h.Base, input.Printable(h.ClusterID)))
 	return &base{revision: 1, until: 1}, nil // all clusters begin empty
+}
+
+// baseWithoutFork returns the base of a full backup if no common revision is known. The revisions of two sites don't
+// tell which value is newer then. That also holds for this cluster's own data from before its copy of the other site.
+func (r *run) baseWithoutFork(ctx context.Context, h kv.BackupHeader, standby kv.StandbyStatus) (*base, error) {
+	parted := standby.SourceID != "" && standby.SourceID == h.ClusterID
+	if standby.Copied && h.ClusterID == r.cluster.ID {
+		restores, err := r.Client.Restores(ctx)
+		if err != nil && !errors.Is(err, kv.ErrForbidden) && !errors.Is(err, kv.ErrInternal) {
+			return nil, err
+		}
+		parted = err != nil || h.Revision < restores.Last.Revision
+	}
+	if !parted {
+		return nil, nil
+	}
+	r.result.Warn("the writes have moved between two sites, and no common revision with the backup is known, so no key " +
+		"is replaced; sett restore --prefix or --missing-only takes the backup's values")
+	return &base{revision: 1, until: 1}, nil
 }
 
 // warnOfGap warns if the backup begins after the last common revision.

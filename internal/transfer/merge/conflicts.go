@@ -30,6 +30,10 @@ func (r *run) dropConflicts(ctx context.Context, pairs []*pair) error {
 		return err
 	}
 	for _, p := range pairs {
+		if r.base.copied && p.kind == compare.Same && p.live != nil && p.live.ModRevision > r.base.until {
+			r.alike++
+			r.firstAlike = cmp.Or(r.firstAlike, p.Key)
+		}
 		if p.kind == compare.Same || !deleted[p.Key] && !r.base.changedHere(p) {
 			continue
 		}

@@ -93,11 +93,12 @@ func TestWritesComeHomeAfterAForcedSwitch(t *testing.T) {
 
 	here.merges(old.save(late), transfer.Import(), "", "lacks the old site's revisions 5 to 9")
 	o := transfer.Options{Mode: transfer.Merge, Prefix: "p/"}
+	here.withoutFork().merges(old.save(0), o, "p/a:conflict p/b:conflict p/c:conflict p/new:conflict",
+		"no common revision", "1 absent keys")
 	here.merges(old.save(early), o, "p/a:conflict p/b:change p/new:add")
-	here.merges(old.save(0), o, "p/a:conflict", "only the changes after revision")
-	here.withoutFork().merges(old.save(0), o, "p/a:conflict p/c:conflict", "has taken the place")
+	here.merges(old.save(0), o, "p/a:conflict", "only the changes after revision", `2 keys, such as "p/b"`)
 	here.compact()
-	here.merges(old.save(common), transfer.Import(), "p/a:conflict x:conflict y:conflict", "2 absent keys")
+	here.merges(old.save(common), transfer.Import(), "p/a:conflict x:conflict y:conflict", "2 absent keys", "same")
 	here.has("p/a=here p/b=old p/new=old z=here")
 }
 

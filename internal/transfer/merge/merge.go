@@ -40,6 +40,9 @@ type run struct {
 	expiring bool // a put of the bulk load has an expiry, so the cluster may have skipped it
 	// The numbers of added jobs, of missing keys that a client created first, and of conflicts for lack of history.
 	jobs, spared, unproven uint64
+	// alike counts the keys that both sites have changed to the same value.
+	alike      uint64
+	firstAlike string
 }
 
 // Run reads the source once, and again if it has anything to write. The result's warnings are valid with an error too.
@@ -186,5 +189,10 @@ func (r *run) warnOfCounts() {
 	warn("%d jobs of queues come back and will run again, even if they were finished and their results stay", r.jobs)
 	warn("%d missing keys were created by other clients meanwhile, and keep their values", r.spared)
 	warn("%d absent keys count as conflicts, because this cluster may have deleted them: a compaction, a restore "+
-		"or a recovery has cut its history since the backup's base", r.unproven)
+		"or a recovery has cut its history since the backup's base; sett restore --missing-only adds them from a full "+
+		"backup", r.unproven)
+	if r.alike > 0 {
+		r.result.Warn(fmt.Sprintf("%d keys, such as %q, have got the same value at both sites; unless an earlier import "+
+			"did that, a counter among them lacks the old site's increments", r.alike, r.firstAlike))
+	}
 }

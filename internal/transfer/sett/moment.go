@@ -70,6 +70,12 @@ func FindMoment(ctx context.Context, address string, m Moment, secret *backup.Se
 	if err != nil {
 		return nil, err
 	}
+	if c.Warning == "" {
+		c.Warning, err = clusters.checkOtherSite(ctx, c.archive, c.Plan)
+	}
+	if err != nil {
+		return nil, err
+	}
 	full := c.Plan.Full.Name()
 	c.files = []transfer.File{{Name: input.Printable(full), Open: c.Plan.OpenFull}}
 	if c.Plan.Journals() > 0 {

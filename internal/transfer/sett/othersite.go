@@ -1,0 +1,69 @@
+package sett
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/transfer/sett/archive"
+	"github.com/settkv/sett/kv"
+)
+
+// checkOtherSite returns an error if p is a plan of the running cluster's own backups, and the other site of its pair
+// had writes by then that never reached them. It returns a warning if only that site's backups could tell.
+//
+// For example, east is lost at 09:00, and copies west at 12:00. Its own backups of 11:00 have the data of 09:00.
+func (c chooser) checkOtherSite(ctx context.Context, own *archive.Archive, p *archive.Plan) (string, error) {
+	if own.Cluster != c.into.id || c.Cluster != "" || c.Revision != 0 {
+		return "", nil
+	}
+	st, err := c.into.client.Standby(ctx)
+	if errors.Is(err, kv.ErrInternal) { // an old node lacks the route
+		return "", nil
+	}
+	if err != nil || st.Kind != kv.SourceSett {
+		return "", err
+	}
+	after, upTo := st.Fork.Common, max(st.Fork.Resumed, 1)-1
+	if !c.newest() {
+		after, upTo = gapAfter(ctx, own, p.End.Revision)
+	}
+	if upTo <= after+1 { // a restore takes one revision
+		return "", nil
+	}
+	id := input.Printable(st.SourceID)
+	switch theirs, known := c.revisionOf(ctx, st.SourceID); {
+	case after < theirs && theirs <= upTo:
+		return "", fmt.Errorf("the other site had reached revision %d, and this cluster's backups lack its writes after "+
+			"revision %d: choose with --from-cluster %s for the other site, or %s for this one", theirs, after, id, c.into.id)
+	case !known && !c.newest():
+		return fmt.Sprintf("this cluster's changes break off after revision %d; if the other site took the writes at "+
+			"that time, they are missing: use the backups of the cluster %s instead", after, id), nil
+	}
+	return "", nil
+}
+
+// gapAfter returns the revisions on both sides of the first gap after rev. They are 0 if there is none.
+func gapAfter(ctx context.Context, a *archive.Archive, rev kv.Revision) (end, next kv.Revision) {
+	spans, _ := a.Spans(ctx) // they are valid with an error too
+	i := slices.IndexFunc(spans, func(s archive.Span) bool { return s.From.Revision > rev })
+	if i < 1 {
+		return 0, 0
+	}
+	return spans[i-1].To.Revision, spans[i].From.Revision
+}
+
+// revisionOf returns the revision that the cluster id had at the moment, if the target tells it.
+func (c chooser) revisionOf(ctx context.Context, id string) (rev kv.Revision, known bool) {
+	a, err := c.open(ctx, id)
+	if err != nil {
+		return 0, false
+	}
+	p, err := c.plan(ctx, a)
+	if err != nil {
+		return 0, false
+	}
+	return p.End.Revision, true
+}

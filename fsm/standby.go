@@ -107,8 +107,8 @@ func (r *role) expiryTime(now uint64) uint64 {
 // rejection returns the error for a client's write.
 func (r *role) rejection() *kv.Error {
 	if r.Phase == kv.StandbyFenced {
-		return kv.NotApplied(kv.CodeStandby, "this cluster takes no writes while it switches to its standby, %s; "+
-			"write there once the switch has ended", r.other())
+		return kv.NotApplied(kv.CodeStandby, "this cluster takes no writes since its standby, %s, has fenced it; "+
+			"write there once it has taken over", r.other())
 	}
 	return kv.NotApplied(kv.CodeStandby, "this cluster is a standby of %s, and takes no writes; "+
 		"write to the source, or run sett standby switch", r.other())
@@ -134,7 +134,7 @@ func (f *FSM) NeedsCertificate() bool { return f.pub.Load().role.NeedsCertificat
 // LacksLogins reports whether the cluster is an open standby whose source demands a login.
 func (f *FSM) LacksLogins() bool {
 	p := f.pub.Load()
-	return p.role.LockedOut && !p.access.Enabled
+	return p.role.LockedOut && p.role.IsStandby() && !p.access.Enabled
 }
 
 // Distrusts reports whether the token with the hash is the copy of a standby that its source rejects. It is for this

@@ -138,7 +138,9 @@ func (b *batch) compared(c kv.StandbyComparison) (kv.TxnResult, error) {
 // a higher one, and no lease can be renewed any more.
 func (b *batch) force(above kv.Revision) Result {
 	next, common := *b.f.metadata.role, b.f.state.Rev
-	if !next.Blank && (next.takesRevisions() || next.Recovered) {
+	// The source may have been unfenced since the drain.
+	unsure := next.Recovered || next.FencesOnReturn() && b.f.state.Level >= feature.Watches
+	if !next.Blank && (next.takesRevisions() || unsure) {
 		b.skipRevisions(max(min(above, kv.MaxRestoredCount), b.f.state.Rev+lostRevisions))
 		next.Resumed.Forced = [2]uint64{b.at.Index, b.at.Sub}
 	}

@@ -8,6 +8,9 @@ import (
 
 // A standby that its source rejects can't copy the tokens any more. A rotation after a leak has just that effect, so
 // each copied token may be revoked. Such a token keeps only the commands that end the lockout, and the status.
+//
+// A fenced source whose standby takes the writes misses revocations too. Its administrators keep their access: they
+// must save its last writes, and they could lift the fence anyway.
 
 // withheld returns an error if the caller may read no data during a lockout.
 func (s *Session) withheld() error {
@@ -22,6 +25,13 @@ func (s *Session) withheld() error {
 func (s *Session) distrusted() error {
 	if s.own || !s.r.fsm.Distrusts(s.hash) {
 		return nil
+	}
+	if s.r.fsm.StandbyPhase() == kv.StandbyFenced {
+		if s.policy.Has(kv.PermissionAuth) {
+			return nil
+		}
+		return kv.NotApplied(kv.CodeForbidden, "this cluster is fenced, and can't know whether the token %s is still "+
+			"valid; use the cluster that takes the writes", s.name)
 	}
 	return kv.NotApplied(kv.CodeForbidden, "the source rejects this standby, which can't know whether the token %s is "+
 		"still valid; run sett standby follow with the same endpoints and new credentials, or get a token of the "+
@@ -48,7 +58,7 @@ func (q standbyRequest) allows(s *Session) error {
 	return hasInLockout(kv.PermissionAuth)(s)
 }
 
-// lockedOut reports whether the cluster is a standby that its source rejects.
+// lockedOut reports whether the cluster may have missed revocations at the other site.
 func (r *Replica) lockedOut() bool {
 	record, _, _ := r.fsm.Standby()
 	return record.LockedOut

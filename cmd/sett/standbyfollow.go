@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -103,6 +104,10 @@ func (f *following) run(ctx context.Context, cl *client.Client, src kv.StandbySo
 		}
 		return st, err
 	}
+	var before []kv.Token
+	if src.Discard {
+		before, _ = cl.Tokens(ctx) // a locked-out token may follow, but not list
+	}
 	follow := func() (kv.StandbyStatus, error) { return cl.Follow(ctx, src) }
 	st, err := ask(follow)
 	for errors.Is(err, kv.ErrTimeout) && sleep.For(ctx, copyPoll) {
@@ -134,5 +139,22 @@ func (f *following) run(ctx context.Context, cl *client.Client, src kv.StandbySo
 	if st.Phase == kv.StandbyNone {
 		return errors.New("the cluster is no longer a standby: somebody has switched it")
 	}
+	f.nameNewTokens(ctx, copied, before)
 	return f.conn.printStandby(st)
+}
+
+// nameNewTokens warns of the tokens that a copy has brought. An old site may have revoked them while it was cut off,
+// and no import merges that. No list of tokens shows a rotation.
+func (f *following) nameNewTokens(ctx context.Context, cl *client.Client, before []kv.Token) {
+	if len(before) == 0 {
+		return
+	}
+	fmt.Fprintln(f.conn.app.err, "sett: the source's tokens and policies hold here; if this site has revoked, rotated "+
+		"or narrowed any while the two were apart, repeat that at the source")
+	after, _ := cl.Tokens(ctx) // the warning holds without the names
+	for _, t := range after {
+		if !slices.ContainsFunc(before, func(old kv.Token) bool { return old.Name == t.Name }) {
+			fmt.Fprintf(f.conn.app.err, "sett: the token %q was revoked or unknown here, and is VALID now\n", t.Name)
+		}
+	}
 }

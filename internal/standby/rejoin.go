@@ -16,8 +16,9 @@ func (f *Follower) rejoin(ctx context.Context, src kv.StandbySource, id string) 
 	if sight.ID != id {
 		return refuse("the source does not say whether it takes writes: check that it has a leader, and try again")
 	}
+	step := func(r *pair.Record) error { return r.Rejoin(f.cfg.Cluster.ID(kv.SourceSett), f.revision(), src, sight) }
 	for !f.record().IsStandby() {
-		if err := f.update(ctx, func(r *pair.Record) error { return r.Rejoin(f.revision(), src, sight) }); err != nil {
+		if err := f.update(ctx, step); err != nil {
 			return err
 		}
 	}

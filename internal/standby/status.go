@@ -32,7 +32,8 @@ func (f *Follower) Status() kv.StandbyStatus {
 		Phase: rec.Phase, Kind: rec.Source.Kind, SourceID: rec.SourceID, Endpoints: rec.Source.Endpoints,
 		Copied: rec.Copied, Revision: rev, Lag: f.view.lag(rec, rev), Comparison: rec.Comparison, Fork: rec.Fork,
 	}
-	st.Members, st.FencesOnReturn = rec.Members, rec.FencesOnReturn() && f.cfg.Cluster.Level() >= feature.Watches
+	st.Members = rec.Members
+	st.FencesOnReturn = rec.FencesOnReturn() && !rec.LockedOut && f.cfg.Cluster.Level() >= feature.Watches
 	st.Problem = f.watchAdvice(rec)
 	if slices.Contains(f.situations(rec), pair.Superseded) { // the other side took writes long before its fence arrived
 		st.Lag = max(st.Lag, f.store.Age())

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
@@ -73,21 +74,30 @@ func (f *Follower) watch(ctx context.Context, rec pair.Record, w pair.Watch, end
 		if ctx.Err() != nil {
 			return
 		}
-		now := f.noteSight(rec, w, endpoint, s)
-		allSeen := time.Since(began) > 2*probeTimeout
-		if now == pair.Rejoined || now == pair.Quiet && allSeen && time.Since(w.Since) > returnTime {
-			_ = f.update(ctx, func(r *pair.Record) error { // the next round tries again
-				if r.Version == rec.Version {
-					r.EndWatch(w.ID)
-				}
-				return nil
-			})
-		}
+		f.conclude(ctx, rec, w, endpoint, s, time.Since(began) > 2*probeTimeout)
 		pause = returnPause
 		if w.Fence != 0 && s.ID == "" && !s.Rejects {
 			pause = fencePause
 		}
 	}
+}
+
+// conclude notes s, and changes the record if that follows from it. After a failure, the next round tries again.
+// allSeen is set once each endpoint of w has had the time to respond.
+func (f *Follower) conclude(
+	ctx context.Context, rec pair.Record, w pair.Watch, endpoint string, s pair.Sight, allSeen bool,
+) {
+	now := f.noteSight(rec, w, endpoint, s)
+	_ = f.update(ctx, func(r *pair.Record) error {
+		switch {
+		case r.Version != rec.Version:
+		case now == pair.Rejoined, now == pair.Quiet && allSeen && time.Since(w.Since) > returnTime:
+			r.EndWatch(w.ID)
+		case r.MissesRevocations(f.cfg.Cluster.ID(kv.SourceSett), w, s) && f.cfg.Cluster.Level() >= feature.Watches:
+			r.LockedOut = true
+		}
+		return nil
+	})
 }
 
 // noteSight stores s, and returns the situation of w. It logs a new one.

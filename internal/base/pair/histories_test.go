@@ -207,3 +207,27 @@ func (w *world) remedy(text string, s, other *site) {
 		other.down = true
 	}
 }
+
+func TestSourceThatIsRolledBackAfterAPlannedSwitchIsFenced(t *testing.T) {
+	w := newWorld(t, 1, map[string]int{})
+	a, b := w.sites[0], w.sites[1]
+	snapshot := *a
+	for range 2 {
+		w.run("switch", b, nil)
+		w.work(b)
+	}
+	status, _ := w.watch(b)
+	w.want(b.active() && status == Quiet, "the switch is complete")
+	*a = snapshot
+	status, _ = w.watch(b)
+	w.want(!a.active() && status == AwaitsMerge, "the old side is fenced and reported")
+}
+
+func TestFencedSiteFollowsNoUnrelatedCluster(t *testing.T) {
+	w := newWorld(t, 1, map[string]int{})
+	a, b, c := w.sites[0], w.sites[1], w.sites[2]
+	w.run("switch", b, nil)
+	w.work(b)
+	c.rev, c.data = 100, 100
+	w.want(a.rec.FencedBy(b.id) && !w.follow(a, c), "a fenced site keeps its data")
+}

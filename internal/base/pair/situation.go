@@ -10,7 +10,8 @@ type Situation int
 
 // The situations. Those above Rejoined need an operator, and their findings describe them.
 const (
-	// Quiet means that no other writer is in sight, and Rejoined that the old side follows again.
+	// Quiet means that no other writer is in sight. Rejoined means that the old side follows, and that this
+	// cluster has passed the writes on.
 	Quiet Situation = iota
 	Rejoined
 
@@ -26,8 +27,8 @@ const (
 )
 
 const (
-	mergeAndFollow = "save the old site's last writes with sett backup --since, and merge them with sett import; " +
-		"then run sett standby follow --discard at the old site"
+	mergeAndFollow = "save the old site's last writes with sett backup --since (or in full, if the writer's status " +
+		"names no common revision), and merge them with sett import; then run sett standby follow --discard at the old site"
 	stopOrForget = "if clients can write there, stop all its members, and keep their data; " +
 		"if it is unrelated, run sett standby forget"
 )

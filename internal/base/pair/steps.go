@@ -121,12 +121,15 @@ func (r Record) CheckPromotion(p Promotion, retired error) error {
 	return retired
 }
 
-// Rejoin takes an old site at the revision rev one phase closer to following the cluster that it sees at src. A site
+// Rejoin takes the old site self at revision rev one phase closer to following the cluster that it sees at src. A site
 // that takes writes is fenced first. The copy of that cluster then replaces its data.
-func (r *Record) Rejoin(rev kv.Revision, src kv.StandbySource, s Sight) error {
+func (r *Record) Rejoin(self string, rev kv.Revision, src kv.StandbySource, s Sight) error {
 	switch {
 	case !r.MayRejoin(s.ID):
 		return refuse("the role of this cluster has changed meanwhile; see sett standby status")
+	case !r.watches(s.ID) && s.Partner != self && s.Partner != r.SourceID:
+		return refuse("the cluster %s has fenced this one, but the endpoints lead to the unrelated cluster %s: "+
+			"correct them, or follow that source with a new, empty cluster", r.SourceID, s.ID)
 	case s.Phase != kv.StandbyNone:
 		return refuse("the cluster at those endpoints is %s, and takes no writes; see sett standby status there", s.Phase)
 	case s.Revision < rev:

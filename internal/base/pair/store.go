@@ -19,7 +19,7 @@ type Store interface {
 	Change(ctx context.Context, r Record) (Record, error)
 	// Compared sets the record's Comparison, and keeps its version.
 	Compared(ctx context.Context, version uint64, c kv.StandbyComparison) error
-	// Force ends any phase. On a standby that is not drained, it raises the revision and lets all leases run out.
+	// Force ends any phase. On a standby that may lack writes, it raises the revision and lets all leases run out.
 	Force(ctx context.Context, version uint64) error
 
 	// Copy replaces all keys and leases at once, and sets Copied. It keeps the record's version.

@@ -1,6 +1,6 @@
 package pair
 
-// A cluster that takes the writes without making the other side its standby watches that side's addresses. For example,
+// A cluster that takes the writes watches the other side's addresses, however it took them. For example,
 // west is forced while east has no power. When east starts again, west raises the same fence there as a switch does.
 // East remembers the fence's number, so a fence that an operator has lifted is never raised again.
 
@@ -77,8 +77,9 @@ func (r *Record) EndWatch(id string) {
 
 // Settle completes a change from the record old that is no forced switch.
 func (r *Record) Settle(old Record, now time.Time) {
-	if old.IsStandby() && r.Phase == kv.StandbyNone && r.Source.Kind == kv.SourceEtcd {
-		r.WatchOther(now)
+	if old.IsStandby() && r.Phase == kv.StandbyNone { // even a retired source can return, from a snapshot of its disks
+		old.WatchOther(now)
+		r.Watches = old.Watches
 	}
 	if r.SourceID != old.SourceID || r.Source.CA != old.Source.CA ||
 		!slices.Equal(r.Source.Endpoints, old.Source.Endpoints) {
@@ -115,6 +116,11 @@ func (r Record) ShouldFence(rev kv.Revision, w Watch, s Sight) bool {
 	return w.Fence != 0 && s.ID == w.ID && s.Phase == kv.StandbyNone && (r.Phase == kv.StandbyNone || s.Revision < rev)
 }
 
+// MissesRevocations reports whether the sight s shows a fenced cluster that its tokens may be revoked elsewhere.
+func (r Record) MissesRevocations(self string, w Watch, s Sight) bool {
+	return r.FencedBy(w.ID) && (s.Rejects || judgeFence(self, w, s) == Superseded)
+}
+
 // Judge returns the situation of the cluster self, which sees s at an endpoint of w.
 func (r Record) Judge(self string, w Watch, s Sight) Situation {
 	ours := func(id string) bool { return id == self || r.IsStandby() && id == r.SourceID }
@@ -133,6 +139,8 @@ func (r Record) Judge(self string, w Watch, s Sight) Situation {
 		return Quiet
 	case s.Phase == kv.StandbyFenced:
 		return AwaitsMerge
+	case !r.IsStandby():
+		return Quiet
 	}
 	return Rejoined
 }

@@ -107,7 +107,7 @@ func (w *world) change(s *site, edit func(*Record)) {
 	if next.Phase != s.rec.Phase {
 		w.note(s, "enters "+string(next.Phase), next.SourceID)
 	}
-	next.Settle(s.rec, time.Time{})
+	next.Settle(s.rec, time.Unix(int64(s.attempt), 0))
 	next.Version++
 	s.rec = next
 	for _, other := range w.sites {
@@ -314,7 +314,7 @@ func (w *world) follow(s, source *site) bool {
 	}
 	way.Discard = true
 	partner := s.rec.SourceID
-	for next := s.rec; source.kind == kv.SourceSett && next.Rejoin(s.rev, way, sight) == nil; next = s.rec {
+	for next := s.rec; source.kind == kv.SourceSett && next.Rejoin(s.id, s.rev, way, sight) == nil; next = s.rec {
 		w.change(s, func(r *Record) { *r = next })
 		if s.rec.IsStandby() {
 			w.unlinked = w.unlinked || partner != source.id

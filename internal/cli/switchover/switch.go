@@ -263,6 +263,9 @@ func (o *Operator) Force(ctx context.Context) (Result, error) {
 		o.say("%s\n%s\nThe other cluster, %s, MUST STAY DOWN: otherwise both may take writes.",
 			Line(st, time.Now()), loss(st), located(st))
 	}
+	if st.Copied {
+		o.say("If the source has several standbys, FORCE ONLY ONE: they don't know of each other.")
+	}
 	o.sayFindings(st)
 	if err := o.Confirm(ctx); err != nil {
 		return Result{}, err
@@ -272,16 +275,22 @@ func (o *Operator) Force(ctx context.Context) (Result, error) {
 	return Result{Status: now, Sentence: text}, err
 }
 
+const raised = "The revision is raised, all watches end, and no earlier change can be undone.\n" +
+	"Leases and locks can't be renewed, and run out."
+
 // loss says what a forced switch may lose.
 func loss(st kv.StandbyStatus) string {
 	switch st.Phase {
 	case kv.StandbyFenced:
 		return "If the standby was forced to take writes, those are missing here."
 	case kv.StandbyDrained, kv.StandbyPromoting:
-		return "This cluster has all writes up to the fence."
+		if !st.FencesOnReturn {
+			return "This cluster has all writes up to the fence."
+		}
+		return "This cluster has all writes up to the fence. If that was lifted, the later ones are missing, and the\n" +
+			"source is NOT fenced again.\n" + raised
 	}
 	return fmt.Sprintf("All writes after revision %d are missing: %s that it knows of, and any others of the last %s.\n"+
-		"The revision is raised, and all watches end. Leases and locks can't be renewed, and run out.\n"+
-		"A retry of a write from the source's last seconds may be applied again, even with an idempotency key.",
+		raised+"\nA retry of a write from the source's last seconds may be applied again, even with an idempotency key.",
 		st.Revision, count(behind(st), "revision"), span(st.Lag))
 }

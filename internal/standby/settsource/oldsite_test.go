@@ -48,7 +48,7 @@ func (s *site) goHome(other *site) {
 	s.steps(kv.SwitchDrain, kv.SwitchPromote)
 	s.put("k", "home")
 	other.awaitEqual(s)
-	if len(s.record().Watches)+len(other.record().Watches) > 0 {
+	if len(other.record().Watches) > 0 {
 		s.t.Error("a watch and its credentials are left")
 	}
 }
@@ -139,7 +139,7 @@ func TestReturningSiteIsFencedAndGoesHome(t *testing.T) {
 			a.rejectsWrites()
 			a.wantProbe("active", http.StatusServiceUnavailable)
 			b.wantProbe("active", http.StatusOK)
-			if fork := must(b.Standby(t.Context()))(t).Fork; fork.Common != common {
+			if fork := must(b.Standby(t.Context()))(t).Fork; fork.Common != common || fork.Resumed == common {
 				t.Errorf("the fork is %+v, want it after %d", fork, common)
 			}
 			wrongWay := *way(a.url)

@@ -1,0 +1,78 @@
+package main
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/internal/testing/long"
+)
+
+// lineTo returns a proxy before o's node that hides its members, and fails while cut is set.
+func lineTo(o operator, cut *atomic.Bool) *httptest.Server {
+	host := strings.TrimPrefix(strings.TrimPrefix(o.env[0], "SETT_ENDPOINTS="), "http://")
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: host})
+	line := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if cut.Load() {
+			w.WriteHeader(http.StatusBadGateway)
+		} else if r.URL.Path != "/v1/cluster" {
+			proxy.ServeHTTP(w, r)
+		}
+	}))
+	o.t.Cleanup(func() { line.Config.Close() })
+	return line
+}
+
+func TestWayHomeRevertsNoWritesOfTheOtherSite(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	dir, files := t.TempDir(), t.TempDir()
+	east, west := newSavingOperator(t, dir).closed(), newSavingOperator(t, dir)
+	says := func(o operator, line string, want int, pattern string) {
+		t.Helper()
+		if code, _, err := o.try(line, pattern); err != nil || code != want {
+			t.Errorf("%s: exit code %d, want %d: %v", line, code, want, err)
+		}
+	}
+	from := "SETT_FROM_TOKEN=" + strings.TrimPrefix(east.env[2], "SETT_TOKEN=")
+	east.env, west.env = append(east.env, from), append(west.env, east.env[2], from)
+	east.do("put k old", "policy put app --allow k=read", "token create leaked --policy app")
+	token := east.run("token create app --policy app", exitDone, `^\S+`)[0]
+	app := operator{t, dir, append(slices.Clone(east.env[:2]), "SETT_TOKEN="+token)}
+	var cut atomic.Bool
+	line := lineTo(east, &cut)
+	west.do("standby follow --from " + line.URL)
+	id := west.run("standby status", exitDone, `Sett (\w+)`)[1]
+
+	cut.Store(true)
+	line.CloseClientConnections()
+	west.do("standby switch --force --yes", "put k west", "backup "+files+"/west")
+	east.do("put last 1", "token revoke leaked")
+	app.do("get k")
+	east.await("snapshot verify DIR --from-cluster "+id, "up to revision 3,")
+	outage := time.Now().Format(time.RFC3339Nano)
+	says(west, "import DIR --dry-run", exitOther, "--from-cluster")
+
+	cut.Store(false)
+	east.await("standby status", "was forced")
+	t.Run("lockout", func(t *testing.T) { operator{t, dir, app.env}.await("get k", "is fenced, and can't know") })
+	east.do("backup --since 2 "+files+"/last", "standby unfence --yes")
+	app.do("get k")
+	says(east, "import --dry-run "+files+"/west", exitPrecondition, "no common revision")
+
+	home := "standby follow --discard --from " + strings.TrimPrefix(west.env[0], "SETT_ENDPOINTS=")
+	says(east, home, exitDone, `"leaked" was revoked`)
+	east.do("standby switch --yes", "backup --replaced 3 "+files+"/kept")
+	says(east, "restore DIR --dry-run --at "+outage, exitOther, "other site had reached.*--from-cluster")
+	says(east, "import --dry-run "+files+"/kept", exitPrecondition, "no common revision")
+	if _, _, err := east.try("undo --yes --since "+outage, "does not reach back"); err != nil {
+		t.Error(err)
+	}
+	says(east, "get k", exitDone, "^west")
+}

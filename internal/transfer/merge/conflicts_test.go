@@ -77,7 +77,10 @@ func TestWritesComeHomeAfterAForcedSwitch(t *testing.T) {
 	defer cancel()
 	addr := testnode.Start(t).HTTPAddr()
 	old, here := dial(t, addr), newSite(t)
-	line := httptest.NewServer(httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: addr}))
+	routes := http.NewServeMux()
+	routes.Handle("/", httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: addr}))
+	routes.HandleFunc("/v1/cluster", func(http.ResponseWriter, *http.Request) {}) // the standby must learn no other way
+	line := httptest.NewServer(routes)
 	early := old.write("p/a=0")
 	common := old.write("p/b=0 p/c=0")
 	st, err := here.Follow(ctx, kv.StandbySource{Kind: kv.SourceSett, Endpoints: []string{line.URL}})

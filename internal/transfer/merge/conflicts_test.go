@@ -16,6 +16,7 @@ import (
 	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/internal/testing/testnode"
 	"github.com/settkv/sett/internal/transfer"
+	"github.com/settkv/sett/internal/transfer/format"
 	"github.com/settkv/sett/kv"
 )
 
@@ -100,6 +101,9 @@ func TestWritesComeHomeAfterAForcedSwitch(t *testing.T) {
 		"no common revision", "1 absent keys")
 	here.merges(old.save(early), o, "p/a:conflict p/b:change p/new:add")
 	here.merges(old.save(0), o, "p/a:conflict", "only the changes after revision", `2 keys, such as "p/b"`)
+	snapshot := old.save(0)
+	snapshot.kind = format.Etcd
+	here.merges(snapshot, o, "p/a:conflict p/c:conflict", "may be the old site's")
 	here.compact()
 	here.merges(old.save(common), transfer.Import(), "p/a:conflict x:conflict y:conflict", "2 absent keys", "same")
 	here.has("p/a=here p/b=old p/new=old z=here")

@@ -77,8 +77,12 @@ func (r *run) open(ctx context.Context) (err error) {
 		r.index, err = compare.Open(ctx, b, r.Options.Keys(), r.fits)
 		return err
 	})
-	if err == nil && r.Options.Mode == transfer.Merge && r.Source.Describe().Format == format.Sett {
+	switch {
+	case err != nil || r.Options.Mode != transfer.Merge:
+	case r.Source.Describe().Format == format.Sett:
 		r.base, err = r.findBase(ctx, first)
+	case r.Source.Describe().Format == format.Etcd:
+		r.base, err = r.baseOfSnapshot(ctx)
 	}
 	return err
 }

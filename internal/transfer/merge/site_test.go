@@ -80,6 +80,7 @@ type saved struct {
 	data      []byte
 	meanwhile func()
 	reads     int
+	kind      format.Kind
 }
 
 func (s site) save(since kv.Revision) *saved {
@@ -90,7 +91,7 @@ func (s site) save(since kv.Revision) *saved {
 	check.Must(s.t, err)
 	data, err := io.ReadAll(plain)
 	check.Must(s.t, err)
-	return &saved{data: data}
+	return &saved{data: data, kind: format.Sett}
 }
 
 func (s *saved) Read(_ context.Context, use func(kv.Backup) error) error {
@@ -130,4 +131,4 @@ func (s site) merges(from *saved, o transfer.Options, want string, says ...strin
 	}
 }
 
-func (*saved) Describe() transfer.Description { return transfer.Description{Format: format.Sett} }
+func (s *saved) Describe() transfer.Description { return transfer.Description{Format: s.kind} }

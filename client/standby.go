@@ -56,8 +56,8 @@ func (c *Client) CheckOldSource(ctx context.Context) error {
 		return v.err
 	}
 	if a.finds(finding.OldSource) {
-		return kv.Errorf(kv.CodeConflict, "the old source runs again after a forced switch, so BOTH clusters may take "+
-			"writes: stop it, and see sett standby status")
+		return kv.Errorf(kv.CodeConflict, "the old source runs again after a switch; unless it is fenced, BOTH clusters "+
+			"may take writes: sett standby status names the next step")
 	}
 	for line := range strings.Lines(string(a.body)) { // 0.2.0 names no findings
 		if warning, ok := strings.CutPrefix(line, "[+]old-source ok: "); ok {

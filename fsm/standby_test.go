@@ -467,6 +467,7 @@ func standbyJSON() []any {
 	comparison := kv.StandbyComparison{Time: codec.TimeOf(1), Revision: 2, Keys: 3, Difference: "d"}
 	features := kv.NodeFeatures{EtcdAPI: true, CertLogin: true, TLS: true, Encrypted: true}
 	traits := pair.Traits{Features: &features, Closed: true, NeedsCertificate: true, Backups: true, EncryptedBackups: true}
+	traits.DiskFull = true
 	record := pair.Record{
 		Version: 1, Phase: kv.StandbyDrained, Source: testSource, SourceID: "i", Copied: true, Fence: fence, Final: 2,
 		Traits: &traits,

@@ -85,7 +85,9 @@ func (c standbyCluster) Traits(ctx context.Context) map[string]pair.Traits {
 	members := map[string]pair.Traits{}
 	for _, r := range c.n.cluster.Reports(ctx) {
 		if r.Status != nil {
-			members[r.ID] = pair.TraitsOf(r.Status, c.n.fsm.Access().Enabled())
+			t := pair.TraitsOf(r.Status, c.n.fsm.Access().Enabled())
+			t.DiskFull = r.Status.Disk.Full
+			members[r.ID] = t
 		}
 	}
 	return members

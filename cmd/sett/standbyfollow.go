@@ -154,7 +154,7 @@ func (f *following) nameNewTokens(ctx context.Context, cl *client.Client, before
 	after, _ := cl.Tokens(ctx) // the warning holds without the names
 	for _, t := range after {
 		if !slices.ContainsFunc(before, func(old kv.Token) bool { return old.Name == t.Name }) {
-			fmt.Fprintf(f.conn.app.err, "sett: the token %q was revoked or unknown here, and is VALID now\n", t.Name)
+			fmt.Fprintf(f.conn.app.err, "sett: the token %q is valid here now; it is new, or was revoked here\n", t.Name)
 		}
 	}
 }

@@ -67,7 +67,7 @@ func TestWayHomeRevertsNoWritesOfTheOtherSite(t *testing.T) {
 	says(east, "import --dry-run "+files+"/west", exitPrecondition, "no common revision")
 
 	home := "standby follow --discard --from " + strings.TrimPrefix(west.env[0], "SETT_ENDPOINTS=")
-	says(east, home, exitDone, `"leaked" was revoked`)
+	says(east, home, exitDone, `"leaked" is valid`)
 	east.do("standby switch --yes", "backup --replaced 3 "+files+"/kept")
 	says(east, "restore DIR --dry-run --at "+outage, exitOther, "other site had reached.*--from-cluster")
 	says(east, "import --dry-run "+files+"/kept", exitPrecondition, "no common revision")

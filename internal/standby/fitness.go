@@ -74,6 +74,11 @@ func lacks(source pair.Traits, members map[string]pair.Traits) (list []kv.Findin
 			list = append(list, finding.New(d.code, "", d.message, d.remedy+" on "+strings.Join(ids, ", ")))
 		}
 	}
+	full := slices.DeleteFunc(slices.Sorted(maps.Keys(members)), func(id string) bool { return !members[id].DiskFull })
+	if len(full) > 0 && 2*len(full) >= len(members) {
+		list = append(list, finding.New(finding.StandbyAtRisk, "", "the standby's disks are too full to take writes",
+			"free space on "+strings.Join(full, ", ")))
+	}
 	return list
 }
 

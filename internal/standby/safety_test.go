@@ -117,6 +117,7 @@ func TestEachLackNamesItsSettingAndMembers(t *testing.T) {
 		"without them":    {pair.Traits{}, bare, "etcd sett"},
 		"tls-client-ca":   {pair.Traits{}, pair.Traits{NeedsCertificate: true}, "etcd sett"},
 		"etcd-cert-login": {with(kv.NodeFeatures{CertLogin: true}), bare, "etcd sett"},
+		"free space":      {pair.Traits{}, pair.Traits{DiskFull: true}, "etcd sett"},
 		"key-file":        {with(kv.NodeFeatures{Encrypted: true}), bare, ""},
 	} {
 		found := lacks(c.source, map[string]pair.Traits{"n1": c.source, "n2": c.own})

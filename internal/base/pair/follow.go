@@ -35,7 +35,8 @@ func (r *Record) Follow(q FollowRequest) error {
 		return refuse("%s", Fenced.Advice())
 	case moves && q.Head.Role.SourceID != r.SourceID && q.Head.ClusterID != q.Writer:
 		return refuse("this standby follows the %s cluster %s, but the endpoints lead to the %s cluster %s: "+
-			"correct them, or follow that source with a new, empty cluster",
+			"correct them, or follow that source with a new, empty cluster. If the source has lost its data, keep this "+
+			"copy: stop that cluster, and run sett standby switch --force",
 			r.Source.Kind, r.SourceID, q.Source.Kind, q.Head.ClusterID)
 	case moves && q.Level < feature.NewSources:
 		return refuse("this standby has feature level %d, and needs level %d to move to another source: upgrade all "+

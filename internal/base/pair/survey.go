@@ -30,6 +30,8 @@ type Traits struct {
 	NeedsCertificate bool `json:"needs_certificate,omitzero"`
 	Backups          bool `json:"backups,omitzero"`
 	EncryptedBackups bool `json:"encrypted_backups,omitzero"`
+	// DiskFull is set only for the members of a standby, and is not stored.
+	DiskFull bool `json:"-"`
 }
 
 // TraitsOf returns the traits of a node of Sett.

@@ -254,7 +254,7 @@ func (o *Operator) Force(ctx context.Context) (Result, error) {
 	case !st.Copied && st.Phase != kv.StandbyFenced:
 		outcome = "it has NONE of the keys of " + other(st)
 		o.say("This cluster stops following before its first copy, so %s.", outcome)
-	case st.FencesOnReturn:
+	case st.FencesOnReturn && st.Phase != kv.StandbyDrained && st.Phase != kv.StandbyPromoting:
 		outcome = other(st) + " will be fenced when it returns"
 		o.say("%s\n%s\nThe other cluster, %s, WILL BE FENCED as soon as this one reaches it, and keeps its data.\n"+
 			"Until then it takes the writes of any client that reaches it. sett standby unfence there lifts the fence.",

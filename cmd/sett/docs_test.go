@@ -19,7 +19,7 @@ func TestDocsNameCommandsThatExist(t *testing.T) {
 		t.Fatalf("%v, %v", files, err)
 	}
 	span := regexp.MustCompile("`sett ([^`]+)`")
-	block := regexp.MustCompile(`(?:^|\s)sett ([^#|]+)`)
+	block := regexp.MustCompile(`(?:^|\s)sett ([^#|;]+)`)
 	root, found := (&app{}).root(), 0
 	for _, name := range append(files, "../../README.md", "../../CHANGELOG.md") {
 		if filepath.Base(name) == "cli.md" { // it is generated from the commands
@@ -39,6 +39,7 @@ func TestDocsNameCommandsThatExist(t *testing.T) {
 			if foreign || code && (strings.HasPrefix(line, "helm ") || strings.HasPrefix(line, "kubectl ")) { // there, sett names a release
 				continue
 			}
+			line = strings.NewReplacer("chown sett", "", "restart sett", "").Replace(line) // the user and the unit
 			pattern := span
 			if code {
 				pattern = block

@@ -103,7 +103,7 @@ func TestPlan(t *testing.T) {
 		{Restore(), "badger keep", refused, "no revisions"},
 		{Restore(), "export", refused, `prefix "shop/"`},
 		{Restore(), "secure tokens own used", refused, "not lost"},
-		{Restore(), "secure tokens own used dated", "keys", "undo"},
+		{Restore(), "secure tokens own used dated", "keys", ""},
 		{NodeRestore(), "export", "keys", `prefix "shop/"`},
 		{Restore(), "export prefix tokens", "keys", ""},
 

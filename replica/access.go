@@ -178,6 +178,8 @@ func (s *Session) allow(ctx context.Context, allowed func(*Session) error) (*Ses
 	_, timed := s.r.fsm.ClusterTime()
 	now, denied := check()
 	switch {
+	case denied != nil && s.r.cfg.Secure && s.r.cluster.ClusterID() == "":
+		return nil, retryLater(kv.CodeNotReady, "this node has no cluster yet, and waits for its members or for sett init")
 	case denied != nil: // a new token or permission may be on its way
 	case !timed && !now.until.IsZero(): // after a start, an expired token looks valid until this node has heard a leader
 	case now.permit == fsm.PermitOpen && s.r.lacksTokens():

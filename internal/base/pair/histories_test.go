@@ -225,7 +225,8 @@ func TestSourceThatIsRolledBackAfterAPlannedSwitchIsFenced(t *testing.T) {
 
 func TestFencedSiteFollowsNoUnrelatedCluster(t *testing.T) {
 	w := newWorld(t, 1, map[string]int{})
-	a, b, c := w.sites[0], w.sites[1], w.sites[2]
+	a, b := w.sites[0], w.sites[1]
+	c := w.sites[2]
 	w.run("switch", b, nil)
 	w.work(b)
 	c.rev, c.data = 100, 100

@@ -44,7 +44,7 @@ func (p production) setUp() {
 	p.sh("cp .config/sett/default/ca.pem first.pem; sett put shop/greeting hello")
 	p.ordinaryClients("first.pem")
 	p.sh(`sett settings set preferred-leaders host2 && sett settings set preferred-leaders none
-		sett settings -o json | jq -e '.preferred_leaders == null'`)
+		sett settings get -o json | jq -e '.preferred_leaders == null'`)
 
 	// The load reads its authorities only once, so it gets that of the next secret now.
 	p.sh(`sett secret new --file secret.new

@@ -20,7 +20,7 @@ var (
 type production struct{ world }
 
 // sumOfData prints a hash of the keys and values, without those of the loads that run across a restore.
-const sumOfData = `sett export | grep -v shop/late- | jq -ce 'select(.key) | [.key, .value, .value_base64]' | sha256sum`
+const sumOfData = `sett export | grep -v shop/late- | jq -c 'select(.key) | [.key, .value, .value_base64]' | sha256sum`
 
 func TestFromNothingToProductionAndThroughItsLife(t *testing.T) {
 	inWorld(t, []string{"curl", "jq", "python3", "node", "etcdctl", "chromium", "certutil"}, func(w world) {

@@ -476,10 +476,11 @@ func standbyJSON() []any {
 	}
 	watch := pair.Watch{ID: "o", Source: testSource, Since: codec.TimeOf(1), Fence: 2}
 	record.Members, record.Watches = []string{"m"}, []pair.Watch{watch}
+	record.Siblings = []pair.Sibling{{ID: "n", Endpoints: []string{"e"}}}
 	resumed := mvcc.Resumption{At: [2]uint64{1, 2}, Clock: 3, Forced: [2]uint64{4, 5}}
 	policy := command.Mirrored[kv.Policy]{Entry: kv.Policy{Name: "p"}, Own: true}
 	return []any{
-		source, fence, comparison, record, watch, resumed, policy, features, traits,
+		source, fence, comparison, record, watch, resumed, policy, features, traits, record.Siblings[0],
 		role{Record: pair.Record{Version: 1}, Blank: true, Recopied: 2, Recovered: true, Resumed: resumed},
 		command.Mirror{
 			Revision: 1, DropTokens: []string{"t"}, DropPolicies: []string{"p"}, Closed: true,

@@ -91,6 +91,7 @@ func liveChecks(err error) []kv.Check {
 func (s *Server) getProbe(_ context.Context, x *exchange) error {
 	checks := probeChecks(s.cfg.Store, x.r)()
 	nameFindings(x.Header(), checks)
+	s.confirmCluster(x)
 	status, text, err := describeChecks(checks, x.params)
 	if err != nil {
 		return err

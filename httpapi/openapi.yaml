@@ -2122,6 +2122,8 @@ paths:
         HTTP/1.1. With the parts keys, copy and changes, it is compressed with zstd. The part changes never ends, and
         has a journal at least every second. It needs the permission auth and feature level 4. The header
         Sett-Feature-Level names the highest level that the standby knows; without it, that is 4.
+        In the header Sett-Sibling a standby names its cluster id and endpoints, and the response names the other
+        standbys. They probe each other at /readyz with an id in Sett-Expect-Cluster, which only that cluster repeats.
       parameters:
         - name: part
           in: query

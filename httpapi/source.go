@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"strconv"
+	"time"
 
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/internal/base/pair"
@@ -32,6 +33,7 @@ func (s *Server) getSourceData(ctx context.Context, x *exchange) error {
 	if err := feed.CheckLevel(level); err != nil {
 		return err
 	}
+	s.introduce(x)
 	x.Header().Set("Content-Type", backupType)
 	x.Header().Set("X-Accel-Buffering", "no")
 	x.WriteHeader(http.StatusOK)
@@ -44,6 +46,22 @@ func (s *Server) getSourceData(ctx context.Context, x *exchange) error {
 		panic(http.ErrAbortHandler)
 	}
 	return nil
+}
+
+// introduce notes a standby that names itself, and names the others to it.
+func (s *Server) introduce(x *exchange) {
+	if caller, ok := pair.ParseSibling(x.r.Header.Get(pair.SiblingHeader)); ok {
+		for _, other := range s.standbys.Call(caller, time.Now()) {
+			x.Header().Add(pair.SiblingHeader, other.Header())
+		}
+	}
+}
+
+// confirmCluster repeats the id that a probe expects, if it is this cluster's.
+func (s *Server) confirmCluster(x *exchange) {
+	if id := x.r.Header.Get(pair.ExpectHeader); id != "" && id == s.clusterID() {
+		x.Header().Set(pair.ExpectHeader, id)
+	}
 }
 
 // writeFeed writes the files, and compresses those of a long part as one stream.

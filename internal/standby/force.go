@@ -53,7 +53,7 @@ func (f *Follower) takeWrites(ctx context.Context, rec pair.Record) error {
 	return nil
 }
 
-// checkLost returns an error if a member of another cluster runs at any known endpoint.
+// checkLost returns an error if a member of another cluster runs at any known endpoint, or if a sibling takes writes.
 func (f *Follower) checkLost(ctx context.Context, rec pair.Record) error {
 	advice := "repair that cluster or the access to it, and switch without --force; or stop all of its members first"
 	if rec.Phase == kv.StandbyFenced {
@@ -67,6 +67,13 @@ func (f *Follower) checkLost(ctx context.Context, rec pair.Record) error {
 			}
 			return nil
 		})
+	}
+	for _, w := range rec.Rivals() {
+		for _, endpoint := range w.Source.Endpoints {
+			if w.ID != rec.SourceID {
+				g.Go(func() error { return f.checkRival(probing, w, endpoint) })
+			}
+		}
 	}
 	return cmp.Or(g.Wait(), ctx.Err())
 }

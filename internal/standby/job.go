@@ -125,7 +125,7 @@ func (j *job) tasks() []action {
 	all = append(all, j.every(0, taskData, j.learnAndFollow))
 	if j.rec.Copied && !j.rec.Recopy {
 		all = append(all, j.every(mirrorPause, taskLeases, j.mirrorLeases), j.every(headPause, taskProof, j.prove))
-		all = append(all, j.every(mirrorPause, taskResults, j.mirrorResults))
+		all = append(all, j.every(mirrorPause, taskResults, j.mirrorResults), j.trackSiblings)
 	}
 	return all
 }

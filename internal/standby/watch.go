@@ -49,6 +49,12 @@ func (f *Follower) watchAll(ctx context.Context, rec pair.Record) {
 			watchers.Go(func() { f.watch(ctx, rec, w, endpoint) })
 		}
 	}
+	for _, w := range watchedRivals(rec) {
+		for _, endpoint := range w.Source.Endpoints {
+			current[placeOf(w, endpoint)] = true
+			watchers.Go(func() { f.watchRival(ctx, w, endpoint) })
+		}
+	}
 	f.sights.mu.Lock()
 	defer f.sights.mu.Unlock()
 	maps.DeleteFunc(f.sights.at, func(p place, _ pair.Sight) bool { return !current[p] })
@@ -88,10 +94,11 @@ func (f *Follower) conclude(
 	ctx context.Context, rec pair.Record, w pair.Watch, endpoint string, s pair.Sight, allSeen bool,
 ) {
 	now := f.noteSight(rec, w, endpoint, s)
+	expired := allSeen && time.Since(w.Since) > returnTime && !slices.Contains(f.situations(rec), pair.SiblingWrites)
 	_ = f.update(ctx, func(r *pair.Record) error {
 		switch {
 		case r.Version != rec.Version:
-		case now == pair.Rejoined, now == pair.Quiet && allSeen && time.Since(w.Since) > returnTime:
+		case now == pair.Rejoined, now == pair.Quiet && expired:
 			r.EndWatch(w.ID)
 		case r.MissesRevocations(f.cfg.Cluster.ID(kv.SourceSett), w, s) && f.cfg.Cluster.Level() >= feature.Watches:
 			r.LockedOut = true
@@ -127,6 +134,11 @@ func (f *Follower) situations(rec pair.Record) (all []pair.Situation) {
 	for _, w := range rec.Watched() {
 		if s := f.situationLocked(rec, w); s > pair.Rejoined {
 			all = append(all, s)
+		}
+	}
+	for _, w := range watchedRivals(rec) {
+		if slices.ContainsFunc(w.Source.Endpoints, func(e string) bool { return f.sights.at[placeOf(w, e)].Alive }) {
+			all = append(all, pair.SiblingWrites)
 		}
 	}
 	slices.Sort(all)
@@ -165,10 +177,11 @@ func (f *Follower) fenceOld(ctx context.Context, rec pair.Record, w pair.Watch, 
 	return err
 }
 
-// forget ends all watches, and so drops their credentials.
+// forget ends all watches, and so drops their credentials. It also drops the siblings.
 func (f *Follower) forget(ctx context.Context) error {
 	return f.update(ctx, func(r *pair.Record) error {
 		r.Watches, r.Forced = nil, time.Time{}
+		r.Siblings = nil
 		return nil
 	})
 }

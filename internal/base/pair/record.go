@@ -20,6 +20,8 @@ type Record struct {
 	Members []string `json:"members,omitempty"`
 	// Watches has the old sides, with their credentials. They outlast later switches.
 	Watches []Watch `json:"watches,omitempty"`
+	// Siblings has the other standbys that a source has named, by id. They outlast switches, and need feature.Watches.
+	Siblings []Sibling `json:"siblings,omitempty"`
 	// Copied is set while the data is the source's at the store's revision.
 	Copied bool `json:"copied,omitzero"`
 	// Fence is that of the current or the last switch.

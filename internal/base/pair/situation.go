@@ -18,6 +18,7 @@ const (
 	Unidentified
 	AwaitsMerge
 	ThirdCluster
+	SiblingWrites
 	Returned
 
 	Unfinished
@@ -41,6 +42,10 @@ var findings = map[Situation]kv.Finding{
 		"the old source has returned and is fenced; it may have writes that are missing here", mergeAndFollow),
 	ThirdCluster: finding.New(finding.OldSource, "", "another cluster runs at the old source's endpoints, or has taken "+
 		"over from it, so BOTH CLUSTERS MAY TAKE WRITES", stopOrForget),
+	SiblingWrites: finding.New(finding.OldSource, "",
+		"another standby of the old source has taken the writes too, so BOTH CLUSTERS TAKE WRITES",
+		"the log names it. Save a backup of the one that must give way, stop all its members, and merge the backup with "+
+			"sett import; if the two have different clients, run sett standby forget"),
 	Returned: finding.New(finding.OldSource, "",
 		"the other cluster of the last switch runs again, so BOTH CLUSTERS MAY TAKE WRITES",
 		"choose the one that must give way, stop all its members, and keep their data: the other one lacks its writes"),

@@ -27,6 +27,7 @@ func (o *Operator) Unfence(ctx context.Context) (Result, error) {
 // Forget ends a cluster's watch for the return of its old sources.
 func (o *Operator) Forget(ctx context.Context) (Result, error) {
 	o.say("If an old source of this cluster returns, it will be neither fenced nor reported.")
+	o.say("Nor will another standby of a source be noticed, if it has taken the writes already.")
 	if err := o.Confirm(ctx); err != nil {
 		return Result{}, err
 	}

@@ -263,8 +263,10 @@ func (o *Operator) Force(ctx context.Context) (Result, error) {
 		o.say("%s\n%s\nThe other cluster, %s, MUST STAY DOWN: otherwise both may take writes.",
 			Line(st, time.Now()), loss(st), located(st))
 	}
-	if st.Copied {
-		o.say("If the source has several standbys, FORCE ONLY ONE: they don't know of each other.")
+	if st.FencesOnReturn {
+		o.say("If the source has several standbys, FORCE ONLY ONE: this one can check only those that it knows and reaches.")
+	} else if st.Copied {
+		o.say("If the source has several standbys, FORCE ONLY ONE: they may not know of each other.")
 	}
 	o.sayFindings(st)
 	if err := o.Confirm(ctx); err != nil {

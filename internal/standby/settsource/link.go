@@ -89,6 +89,7 @@ type request struct {
 	method, path string
 	query        url.Values
 	body         []byte
+	sibling      string // the value of pair.SiblingHeader
 	// patience bounds the wait for the response, and pause each wait for a part of its body.
 	patience, pause time.Duration
 }
@@ -184,6 +185,9 @@ func (l *link) try(ctx context.Context, at int64, r request) (_ *response, e *kv
 		return nil, kv.Errorf(kv.CodeInvalidArgument, "%v", err), true
 	}
 	req.Header.Set(pair.LevelHeader, strconv.Itoa(feature.Highest))
+	if r.sibling != "" {
+		req.Header.Set(pair.SiblingHeader, r.sibling)
+	}
 	if r.body != nil {
 		req.Header.Set("Content-Type", "application/json")
 		req.Header["Idempotency-Key"] = nil // it is not sent, and lets the transport replace a stale connection
@@ -200,6 +204,7 @@ func (l *link) try(ctx context.Context, at int64, r request) (_ *response, e *kv
 		return nil, kv.Errorf(kv.CodeNotReady, "no response: %v", cmp.Or(context.Cause(life), err)), false
 	}
 	res.body = a.Body
+	res.siblings = strings.Join(a.Header.Values(pair.SiblingHeader), ",") // as a proxy may do
 	res.phase = kv.StandbyPhase(a.Header.Get("Sett-Standby"))
 	if r.path != loginPath || a.StatusCode != http.StatusOK { // a login does not name its cluster
 		e, final = l.judge(a, res)
@@ -244,6 +249,7 @@ func (l *link) clusterID() string { return *cmp.Or(l.cluster.Load(), new("")) }
 type response struct {
 	endpoint string
 	phase    kv.StandbyPhase
+	siblings string
 	body     io.ReadCloser
 	cancel   context.CancelCauseFunc
 	avoid    func()

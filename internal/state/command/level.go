@@ -92,7 +92,7 @@ func standbyLevel(body []byte) uint64 {
 	d := codec.Decoder{Buf: body}
 	step := DecodeStandby(&d).Step
 	if step == StandbyChange {
-		if r := codec.FromJSON[pair.Record](&d); len(r.Members)+len(r.Watches) > 0 || r.Traits != nil {
+		if r := codec.FromJSON[pair.Record](&d); len(r.Members)+len(r.Watches)+len(r.Siblings) > 0 || r.Traits != nil {
 			return max(feature.Watches, feature.SourceSurveys)
 		}
 	}

@@ -1,0 +1,73 @@
+package settsource
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/settkv/sett/internal/base/pair"
+)
+
+var _ pair.SiblingSource = (*Source)(nil)
+
+// Siblings implements pair.SiblingSource. A node of version 0.2.0 names none.
+func (s *Source) Siblings(ctx context.Context, self pair.Sibling) []pair.Sibling {
+	named := make([][]pair.Sibling, len(s.link.endpoints))
+	var calls sync.WaitGroup
+	for i := range named {
+		calls.Go(func() { named[i] = s.link.siblings(ctx, int64(i), self) })
+	}
+	calls.Wait()
+	return slices.Concat(named...)
+}
+
+func (l *link) siblings(ctx context.Context, at int64, self pair.Sibling) (named []pair.Sibling) {
+	res, e, _ := l.tryWithLogin(ctx, at, request{
+		method: http.MethodGet, path: pair.DataPath, query: url.Values{"part": {string(pair.PartHead)}},
+		sibling: self.Header(), patience: reachTimeout, pause: reachTimeout,
+	})
+	if e != nil {
+		return nil
+	}
+	defer res.Close()
+	_, _ = io.CopyN(io.Discard, res, maxFormBytes) // this only keeps the connection
+	for text := range strings.SplitSeq(res.siblings, ",") {
+		if s, ok := pair.ParseSibling(text); ok {
+			named = append(named, s)
+		}
+	}
+	return named
+}
+
+// TakesWrites implements pair.SiblingSource. A sibling may have an authority that this cluster does not know. It is
+// then asked without verification, and without the client certificate. A false response can't change any data or role.
+func (s *Source) TakesWrites(ctx context.Context, id string) bool {
+	writes, err := probeActive(ctx, s.link.transport, s.link.endpoints[0], id)
+	if _, unknown := errors.AsType[*tls.CertificateVerificationError](err); unknown {
+		anonymous := s.link.transport.Clone()
+		defer anonymous.CloseIdleConnections()
+		anonymous.TLSClientConfig = &tls.Config{InsecureSkipVerify: true}
+		writes, _ = probeActive(ctx, anonymous, s.link.endpoints[0], id)
+	}
+	return writes
+}
+
+func probeActive(ctx context.Context, via *http.Transport, endpoint, id string) (bool, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodHead, endpoint+"/readyz?active", nil)
+	if err != nil {
+		return false, err
+	}
+	req.Header.Set(pair.ExpectHeader, id)
+	res, err := via.RoundTrip(req)
+	if err != nil {
+		return false, err
+	}
+	defer res.Body.Close()
+	return res.StatusCode == http.StatusOK && res.Header.Get(pair.ExpectHeader) == id, nil
+}

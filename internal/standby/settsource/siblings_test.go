@@ -1,0 +1,56 @@
+package settsource_test
+
+import (
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"sync/atomic"
+	"testing"
+
+	"github.com/settkv/sett/internal/base/pair"
+	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/kv"
+)
+
+func TestOnlyOneStandbyReplacesTheSource(t *testing.T) {
+	a, b := startTwo(t)
+	c := start(t)
+	a.close()
+	a.put("k", "v")
+	var down atomic.Bool
+	b.follow(a, a.breakable(&down))
+	c.follow(a, a.breakable(&down))
+	await(t, func() error {
+		if len(b.record().Siblings) != 1 || len(c.record().Siblings) != 1 {
+			return errors.New("the standbys don't know each other")
+		}
+		return nil
+	})
+	down.Store(true)
+	b.steps(kv.SwitchForce)
+	wantErr(t, "the second force", c.step(kv.SwitchForce), kv.ErrConflict)
+	b.awaitProblem("")
+	if b.source(way(b.url)).TakesWrites(t.Context(), c.id) {
+		t.Error("another cluster at a sibling's address counts as that sibling")
+	}
+
+	c.steps(kv.SwitchForget, kv.SwitchForce)
+	b.awaitProblem(pair.SiblingWrites.Advice())
+	c.put("k", "not fenced")
+	check.Must(t, c.node.Shutdown(t.Context()))
+	b.awaitProblem("")
+}
+
+func TestSiblingWithAnotherAuthorityGetsNoToken(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Authorization") != "" {
+			t.Error("an unverified server has got the token")
+		}
+		w.Header().Set(pair.ExpectHeader, "west")
+	}))
+	defer server.Close()
+	if !(&site{t: t}).source(way(server.URL)).TakesWrites(t.Context(), "west") {
+		t.Error("the sibling was not seen")
+	}
+}

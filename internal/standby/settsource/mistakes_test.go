@@ -123,7 +123,7 @@ func TestOpenStandbyOfAClosedSourceServesNoData(t *testing.T) {
 	wantErr(t, "a backup", errOf(b.Backup(ctx, kv.BackupQuery{})), kv.ErrForbidden)
 	must(b.Standby(ctx))(t)
 	b.follow(a, a.url)
-	must(b.History(ctx, "k", client.HistoryOptions{}))(t)
+	await(t, func() error { return errOf(b.History(ctx, "k", client.HistoryOptions{})) })
 }
 
 func TestSwitchWaitsForRestoredLeases(t *testing.T) {

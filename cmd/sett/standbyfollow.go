@@ -6,14 +6,17 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/base/sourcetls"
 	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/internal/cli/switchover"
+	settbackup "github.com/settkv/sett/internal/transfer/sett"
 	"github.com/settkv/sett/kv"
 )
 
@@ -29,6 +32,8 @@ type following struct {
 	etcd    etcdImport
 	from    peerFlags
 	discard bool
+	// rolledBack skips checkRollback.
+	rolledBack bool
 }
 
 func (a *app) followCommand() *cobra.Command {
@@ -51,6 +56,8 @@ replaced the source, or to copy anew after a comparison has found a difference.`
 	f.etcd.addLoginFlags(cmd)
 	f.from.add(cmd, "from", "follow the cluster of Sett at these URLs, comma separated")
 	cmd.Flags().BoolVar(&f.discard, "discard", false, "replace the standby's data although the source went back in time")
+	cmd.Flags().BoolVar(&f.rolledBack, "rolled-back", false,
+		"with --discard: go on although this site was rolled back to older disks")
 	cmd.RunE = func(*cobra.Command, []string) error {
 		src, err := f.source()
 		if err != nil {
@@ -104,6 +111,9 @@ func (f *following) run(ctx context.Context, cl *client.Client, src kv.StandbySo
 		}
 		return st, err
 	}
+	if err := f.checkRollback(ctx, cl, src); err != nil {
+		return err
+	}
 	var before []kv.Token
 	if src.Discard {
 		before, _ = cl.Tokens(ctx) // a locked-out token may follow, but not list
@@ -141,6 +151,32 @@ func (f *following) run(ctx context.Context, cl *client.Client, src kv.StandbySo
 	}
 	f.nameNewTokens(ctx, copied, before)
 	return f.conn.printStandby(st)
+}
+
+// checkRollback returns an error if the copy would discard writes that the merge of an incremental backup misses.
+func (f *following) checkRollback(ctx context.Context, cl *client.Client, src kv.StandbySource) error {
+	if !src.Discard || src.Kind != kv.SourceSett || f.rolledBack {
+		return nil
+	}
+	trust, err := sourcetls.Config(src, new(atomic.Bool))
+	if err != nil {
+		return err
+	}
+	writer, err := client.New(client.Config{Endpoints: src.Endpoints, Timeout: f.conn.limit, TLS: trust, Token: src.Token})
+	if err != nil {
+		return err
+	}
+	defer writer.Close()
+	switch back, err := settbackup.RolledBack(ctx, cl, writer); {
+	case back:
+		return errors.New("nothing was discarded: this site was rolled back to before the common revision, so a backup " +
+			"with --since may lack some of its writes; import a full backup of it at the source, resolve the conflicts, " +
+			"and repeat with --rolled-back")
+	case err != nil: // the history may be compacted, or only the nodes may reach the source
+		fmt.Fprintf(f.conn.app.err, "sett: the two sites could not be compared (%s); if this one was rolled back to "+
+			"older disks, only a full backup has all its writes: see sett backup --replaced\n", advice.Line(err))
+	}
+	return nil
 }
 
 // nameNewTokens warns of the tokens that a copy has brought. An old site may have revoked them while it was cut off,

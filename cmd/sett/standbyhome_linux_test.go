@@ -76,3 +76,35 @@ func TestWayHomeRevertsNoWritesOfTheOtherSite(t *testing.T) {
 	}
 	says(east, "get k", exitDone, "^west")
 }
+
+func TestFollowKeepsTheWritesOfARolledBackSite(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	east, west := newOperator(t, ""), newOperator(t, "")
+	east.do("put k copied")
+	var cut, never atomic.Bool
+	line := lineTo(east, &cut)
+	west.do("standby follow --from " + line.URL)
+	cut.Store(true)
+	line.CloseClientConnections()
+	west.do("standby switch --force --yes")
+	cut.Store(false)
+	east.await("standby status", "was forced")
+
+	// This server has east's id, and another write at the same revision.
+	rolledBack := newOperator(t, "")
+	rolledBack.do("put k other")
+	host := strings.TrimPrefix(strings.TrimPrefix(east.env[0], "SETT_ENDPOINTS="), "http://")
+	routes := http.NewServeMux()
+	routes.Handle("/", httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: host}))
+	data := lineTo(rolledBack, &never).Config.Handler
+	routes.HandleFunc("/v1/snapshot", func(w http.ResponseWriter, r *http.Request) {
+		r.Header = http.Header{}
+		data.ServeHTTP(w, r)
+	})
+	mixed := httptest.NewServer(routes)
+	defer mixed.Close()
+	home := "standby follow --discard --endpoints " + mixed.URL + " --from " + lineTo(west, &never).URL
+	east.run(home, exitOther, "was rolled back.*--rolled-back")
+	east.do(home + " --rolled-back")
+}

@@ -25,7 +25,7 @@ var ours = map[string][]string{
 	// The command line. It needs kv for the codes that determine exit codes.
 	"cmd/sett": {
 		"backup", "backup/target", "client", "config", "internal/base/files", "internal/base/signpost",
-		"internal/base/sleep", "internal/cli/advice", "internal/cli/backups", "internal/cli/bench",
+		"internal/base/sleep", "internal/base/sourcetls", "internal/cli/advice", "internal/cli/backups", "internal/cli/bench",
 		"internal/cli/certs", "internal/cli/cmdline", "internal/cli/contexts", "internal/cli/daemon",
 		"internal/cli/devcluster", "internal/cli/initialize", "internal/cli/kubebench", "internal/cli/manpage",
 		"internal/cli/rolling", "internal/cli/supervise", "internal/cli/survey", "internal/cli/switchover",

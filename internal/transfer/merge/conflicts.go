@@ -3,6 +3,7 @@ package merge
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"golang.org/x/sync/errgroup"
@@ -15,6 +16,41 @@ import (
 
 // historyReads is the number of histories that are read at once.
 const historyReads = 8
+
+// covers reports whether the standby has copied the revision of e. b may be nil.
+func (b *base) covers(e *compare.Entry) bool {
+	return b != nil && b.copied && e.ModRevision <= b.revision
+}
+
+// dropCopied clears the kinds of the changes that the standby has copied. Their revisions don't prove that, because
+// a site that was rolled back uses them again.
+func (r *run) dropCopied(ctx context.Context, pairs []*pair) error {
+	var t kv.Txn
+	var old []*pair
+	for _, p := range pairs {
+		if p.kind != compare.Same && r.base.covers(p.Entry) {
+			old, t.Then = append(old, p), append(t.Then, kv.Op{Kind: kv.OpGet, Key: p.Key})
+		}
+	}
+	if len(old) == 0 {
+		return nil
+	}
+	res, err := r.Client.View(ctx, t, kv.ReadOptions{Revision: r.base.until})
+	switch {
+	case errors.Is(err, kv.ErrTooLarge) && len(old) > 1:
+		return inHalves(ctx, old, r.dropCopied)
+	case errors.Is(err, kv.ErrCompacted): // they count as conflicts
+		return nil
+	case err != nil:
+		return err
+	}
+	for i, p := range old {
+		if then := res.Ops[i].Item; p.Deleted == (then == nil) && (p.Deleted || p.SameContent(then)) {
+			p.kind = compare.Same
+		}
+	}
+	return nil
+}
 
 // dropConflicts reports the differing keys that this cluster may have changed, and clears their kinds.
 func (r *run) dropConflicts(ctx context.Context, pairs []*pair) error {
@@ -30,7 +66,8 @@ func (r *run) dropConflicts(ctx context.Context, pairs []*pair) error {
 		return err
 	}
 	for _, p := range pairs {
-		if r.base.copied && p.kind == compare.Same && p.live != nil && p.live.ModRevision > r.base.until {
+		both := r.base.copied && !r.base.covers(p.Entry) && p.live != nil && p.live.ModRevision > r.base.until
+		if both && p.kind == compare.Same {
 			r.alike++
 			r.firstAlike = cmp.Or(r.firstAlike, p.Key)
 		}

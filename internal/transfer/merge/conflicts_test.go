@@ -101,6 +101,11 @@ func TestWritesComeHomeAfterAForcedSwitch(t *testing.T) {
 		"no common revision", "1 absent keys")
 	here.merges(old.save(early), o, "p/a:conflict p/b:change p/new:add")
 	here.merges(old.save(0), o, "p/a:conflict", "only the changes after revision", `2 keys, such as "p/b"`)
+	rolledBack := newSite(t)
+	rolledBack.write("p/a=0 p/b=other p/d=other")
+	other := rolledBack.save(0)
+	other.cluster = st.SourceID
+	here.merges(other, o, "p/b:conflict p/d:conflict", "only the changes after revision")
 	snapshot := old.save(0)
 	snapshot.kind = format.Etcd
 	here.merges(snapshot, o, "p/a:conflict p/c:conflict", "may be the old site's")

@@ -59,7 +59,8 @@ func (r *run) compareNamed(ctx context.Context) error {
 	err := r.index.Each(func(e *compare.Entry) error {
 		r.result.Compared++
 		switch {
-		case r.base != nil && r.base.copied && e.ModRevision <= r.base.revision: // the standby has copied this change
+		case r.base.covers(e) && (e.Lease != 0 || e.Claim || e.Expired(r.now()) ||
+			r.cluster.Settings.CheckKey(e.Key) != nil):
 		case r.base == nil && e.Deleted && r.Source.Describe().Target != nil: // a moment has keys, and no deletes
 		case e.Lease != 0 || e.Claim:
 			r.result.Skipped++
@@ -93,6 +94,9 @@ func (r *run) comparePairs(ctx context.Context, pairs []*pair) error {
 	for i, p := range pairs {
 		p.live = res.Ops[i].Item
 		p.kind = p.Differ(p.live, r.now())
+	}
+	if err := r.dropCopied(ctx, pairs); err != nil {
+		return err
 	}
 	if r.base != nil {
 		err = r.dropConflicts(ctx, pairs)

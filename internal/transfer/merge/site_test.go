@@ -2,6 +2,7 @@ package merge
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -81,6 +82,19 @@ type saved struct {
 	meanwhile func()
 	reads     int
 	kind      format.Kind
+	cluster   string // replaces the id in the header, if set
+}
+
+// renamed is a backup under another cluster's id.
+type renamed struct {
+	kv.Backup
+	id string
+}
+
+func (r renamed) Header() kv.BackupHeader {
+	h := r.Backup.Header()
+	h.ClusterID = cmp.Or(r.id, h.ClusterID)
+	return h
 }
 
 func (s site) save(since kv.Revision) *saved {
@@ -103,7 +117,7 @@ func (s *saved) Read(_ context.Context, use func(kv.Backup) error) error {
 	if err != nil {
 		return err
 	}
-	return use(b)
+	return use(renamed{b, s.cluster})
 }
 
 func (s site) restore(from *saved, o client.RestoreOptions) {

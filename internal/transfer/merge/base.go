@@ -99,19 +99,19 @@ func (r *run) baseWithoutFork(ctx context.Context, h kv.BackupHeader, standby kv
 	return &base{revision: 1, until: 1}, nil
 }
 
-// baseOfSnapshot returns the base of a snapshot of etcd. That names no cluster, so after a forced switch it may be the
+// baseOfSnapshot returns the base of a snapshot of etcd. That names no cluster, so after any switch it may be the
 // old site's.
 func (r *run) baseOfSnapshot(ctx context.Context) (*base, error) {
 	standby, err := r.Client.Standby(ctx)
 	if err != nil && !errors.Is(err, kv.ErrInternal) { // an old node lacks the route
 		return nil, err
 	}
-	if standby.Fork.Resumed == 0 {
+	if standby.SourceID == "" {
 		return nil, nil
 	}
-	r.result.Warn("this cluster was forced to take writes, and the snapshot may be the old site's, so no key is " +
-		"replaced; sett restore --prefix takes the snapshot's values")
-	return &base{revision: 1, until: standby.Fork.Resumed}, nil
+	r.result.Warn("the writes have moved between two sites, and the snapshot may be the old site's, so no key is " +
+		"replaced; sett restore --prefix or --missing-only takes the snapshot's values")
+	return &base{revision: 1, until: max(standby.Fork.Resumed, 1)}, nil
 }
 
 // warnOfGap warns if the backup begins after the last common revision.

@@ -109,6 +109,7 @@ func TestWritesComeHomeAfterAForcedSwitch(t *testing.T) {
 	snapshot := old.save(0)
 	snapshot.kind = format.Etcd
 	here.merges(snapshot, o, "p/a:conflict p/c:conflict", "may be the old site's")
+	here.withoutFork().merges(snapshot, o, "p/a:conflict p/c:conflict", "may be the old site's")
 	here.compact()
 	here.merges(old.save(common), transfer.Import(), "p/a:conflict x:conflict y:conflict", "2 absent keys", "same")
 	here.has("p/a=here p/b=old p/new=old z=here")

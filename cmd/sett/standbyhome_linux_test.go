@@ -1,16 +1,20 @@
 package main
 
 import (
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/internal/testing/long"
 )
 
@@ -70,6 +74,16 @@ func TestWayHomeRevertsNoWritesOfTheOtherSite(t *testing.T) {
 	says(east, home, exitDone, `"leaked" is valid`)
 	east.do("standby switch --yes", "backup --replaced 3 "+files+"/kept")
 	says(east, "restore DIR --dry-run --at "+outage, exitOther, "other site had reached.*--from-cluster")
+	own := t.TempDir()
+	check.Must(t, filepath.WalkDir(dir, func(path string, d os.DirEntry, err error) error {
+		name := strings.TrimPrefix(path, dir)
+		if err != nil || d.IsDir() || strings.HasPrefix(d.Name(), ".") || !strings.Contains(name, id) {
+			return err
+		}
+		return errors.Join(os.MkdirAll(filepath.Dir(own+name), 0o700), os.Link(path, own+name))
+	}))
+	says(east, "restore "+own+" --dry-run --at "+outage, exitOther, "other site had taken the writes")
+	says(east, "restore "+own+" --dry-run --from-cluster "+id+" --at "+outage, exitDone, "")
 	says(east, "import --dry-run "+files+"/kept", exitPrecondition, "no common revision")
 	if _, _, err := east.try("undo --yes --since "+outage, "does not reach back"); err != nil {
 		t.Error(err)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/transfer/sett/archive"
@@ -38,11 +39,22 @@ func (c chooser) checkOtherSite(ctx context.Context, own *archive.Archive, p *ar
 	case after < theirs && theirs <= upTo:
 		return "", fmt.Errorf("the other site had reached revision %d, and this cluster's backups lack its writes after "+
 			"revision %d: choose with --from-cluster %s for the other site, or %s for this one", theirs, after, id, c.into.id)
+	case !known && !c.newest() && skippedBefore(upTo, c.At) && (p.End.Revision == after || upTo-after > restoredRevision):
+		return "", fmt.Errorf("the other site had taken the writes by then, and this cluster's backups lack those after "+
+			"revision %d: use the backups of the cluster %s, or take the older data with --from-cluster %s",
+			after, id, c.into.id)
 	case !known && !c.newest():
 		return fmt.Sprintf("this cluster's changes break off after revision %d; if the other site took the writes at "+
 			"that time, they are missing: use the backups of the cluster %s instead", after, id), nil
 	}
 	return "", nil
+}
+
+// skippedBefore reports whether rev follows a forced switch before the time at. Such a switch goes on at the number of
+// microseconds since a fixed date, as in replica.foreignRevision.
+func skippedBefore(rev kv.Revision, at time.Time) bool {
+	clock := at.Sub(time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)).Microseconds()
+	return restoredRevision < rev && rev <= kv.Revision(max(clock, 0))
 }
 
 // gapAfter returns the revisions on both sides of the first gap after rev. They are 0 if there is none.

@@ -122,3 +122,24 @@ func TestFollowKeepsTheWritesOfARolledBackSite(t *testing.T) {
 	east.run(home, exitOther, "was rolled back.*--rolled-back")
 	east.do(home + " --rolled-back")
 }
+
+func TestRestoreOfAMomentAtWhichTheStandbyLagged(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	east, west := newOperator(t, ""), newSavingOperator(t, t.TempDir())
+	east.do("put k old")
+	var cut atomic.Bool
+	line := lineTo(east, &cut)
+	west.do("standby follow --from " + line.URL)
+	west.await("snapshot verify DIR", "revision 2")
+	cut.Store(true)
+	line.CloseClientConnections()
+	east.do("put k new", "get k")
+	pause := time.Now().Format(time.RFC3339Nano)
+	cut.Store(false)
+	west.await("get k", "^new")
+	west.do("standby switch --yes", "put k mistake")
+	west.await("snapshot verify DIR", "up to revision 4,")
+	west.do("restore DIR --yes --at " + pause)
+	west.run("get k", exitDone, "^new")
+}

@@ -70,7 +70,8 @@ func FindMoment(ctx context.Context, address string, m Moment, secret *backup.Se
 	if err != nil {
 		return nil, err
 	}
-	if c.Warning == "" {
+	c.Plan, err = clusters.withLateChanges(ctx, c.archive, c.Plan)
+	if err == nil && c.Warning == "" {
 		c.Warning, err = clusters.checkOtherSite(ctx, c.archive, c.Plan)
 	}
 	if err != nil {

@@ -57,6 +57,27 @@ func skippedBefore(rev kv.Revision, at time.Time) bool {
 	return restoredRevision < rev && rev <= kv.Revision(max(clock, 0))
 }
 
+// withLateChanges extends p by the changes that were made by the moment, but reached the running cluster later, as
+// a standby. Its backups have the times of arrival, and its history those of the source.
+func (c chooser) withLateChanges(ctx context.Context, own *archive.Archive, p *archive.Plan) (*archive.Plan, error) {
+	if own.Cluster != c.into.id || c.At.IsZero() || c.Revision != 0 {
+		return p, nil
+	}
+	had, exact, err := c.into.revisionAt(ctx, c.At)
+	if err != nil || !exact || had <= p.End.Revision {
+		return p, err
+	}
+	st, err := c.into.client.Standby(ctx)
+	if errors.Is(err, kv.ErrInternal) { // an old node lacks the route
+		return p, nil
+	}
+	if err != nil || st.Kind != kv.SourceSett {
+		return p, err
+	}
+	p, err = own.PlanRevision(ctx, had)
+	return p, inArchive(err)
+}
+
 // gapAfter returns the revisions on both sides of the first gap after rev. They are 0 if there is none.
 func gapAfter(ctx context.Context, a *archive.Archive, rev kv.Revision) (end, next kv.Revision) {
 	spans, _ := a.Spans(ctx) // they are valid with an error too

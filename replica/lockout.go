@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"slices"
 
 	"github.com/settkv/sett/kv"
@@ -9,8 +10,8 @@ import (
 // A standby that its source rejects can't copy the tokens any more. A rotation after a leak has just that effect, so
 // each copied token may be revoked. Such a token keeps only the commands that end the lockout, and the status.
 //
-// A fenced source whose standby takes the writes misses revocations too. Its administrators keep their access: they
-// must save its last writes, and they could lift the fence anyway.
+// A fenced source whose standby takes the writes misses revocations too. Its administrators get keys only as
+// a backup, because they must save its last writes.
 
 // withheld returns an error if the caller may read no data during a lockout.
 func (s *Session) withheld() error {
@@ -30,12 +31,29 @@ func (s *Session) distrusted() error {
 		if s.policy.Has(kv.PermissionAuth) {
 			return nil
 		}
-		return kv.NotApplied(kv.CodeForbidden, "this cluster is fenced, and can't know whether the token %s is still "+
-			"valid; use the cluster that takes the writes", s.name)
+		return s.keysWithheld()
 	}
 	return kv.NotApplied(kv.CodeForbidden, "the source rejects this standby, which can't know whether the token %s is "+
 		"still valid; run sett standby follow with the same endpoints and new credentials, or get a token of the "+
 		"standby with sett auth recover", s.name)
+}
+
+// keysWithheld returns an error if a fenced source distrusts the caller, even an administrator. Call it after
+// withheld, which has the error of a standby.
+func (s *Session) keysWithheld() error {
+	if s.own || !s.r.fsm.Distrusts(s.hash) {
+		return nil
+	}
+	return kv.NotApplied(kv.CodeForbidden, "this cluster is fenced, and can't know whether the token %s is still "+
+		"valid; use the cluster that takes the writes", s.name)
+}
+
+// prepareKeys is prepare for a read of keys that is no backup.
+func (s *Session) prepareKeys(ctx context.Context, allowed func(*Session) error, o kv.ReadOptions, w *kv.Trace) error {
+	if err := s.prepare(ctx, allowed, o, w); err != nil {
+		return err
+	}
+	return s.keysWithheld()
 }
 
 // hasInLockout is like has, and also accepts a distrusted token.

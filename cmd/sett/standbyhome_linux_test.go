@@ -66,6 +66,11 @@ func TestWayHomeRevertsNoWritesOfTheOtherSite(t *testing.T) {
 	cut.Store(false)
 	east.await("standby status", "was forced")
 	t.Run("lockout", func(t *testing.T) { operator{t, dir, app.env}.await("get k", "is fenced, and can't know") })
+	for _, read := range []string{"get k", "ls", "history k", "changes"} {
+		if code, _, err := east.try(read, "is fenced, and can't know"); err != nil || code == exitDone {
+			t.Errorf("an administrator's read: exit code %d: %v", code, err)
+		}
+	}
 	east.do("backup --since 2 "+files+"/last", "standby unfence --yes")
 	app.do("get k")
 	says(east, "import --dry-run "+files+"/west", exitPrecondition, "no common revision")

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
 )
 
@@ -17,7 +18,7 @@ func TestMissingPreferredLeaderIsReported(t *testing.T) {
 	_, _, err := n.consensus.Propose(t.Context(), fsm.EncodeSettings(kv.SettingsChange{PreferredLeaders: new("n1,gone")}))
 	failOn(t, err)
 	for end := time.Now().Add(time.Minute); len(n.fsm.Records()) == 0 && time.Now().Before(end); {
-		time.Sleep(10 * time.Millisecond)
+		sleep.For(t.Context(), 10*time.Millisecond)
 	}
 	if got := n.leaderFindings(); len(got) != 1 || !strings.HasSuffix(got[0].Message, ": gone") {
 		t.Errorf("the findings are %+v", got)

@@ -44,7 +44,8 @@ func (j *job) survey(ctx context.Context) error {
 	}
 	j.view.assessed(found)
 	// A new version of the record would end a copy.
-	if checkCopy(j.record()) != nil || !j.view.settled() || j.cfg.Cluster.Level() < feature.SourceSurveys {
+	steady := checkCopy(j.record()) == nil && j.view.settled()
+	if !steady || j.cfg.Cluster.Level() < feature.SourceSurveys {
 		return nil
 	}
 	if err := j.store.Erase(ctx, j.rec.Version, s.Erased); err != nil || reflect.DeepEqual(j.rec.Traits, &s.Traits) {

@@ -80,7 +80,10 @@ func (f *Follower) watch(ctx context.Context, rec pair.Record, w pair.Watch, end
 		if ctx.Err() != nil {
 			return
 		}
-		f.conclude(ctx, rec, w, endpoint, s, time.Since(began) > 2*probeTimeout)
+		now := f.noteSight(rec, w, endpoint, s)
+		allSeen := time.Since(began) > 2*probeTimeout // each endpoint of w has had the time to respond
+		expired := allSeen && time.Since(w.Since) > returnTime && !slices.Contains(f.situations(rec), pair.SiblingWrites)
+		f.conclude(ctx, rec, w, s, now == pair.Rejoined || now == pair.Quiet && expired)
 		pause = returnPause
 		if w.Fence != 0 && s.ID == "" && !s.Rejects {
 			pause = fencePause
@@ -88,17 +91,12 @@ func (f *Follower) watch(ctx context.Context, rec pair.Record, w pair.Watch, end
 	}
 }
 
-// conclude notes s, and changes the record if that follows from it. After a failure, the next round tries again.
-// allSeen is set once each endpoint of w has had the time to respond.
-func (f *Follower) conclude(
-	ctx context.Context, rec pair.Record, w pair.Watch, endpoint string, s pair.Sight, allSeen bool,
-) {
-	now := f.noteSight(rec, w, endpoint, s)
-	expired := allSeen && time.Since(w.Since) > returnTime && !slices.Contains(f.situations(rec), pair.SiblingWrites)
+// conclude ends w if it is over, and otherwise applies the sight s. After a failure, the next round tries again.
+func (f *Follower) conclude(ctx context.Context, rec pair.Record, w pair.Watch, s pair.Sight, over bool) {
 	_ = f.update(ctx, func(r *pair.Record) error {
 		switch {
 		case r.Version != rec.Version:
-		case now == pair.Rejoined, now == pair.Quiet && expired:
+		case over:
 			r.EndWatch(w.ID)
 		case r.MissesRevocations(f.cfg.Cluster.ID(kv.SourceSett), w, s) && f.cfg.Cluster.Level() >= feature.Watches:
 			r.LockedOut = true

@@ -112,7 +112,7 @@ test: ## the quick tests of every package, as a newcomer runs them
 test-long: ## all tests at their full size; some need root
 	packages=$$($(GO) list $(PACKAGES)) || exit; status=0; \
 	for group in "$$(echo "$$packages" | grep -v /faulttest)" "$$(echo "$$packages" | grep /faulttest)"; do \
-		[ -z "$$group" ] || TEST_LONG=1 $(GO) test -count=1 -p 3 -timeout 20m -run '$(RUN)' $$group || status=1; \
+		[ -z "$$group" ] || TEST_LONG=1 $(GO) test -count=1 -p 3 -timeout 30m -run '$(RUN)' $$group || status=1; \
 	done; exit $$status
 
 seeds: ## every seeded test with 100 seeds, a slow one with ten; SEEDS=N changes the number

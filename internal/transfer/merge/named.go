@@ -59,8 +59,7 @@ func (r *run) compareNamed(ctx context.Context) error {
 	err := r.index.Each(func(e *compare.Entry) error {
 		r.result.Compared++
 		switch {
-		case r.base.covers(e) && (e.Lease != 0 || e.Claim || e.Expired(r.now()) ||
-			r.cluster.Settings.CheckKey(e.Key) != nil):
+		case r.base.covers(e) && !r.canCompare(e):
 		case r.base == nil && e.Deleted && r.Source.Describe().Target != nil: // a moment has keys, and no deletes
 		case e.Lease != 0 || e.Claim:
 			r.result.Skipped++
@@ -108,4 +107,9 @@ func (r *run) comparePairs(ctx context.Context, pairs []*pair) error {
 		p.live = nil // the other half of a batch needs the memory
 	}
 	return err
+}
+
+// canCompare reports whether a merge could write e, so that a difference matters.
+func (r *run) canCompare(e *compare.Entry) bool {
+	return e.Lease == 0 && !e.Claim && !e.Expired(r.now()) && r.cluster.Settings.CheckKey(e.Key) == nil
 }

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
+	"github.com/settkv/sett/internal/base/jobkey"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -70,10 +72,34 @@ func matchNotHeld(err error) error {
 	return err
 }
 
+// JobOptions are the options of Queue.AddJob.
+type JobOptions struct {
+	// Delay is the time for which no worker gets the job.
+	Delay time.Duration
+	// TTL, unless it is 0, deletes the job after this time, which includes the delay.
+	TTL         time.Duration
+	ContentType string
+	// IdempotencyKey is as in OnceOptions.
+	IdempotencyKey string
+}
+
 // Add appends a job and returns its id. In a transaction, kv.OpEnqueue does the same.
 func (q Queue) Add(ctx context.Context, value []byte, o OnceOptions) (id string, err error) {
+	return q.AddJob(ctx, value, JobOptions{IdempotencyKey: o.IdempotencyKey})
+}
+
+// AddJob is Add with more options.
+func (q Queue) AddJob(ctx context.Context, value []byte, o JobOptions) (id string, err error) {
+	if err := kv.CheckContentType(o.ContentType); err != nil {
+		return "", err
+	}
 	r := q.post("/add", o.IdempotencyKey)
 	r.body = value
+	setParam(r.query, "delay", o.Delay, time.Duration.String)
+	setParam(r.query, "ttl", o.TTL, time.Duration.String)
+	if o.ContentType != "" {
+		r.header.Set("Content-Type", o.ContentType)
+	}
 	job, err := q.do(ctx, r)
 	return job.ID, err
 }
@@ -149,7 +175,7 @@ func (q Queue) withdraw(caller context.Context, take request, key string) bool {
 }
 
 // Finish deletes a job and executes results, in one transaction. If the worker has lost the job, Finish does neither
-// and its error matches ErrNotHeld. So do the errors of Release and Extend.
+// and its error matches ErrNotHeld. So do the errors of Release, ReleaseAfter, GiveUp and Extend.
 func (q Queue) Finish(ctx context.Context, job kv.Job, results ...kv.Op) error {
 	if len(results) == 0 {
 		return q.onJob(ctx, q.post("/finish", ""), job)
@@ -164,7 +190,26 @@ func (q Queue) Finish(ctx context.Context, job kv.Job, results ...kv.Op) error {
 
 // Release returns a job to its place in the queue at once. The attempt counts.
 func (q Queue) Release(ctx context.Context, job kv.Job) error {
-	return q.onJob(ctx, q.post("/release", ""), job)
+	return q.ReleaseAfter(ctx, job, 0)
+}
+
+// ReleaseAfter is like Release, but no worker gets the job before delay has passed. It blocks no other job meanwhile.
+func (q Queue) ReleaseAfter(ctx context.Context, job kv.Job, delay time.Duration) error {
+	r := q.post("/release", "")
+	setParam(r.query, "delay", delay, time.Duration.String)
+	return q.onJob(ctx, r, job)
+}
+
+// GiveUp sets a job aside at once, and stores the first 1024 bytes of reason beside it. A job that was put again
+// since the take is released instead.
+func (q Queue) GiveUp(ctx context.Context, job kv.Job, reason string) error {
+	if len(reason) > jobkey.MaxReasonBytes {
+		reason = strings.ToValidUTF8(reason[:jobkey.MaxReasonBytes], "")
+	}
+	r := q.post("/release", "")
+	setFlag(r.query, "dead", true)
+	setText(r.query, "reason", reason)
+	return q.onJob(ctx, r, job)
 }
 
 // Extend lets the worker keep a job for ttl from now on, in place of its time or its lease.
@@ -179,6 +224,18 @@ func (q Queue) Retry(ctx context.Context, id string) error {
 	return q.onJob(ctx, q.post("/retry", ""), kv.Job{ID: id})
 }
 
+// RetryAll returns all jobs that are dead when it begins. It works in parts, so it can fail after it has returned some.
+func (q Queue) RetryAll(ctx context.Context) (kv.Retried, error) {
+	if err := kv.CheckQueue(q.name); err != nil {
+		return kv.Retried{}, err
+	}
+	r := q.post("/retry", "")
+	setFlag(r.query, "all", true)
+	var res wire.Retried
+	err := q.c.call(ctx, r, &res)
+	return kv.Retried(res), err
+}
+
 func (q Queue) onJob(ctx context.Context, r request, job kv.Job) error {
 	r.query.Set("id", job.ID)
 	setParam(r.query, "fence", job.Fence, formatRevision)
@@ -186,7 +243,7 @@ func (q Queue) onJob(ctx context.Context, r request, job kv.Job) error {
 	return err
 }
 
-// Status counts the jobs, and describes the holders of up to limit jobs: 100 if it is 0, and 1000 at most.
+// Status counts the jobs, and describes up to limit holders and as many dead jobs: 100 if it is 0, and 1000 at most.
 func (q Queue) Status(ctx context.Context, limit int) (kv.QueueStatus, error) {
 	if err := kv.CheckQueue(q.name); err != nil {
 		return kv.QueueStatus{}, err
@@ -195,5 +252,18 @@ func (q Queue) Status(ctx context.Context, limit int) (kv.QueueStatus, error) {
 	setParam(r.query, "limit", limit, strconv.Itoa)
 	var res wire.QueueStatus
 	err := q.c.call(ctx, r, &res)
-	return res.Status(), err
+	status := res.Status()
+	status.Name = q.name
+	return status, err
+}
+
+// Queues returns a page of the queues that have jobs, and that the caller may read.
+func (c *Client) Queues(ctx context.Context, q kv.QueuesQuery) (kv.QueueList, error) {
+	r := read("/v1/queues")
+	setText(r.query, "prefix", q.Prefix)
+	setText(r.query, "after", q.After)
+	setParam(r.query, "limit", q.Limit, strconv.Itoa)
+	var res wire.QueueList
+	err := c.call(ctx, r, &res)
+	return res.List(), err
 }

@@ -49,7 +49,8 @@ func (s ClusterSettings) CheckCond(c *Cond) error {
 // CheckOp rejects an operation whose key, range, limit, value, content type or time to live is out of bounds.
 func (s ClusterSettings) CheckOp(op *Op) error {
 	if op.Kind == OpEnqueue {
-		if err := checkSize("job's key", len(op.Key)+len(jobkey.Jobs)+jobkey.NewIDBytes, s.MaxKeyBytes); err != nil {
+		keyBytes := len(op.Key) + len(jobkey.Jobs) + jobkey.NewIDBytes
+		if err := cmp.Or(checkSize("job's key", keyBytes, s.MaxKeyBytes), checkDelay(op)); err != nil {
 			return err
 		}
 	}

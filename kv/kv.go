@@ -29,6 +29,9 @@ type Item struct {
 	ExpiresAt time.Time
 	// Lease is the lease whose end deletes the key, or 0. A key has a lease or an expiry time, never both.
 	Lease LeaseID
+	// PutVersion is the Version that a job got when it was last written by other means than a take. It is 0 if that
+	// write created the job, and for all other keys. Backups have it, and the HTTP API does not.
+	PutVersion uint64
 }
 
 // OpKind is the kind of an Op.
@@ -50,9 +53,7 @@ const (
 	// OpEnqueue is a put of a new job at the end of the queue Key; see OpResult.JobID.
 	OpEnqueue OpKind = 10
 	// OpTake claims the oldest free job of the queue Key for the worker Value, with a TTL or a Lease. It must be alone in
-	// its transaction. Its result has the job's key in Item, and the attempt in Count. Clients use Queue.Take.
-	// By, unless it is 0, limits the attempts. If the job has none left, the result has More and is not stored for
-	// retries, and the claim only reserves the job while the caller sets it aside.
+	// its transaction; see Op.MaxAttempts and OpResult.Taken. Clients use Queue.Take.
 	OpTake OpKind = 11
 )
 
@@ -107,6 +108,10 @@ type Op struct {
 	Txn *Txn
 	// Counter, if not nil, refines an incr.
 	Counter *Counter
+	// Delay, in an enqueue, is the time for which no worker gets the job.
+	Delay time.Duration
+	// MaxAttempts, in a take, limits the attempts of the job unless it is 0. By is its older name.
+	MaxAttempts uint64
 }
 
 // CondTarget is the property of a key that a Cond compares.
@@ -308,6 +313,8 @@ type OpResult struct {
 	Count uint64
 	// Txn is the result of a nested transaction. Only its Succeeded and Ops are set.
 	Txn *TxnResult
+	// Taken is the result of a take. Item.Key, Count and More repeat its fields for older programs.
+	Taken *Taken
 }
 
 // Consistency is the consistency level of a read.

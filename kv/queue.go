@@ -16,8 +16,18 @@ type Job struct {
 	Value     []byte
 	// Fence is the create revision of the claim. A later worker on the same job has a higher one.
 	Fence Revision
-	// Attempt is 1 for the first worker.
+	// Attempt is 1 for the first worker since the job was put.
+	Attempt     uint64
+	ContentType string
+}
+
+// Taken describes the job that an OpTake has claimed.
+type Taken struct {
+	Key     string
 	Attempt uint64
+	// Spent is set if the job has no attempts left. The claim then only reserves it while the caller sets it aside, and
+	// the result is not stored for retries.
+	Spent bool
 }
 
 // Key returns the key that has the job's value.
@@ -54,7 +64,7 @@ func LostJob(j Job) *Error {
 
 // JobID returns the id of the job that an OpEnqueue has added.
 func (r *OpResult) JobID() string {
-	if r.Item != nil { // the id has a prefix
+	if r.Item != nil { // the id is not just the revision
 		return r.Item.Key
 	}
 	return jobkey.ID(uint64(r.ModRevision), r.Number)
@@ -66,6 +76,58 @@ type QueueStatus struct {
 	Waiting, Taken, Dead uint64
 	// Holders describes the oldest of the taken jobs.
 	Holders []JobHolder
+
+	Name string
+	// Delayed counts the jobs that are not due yet. They are not among the waiting ones.
+	Delayed uint64
+	// OldestAge is the time since the first waiting job was added, or 0 if none waits. For a job with an id of the
+	// user's, it reaches back only as far as the history.
+	OldestAge time.Duration
+	// DeadJobs describes the first of the dead jobs.
+	DeadJobs []DeadJob
+}
+
+// DeadJob is a job that was set aside. Reason is empty unless a worker has given it up with one.
+type DeadJob struct{ ID, Reason string }
+
+// MaxQueuesLimit is the highest limit of a QueuesQuery.
+const MaxQueuesLimit = 1000
+
+// QueuesQuery selects a page of the queues that have jobs, dead ones included.
+type QueuesQuery struct {
+	// Prefix is the beginning of their names.
+	Prefix string
+	// After, if not empty, is the last name of the previous page.
+	After string
+	// Limit is the size of the page. A client's default is 100.
+	Limit int
+}
+
+// QueueList is a page of queues, in the order of their keys. They lack Holders and DeadJobs.
+type QueueList struct {
+	Queues []QueueStatus
+	More   bool
+}
+
+// Retried is the result of a request to return all dead jobs.
+type Retried struct {
+	// Returned counts the jobs that wait again. Skipped counts those that stay dead, because the queue has another job
+	// with their id, or because they have changed during the request.
+	Returned, Skipped uint64
+}
+
+// checkDelay rejects the delay of an enqueue that is out of bounds, or that the job would not outlive.
+func checkDelay(op *Op) error {
+	switch {
+	case op.Delay == 0:
+		return nil
+	case op.Delay < 0 || op.Delay > MaxTTL:
+		return NotApplied(CodeInvalidArgument, "the delay %v is not between 0s and %s", op.Delay, FormatDuration(MaxTTL))
+	case op.TTL != 0 && op.TTL <= op.Delay:
+		return NotApplied(CodeInvalidArgument, "the job would expire after %s, and is due only after %s; its ttl must "+
+			"include the delay", FormatDuration(op.TTL), FormatDuration(op.Delay))
+	}
+	return nil
 }
 
 // JobHolder says which worker has the job ID. The claim ends with Lease, or else at ExpiresAt.

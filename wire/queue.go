@@ -6,6 +6,9 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/base/jobkey"
 	"github.com/settkv/sett/kv"
 )
@@ -27,22 +30,7 @@ type (
 		ClaimBase64 blob        `json:"claim_base64,omitzero"`
 		Fence       kv.Revision `json:"fence"`
 		Attempt     uint64      `json:"attempt"`
-	}
-	// QueueStatus is the JSON form of a kv.QueueStatus.
-	QueueStatus struct {
-		Waiting uint64       `json:"waiting"`
-		Taken   uint64       `json:"taken"`
-		Dead    uint64       `json:"dead"`
-		Holders []holderForm `json:"holders"`
-	}
-	holderForm struct {
-		idForm
-		Worker       text        `json:"worker,omitzero"`
-		WorkerBase64 blob        `json:"worker_base64,omitzero"`
-		Fence        kv.Revision `json:"fence"`
-		Attempt      uint64      `json:"attempt"`
-		Lease        LeaseID     `json:"lease,omitzero"`
-		ExpiresAt    time.Time   `json:"expires_at,omitzero"`
+		ContentType string      `json:"content_type,omitzero"`
 	}
 	enqueueForm struct {
 		Queue       text   `json:"queue,omitzero"`
@@ -51,8 +39,24 @@ type (
 		ValueBase64 blob   `json:"value_base64,omitzero"`
 		ContentType string `json:"content_type,omitzero"`
 		TTL         TTL    `json:"ttl,omitzero"`
+		Delay       delay  `json:"delay,omitzero"`
+	}
+	// delay is a duration that may be 0.
+	delay time.Duration
+	// Retried is the JSON form of a kv.Retried.
+	Retried struct {
+		Returned uint64 `json:"returned"`
+		Skipped  uint64 `json:"skipped"`
 	}
 )
+
+// UnmarshalJSONFrom implements json.UnmarshalerFrom.
+func (d *delay) UnmarshalJSONFrom(dec *jsontext.Decoder) error {
+	return readScalar(dec, (*time.Duration)(d), takesDuration, input.Duration)
+}
+
+// MarshalJSONTo implements json.MarshalerTo.
+func (d delay) MarshalJSONTo(enc *jsontext.Encoder) error { return TTL(d).MarshalJSONTo(enc) }
 
 // NewJobName returns the id and the key of j.
 func NewJobName(j kv.Job) JobName {
@@ -81,7 +85,7 @@ func (f idForm) setJobID(r *kv.OpResult) {
 
 // AppendJob appends the response to a request that has taken j. next is used as in AppendItem.
 func AppendJob(dst []byte, j kv.Job, next func([]byte) []byte) []byte {
-	f := jobForm{JobName: NewJobName(j), Fence: j.Fence, Attempt: j.Attempt}
+	f := jobForm{JobName: NewJobName(j), Fence: j.Fence, Attempt: j.Attempt, ContentType: j.ContentType}
 	f.Claim, f.ClaimBase64 = split(j.Claim().Key)
 	head, _ := Marshal(f) // strings and numbers always marshal
 	head[len(head)-1] = ','
@@ -92,37 +96,18 @@ func AppendJob(dst []byte, j kv.Job, next func([]byte) []byte) []byte {
 func ParseJob(data []byte) (kv.Job, error) {
 	var f struct {
 		Claim
-		Attempt uint64 `json:"attempt"`
+		Attempt     uint64 `json:"attempt"`
+		ContentType string `json:"content_type"`
 	}
 	err := Unmarshal(data, &f)
 	c, badClaim := f.Claim.Claim()
 	queue, _, id := jobkey.Split(c.Key)
-	return kv.Job{Queue: queue, ID: id, Value: c.Value, Fence: c.Fence, Attempt: f.Attempt}, cmp.Or(err, badClaim)
-}
-
-// NewQueueStatus returns the JSON form of s.
-func NewQueueStatus(s kv.QueueStatus) QueueStatus {
-	return QueueStatus{s.Waiting, s.Taken, s.Dead, mapped(s.Holders, func(h kv.JobHolder) holderForm {
-		f := holderForm{Fence: h.Fence, Attempt: h.Attempt, Lease: LeaseID(h.Lease), ExpiresAt: h.ExpiresAt}
-		f.ID, f.IDBase64 = split(h.ID)
-		f.Worker, f.WorkerBase64 = split(h.Worker)
-		return f
-	})}
-}
-
-// Status returns the status that f describes.
-func (f QueueStatus) Status() kv.QueueStatus {
-	holders := mapped(f.Holders, func(h holderForm) kv.JobHolder {
-		return kv.JobHolder{
-			ID: h.id(), Worker: cmp.Or(string(h.Worker), string(h.WorkerBase64)),
-			Fence: h.Fence, Attempt: h.Attempt, Lease: kv.LeaseID(h.Lease), ExpiresAt: h.ExpiresAt,
-		}
-	})
-	return kv.QueueStatus{Waiting: f.Waiting, Taken: f.Taken, Dead: f.Dead, Holders: holders}
+	job := kv.Job{Queue: queue, ID: id, Value: c.Value, Fence: c.Fence, Attempt: f.Attempt, ContentType: f.ContentType}
+	return job, cmp.Or(err, badClaim)
 }
 
 func newEnqueueForm(op *kv.Op) *enqueueForm {
-	f := &enqueueForm{ContentType: op.ContentType, TTL: TTL(op.TTL)}
+	f := &enqueueForm{ContentType: op.ContentType, TTL: TTL(op.TTL), Delay: delay(op.Delay)}
 	f.Queue, f.QueueBase64 = split(op.Key)
 	f.Value, f.ValueBase64 = split(op.Value)
 	return f
@@ -132,7 +117,7 @@ func (f *enqueueForm) op() (op kv.Op, err error) {
 	if f.Queue == nil && f.QueueBase64 == nil {
 		return op, errors.New(`enqueue needs a queue, for example {"queue": "mail", "value": "hello"}`)
 	}
-	op = kv.Op{Kind: kv.OpEnqueue, ContentType: f.ContentType, TTL: time.Duration(f.TTL)}
+	op = kv.Op{Kind: kv.OpEnqueue, ContentType: f.ContentType, TTL: time.Duration(f.TTL), Delay: time.Duration(f.Delay)}
 	pair := pairForm{keyForm{f.Queue, f.QueueBase64}, f.Value, f.ValueBase64}
 	op.Key, op.Value, err = pair.pair()
 	return op, err

@@ -71,4 +71,9 @@ const (
 	Origins         = Level5 // a restore and a forced switch record which revision of another cluster they continue
 
 	PreferredLeaders = Level5 // the setting preferred-leaders
+
+	Delays      = Level5 // a job can wait (ADR 0068)
+	PutVersions = Level5 // only takes count as the attempts of a job
+	TimedJobIDs = Level5 // the id of a job begins with the cluster's time
+	DeepQueues  = Level5 // the cluster records the queues whose directories it does not count
 )

@@ -114,7 +114,7 @@ func (s Session) admitTxnMemory(ctx context.Context, t kv.Txn) error {
 			continue
 		}
 		size += len(op.Key) + len(op.Value) + len(op.Range.Start) + len(op.Range.End)
-		op.TTL = kv.RoundTTL(op.TTL)
+		op.TTL, op.Delay = kv.RoundTTL(op.TTL), kv.RoundTTL(op.Delay)
 		if !op.ExpiresAt.IsZero() && (last == nil || op.ExpiresAt.After(last.ExpiresAt)) {
 			last = op
 		}

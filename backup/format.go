@@ -46,7 +46,8 @@ func decodeHeader(b []byte) (kv.BackupHeader, error) {
 
 // A record's value has these fields: entry version u8, flags u8, ModRevision minus CreateRevision, the key's version, the
 // expiry in milliseconds (if flagExpires), the length-prefixed content type (if flagContentType), the lease's id, time to
-// live in milliseconds and length-prefixed owner (if flagLease), and the user's value. Numbers are varints.
+// live in milliseconds and length-prefixed owner (if flagLease), the put version (if flagPutVersion), and the user's
+// value. Numbers are varints.
 const (
 	entryVersion = 1
 
@@ -54,8 +55,10 @@ const (
 	flagContentType = 2
 	flagLease       = 4
 	// flagNoKey marks a lease without keys. Its record has the key noKey, may stand anywhere, and lacks all other fields.
-	flagNoKey  = 8
-	entryFlags = flagExpires | flagContentType | flagLease | flagNoKey
+	flagNoKey = 8
+	// flagPutVersion marks a job that was put again. Versions before 0.3.0 reject it.
+	flagPutVersion = 16
+	entryFlags     = flagExpires | flagContentType | flagLease | flagNoKey | flagPutVersion
 
 	noKey = "lease"
 )
@@ -76,6 +79,9 @@ func appendAttributes(b []byte, e *kv.BackupEntry) []byte {
 	if it.ContentType != "" {
 		flags |= flagContentType
 	}
+	if it.PutVersion != 0 {
+		flags |= flagPutVersion
+	}
 	b = binary.AppendUvarint(append(b, entryVersion, flags), uint64(it.ModRevision-it.CreateRevision))
 	b = binary.AppendUvarint(b, it.Version)
 	if flags&flagExpires != 0 {
@@ -86,6 +92,9 @@ func appendAttributes(b []byte, e *kv.BackupEntry) []byte {
 	}
 	if flags&flagLease != 0 {
 		b = appendLease(b, e)
+	}
+	if flags&flagPutVersion != 0 {
+		b = binary.AppendUvarint(b, it.PutVersion)
 	}
 	return b
 }
@@ -129,6 +138,9 @@ func decodeEntry(e *kv.BackupEntry, b []byte) error {
 	}
 	if flags&flagLease != 0 {
 		decodeLease(e, &d)
+	}
+	if flags&flagPutVersion != 0 {
+		it.PutVersion = d.Uvarint()
 	}
 	it.Value = d.Rest
 	badFlags := flags&flagNoKey != 0 || flags&flagLease != 0 && flags&flagExpires != 0

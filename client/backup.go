@@ -4,7 +4,10 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"strconv"
 
+	"github.com/settkv/sett/internal/base/feature"
+	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/kv"
 )
 
@@ -15,6 +18,7 @@ import (
 func (c *Client) Backup(ctx context.Context, q kv.BackupQuery) (io.ReadCloser, error) {
 	r := readWith("/v1/snapshot", q.ReadOptions)
 	r.header, r.stream, r.forwarded = http.Header{"Accept-Encoding": {"zstd"}}, true, false
+	r.header.Set(pair.LevelHeader, strconv.Itoa(feature.Highest))
 	setParam(r.query, "since", q.Since, formatRevision)
 	setParam(r.query, "replaced", q.Replaced, formatRevision)
 	a, err := c.do(ctx, r)

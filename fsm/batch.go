@@ -45,6 +45,9 @@ type batch struct {
 	once     bool          // the current command has an idempotency key
 	owner    string        // of its result
 	author   author.Author // of the current command
+
+	provisional  bool // the result of the current command must not be stored
+	newQueueKeys []newQueueKey
 }
 
 // dirtyBytes estimates what a changed key adds to a commit besides key and value.
@@ -79,6 +82,9 @@ func (b *batch) open() error {
 	im, err := b.f.read()
 	if err != nil {
 		return err
+	}
+	if b.f.taken.stale {
+		b.f.learnTaken(im)
 	}
 	if b.begin(im); b.ahead != nil {
 		b.ahead.stale = true
@@ -162,6 +168,9 @@ func (b *batch) settle(t *txn) (changed bool, err error) {
 	if t.tail.count > 0 {
 		err = b.settleTail(t)
 	}
+	if err == nil {
+		err = b.settleQueues(len(slots))
+	}
 	return true, err
 }
 
@@ -183,7 +192,7 @@ func (b *batch) settleKey(o *slot, rev kv.Revision) error {
 	if err := b.view.leases.Count(o.key, old, cur); err != nil {
 		return err
 	}
-	b.f.taken.changed(b.view, o)
+	b.queueKeyChanged(o)
 	c := mvcc.Change{KeyChange: mvcc.KeyChange{Kind: o.eventType(), Rev: rev, Key: o.key}}
 	b.f.hot.Replace(old, cur, b.view.image.Fresh)
 	s.Written += uint64(len(o.key))

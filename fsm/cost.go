@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"errors"
+
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/cost"
 	"github.com/settkv/sett/internal/state/mvcc"
@@ -44,3 +46,33 @@ func (f *FSM) Cost(tx kv.Txn, enough int64) (Cost, error) {
 // Backlogged reports whether the data store is still compacting earlier writes, so that a big transaction would hold other
 // writes for longer than usual.
 func (f *FSM) Backlogged() bool { return f.store.Engine().Backlogged() }
+
+// Shrinks reports whether tx, if it were applied now, would store no more than it frees. It holds the memory
+// that MaxCost names. It is for this module.
+func (f *FSM) Shrinks(tx *kv.Txn) (bool, error) {
+	return readOne(f, func(im *mvcc.Image) (bool, error) {
+		v := newView(im)
+		v.caller.permit = PermitAlways
+		t := beginTxn(&im.State, v, tx, &f.pub.Load().settings)
+		if _, err := t.run(tx); err != nil {
+			if e, ok := errors.AsType[*kv.Error](err); ok && e.Outcome == kv.OutcomeNotApplied {
+				return false, nil
+			}
+			return false, err
+		}
+		size := func(key string, r *mvcc.Record) int {
+			if r == nil {
+				return 0
+			}
+			return storedKeyBytes + len(key) + len(r.ContentType) + int(r.Size)
+		}
+		growth := 0
+		for _, s := range t.slots {
+			growth += size(s.key, s.next) - size(s.key, s.cur)
+		}
+		return growth <= 0, nil
+	})
+}
+
+// storedKeyBytes estimates what a key takes in the data store beside its texts.
+const storedKeyBytes = 48

@@ -1,10 +1,12 @@
 package fsm
 
 import (
-	"cmp"
+	"errors"
+	"hash/crc32"
 	"slices"
 	"strings"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/jobkey"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/mvcc"
@@ -12,29 +14,36 @@ import (
 )
 
 const (
-	// metaCrowded lists the last queues that were found with crowdedClaims claims. It needs the fourth feature level.
-	// A node fills takenRanges for them when it opens its data, so that Apply need not pass their taken jobs.
-	metaCrowded   = "crowded"
-	crowdedClaims = 256
+	// metaCrowded lists the last queues that were found with crowdedKeys claims or delays. It needs the fourth feature
+	// level. A node fills takenRanges for them when it opens its data, and as jobs are written, so that no take need
+	// pass their jobs.
+	metaCrowded = "crowded"
+	crowdedKeys = 256
 )
 
-// noteCrowded is called after a take. One take in 256 counts the claims of its queue. A hash of the revision chooses
-// that take, so that all nodes agree, and so that no regular load avoids it.
-func (b *batch) noteCrowded(queue string) error {
+// isSample selects one in 256 numbers. It hashes them, so that no regular load avoids it.
+func isSample(n uint64) bool {
 	const goldenRatio = 0x9e3779b97f4a7c15
-	m := b.f.metadata
-	if uint64(b.f.state.Rev)*goldenRatio>>56 != 0 || slices.Contains(m.crowded, queue) {
+	return n*goldenRatio>>56 == 0
+}
+
+// noteDelay is called for each new key in the directory of delays. One in 256 counts that directory in v.
+func (b *batch) noteDelay(v *view, queue, id string) error {
+	hash := uint64(crc32.ChecksumIEEE([]byte(id)))
+	if b.f.state.Level < feature.Delays || !isSample(hash) || kv.CheckQueue(queue) != nil {
 		return nil
 	}
-	claims, err := b.view.scan(kv.PrefixRange(queue+jobkey.Held), false)
-	if err != nil {
-		return err
+	return b.noteCrowded(v, queue, jobkey.Idle)
+}
+
+// noteCrowded lists a queue if one of its directories has many keys in v.
+func (b *batch) noteCrowded(v *view, queue, directory string) error {
+	m := b.f.metadata
+	if slices.Contains(m.crowded, queue) {
+		return nil
 	}
-	defer claims.close()
-	for range crowdedClaims {
-		if key, _, _, err := claims.next(); key == "" || err != nil {
-			return err
-		}
+	if many, err := v.hasKeys(kv.PrefixRange(queue+directory), crowdedKeys); !many || err != nil {
+		return err
 	}
 	m.crowded = appendLast(m.crowded, strings.Clone(queue), jobkey.MaxCrowded)
 	var e codec.Encoder
@@ -52,7 +61,7 @@ func decodeCrowded(d *codec.Decoder) (queues []string) {
 	return queues
 }
 
-// learnTaken replaces f.taken by the taken jobs that the crowded queues have in im.
+// learnTaken replaces f.taken by the jobs of the crowded queues that have a claim or a delay in im.
 func (f *FSM) learnTaken(im *mvcc.Image) {
 	f.taken = takenRanges{}
 	for _, queue := range f.metadata.crowded {
@@ -60,31 +69,34 @@ func (f *FSM) learnTaken(im *mvcc.Image) {
 	}
 }
 
-// learn adds the taken jobs of a queue of which c knows nothing. It reads each claim once, and seeks past free jobs.
-// It stops at a read that fails, and leaves that error to the take that needs the key.
+var errTakenFull = errors.New("the cache of taken jobs is full")
+
+// learn adds the ranges of a queue of which c knows nothing. It stops at a read that fails, and leaves that error to
+// the take that needs the key.
 func (c *takenRanges) learn(im *mvcc.Image, queue string) {
-	jobs := im.Scan(kv.PrefixRange(queue+jobkey.Jobs), false)
-	defer jobs.Close()
-	claims := im.Scan(kv.PrefixRange(queue+jobkey.Held), false)
-	defer claims.Close()
-	var run kv.Range
-	defer func() { c.add(run) }()
-	job, rec, err := jobs.Next()
-	for rec != nil && err == nil {
-		key, claim, failed := claims.Next()
-		if claim == nil || failed != nil {
-			return
+	var first, last string
+	jobs := 0
+	endRange := func() error {
+		if jobs >= longRange || jobs > 0 && c.bytes < maxTakenBytes/2 {
+			c.add(kv.Range{Start: queue + jobkey.Jobs + first, End: queue + jobkey.Jobs + last + "\x00"})
 		}
-		claimed := queue + jobkey.Jobs + key[len(queue+jobkey.Held):]
-		if job < claimed { // it is free
-			c.add(run)
-			run = kv.Range{}
-			jobs.Seek(claimed)
-			job, rec, err = jobs.Next()
+		jobs = 0
+		if c.bytes > maxTakenBytes {
+			return errTakenFull
 		}
-		if job == claimed && err == nil {
-			run = kv.Range{Start: cmp.Or(run.Start, claimed), End: claimed + "\x00"}
-			job, rec, err = jobs.Next()
+		return nil
+	}
+	err := im.EachJob(queue, func(id string, _ *mvcc.Record, s mvcc.JobState) error {
+		if s == mvcc.JobFree {
+			return endRange()
 		}
+		if jobs == 0 {
+			first = id
+		}
+		jobs, last = jobs+1, id
+		return nil
+	})
+	if err == nil {
+		_ = endRange()
 	}
 }

@@ -138,11 +138,19 @@ func (b *batch) applyTxn(d *codec.Decoder) (Result, error) {
 	defer func() { b.view.prepared = nil }()
 	t := beginTxn(s, b.view, &p.txn, &f.metadata.settings)
 	t.wanted, t.floor = b.wanted, f.metadata.floor
-	t.taken = &f.taken
+	if command.IsTake(&p.txn) {
+		return b.applyTake(t, &p.txn.Then[0])
+	}
 	res, err := t.run(&p.txn)
-	if err == nil && !command.IsTake(&p.txn) { // workers must be able to empty a full queue
+	if err == nil {
 		err = b.checkQuotas(t)
 	}
+	return b.conclude(t, res, err)
+}
+
+// conclude ends a transaction that was evaluated with the result res or the error err. It applies its changes, or none.
+func (b *batch) conclude(t *txn, res kv.TxnResult, err error) (Result, error) {
+	f, s := b.f, &b.f.state
 	if err == nil {
 		err = t.checkLeases()
 	}
@@ -157,9 +165,6 @@ func (b *batch) applyTxn(d *codec.Decoder) (Result, error) {
 		return Result{}, err
 	}
 	changed, err := b.settle(t)
-	if err == nil && command.IsTake(&p.txn) {
-		err = b.noteCrowded(p.txn.Then[0].Key)
-	}
 	if err != nil {
 		return Result{}, err
 	}

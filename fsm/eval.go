@@ -41,9 +41,8 @@ type txn struct {
 	maxVisited  int
 	maxKeyBytes uint64
 
-	jobs  int64        // ids that were used for new jobs
-	added *slot        // of the last new job
-	taken *takenRanges // nil if the transaction is a read
+	jobs  int64 // ids that were used for new jobs
+	added *slot // of the last new job
 }
 
 // beginTxn prepares the evaluation of tx on v.
@@ -179,8 +178,6 @@ func (t *txn) op(op *kv.Op) (kv.OpResult, error) {
 		return t.deleteRange(op)
 	case kv.OpEnqueue:
 		return t.enqueue(op)
-	case kv.OpTake:
-		return t.take(op)
 	}
 	s, err := t.at(op.Key)
 	if err != nil {
@@ -350,6 +347,7 @@ func (t *txn) change(s *slot, r *mvcc.Record) error {
 	if s.cur != nil {
 		r.Create, r.Version = s.cur.Create, s.cur.Version+1
 	}
+	r.PutVersion = t.putVersion(s)
 	return t.put(s, r)
 }
 

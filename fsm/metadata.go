@@ -58,6 +58,8 @@ type metadata struct {
 	rolling  kv.RollingRecord // replaced, never changed
 	lastUndo kv.Revision
 
+	deepQueues map[string]uint64 // see metaDeepQueues; replaced, never changed
+
 	role     *role
 	own      map[string]bool // see metaOwn; replaced, never changed
 	replayed uint64          // see metaReplayed
@@ -80,6 +82,7 @@ type clusterJSON struct {
 func loadMetadata(r *engine.Reader) (*metadata, *integrity.Checkpoint, error) {
 	s, cp := &metadata{records: map[string]kv.MemberRecord{}, access: newAccess(), quotas: map[string]kv.Quota{}}, &integrity.Checkpoint{Rev: mvcc.FirstRevision}
 	s.role, s.own = &role{}, map[string]bool{}
+	s.deepQueues = map[string]uint64{}
 	it := r.Scan(engine.ScanOptions{Start: mvcc.MetadataKey(""), End: []byte{mvcc.SpaceMetadata + 1}})
 	defer it.Close()
 	for it.Next() {
@@ -97,6 +100,8 @@ func loadMetadata(r *engine.Reader) (*metadata, *integrity.Checkpoint, error) {
 			s.etcdEnd = c.EtcdEnd
 		case name == metaCrowded:
 			s.crowded = decodeCrowded(d)
+		case strings.HasPrefix(name, metaDeepQueues):
+			s.deepQueues[strings.TrimPrefix(name, metaDeepQueues)] = codec.FromJSON[uint64](d)
 		case name == metaCorrections:
 			s.corrections = codec.FromJSON[daytime.Corrections](d)
 		case name == metaSettings:

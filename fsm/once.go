@@ -48,8 +48,11 @@ func (b *batch) applyOnce(c *command.Parsed, wanted bool) (Result, error) {
 	if a.Enabled && b.f.state.Level >= feature.ResultShares && len(c.Permit) >= sha256.Size {
 		b.owner = a.names[[sha256.Size]byte([]byte(c.Permit[:sha256.Size]))]
 	}
-	res, replayed, err := b.f.results.Apply(&results.Command{Parsed: *c, Owner: b.owner, Open: !a.Enabled, Wanted: wanted}, func() (command.Result, error) {
+	keyed := &results.Command{Parsed: *c, Owner: b.owner, Open: !a.Enabled, Wanted: wanted}
+	res, replayed, err := b.f.results.Apply(keyed, func() (command.Result, error) {
+		b.provisional = false
 		res, err := b.run(c, true)
+		keyed.Provisional = b.provisional
 		return command.Result(res), err
 	})
 	b.returned += replayed

@@ -43,14 +43,15 @@ func (m *machine) takeJobs(t *testing.T, n int) (jobs []kv.Job) {
 		if r.Err != nil {
 			t.Fatal(r.Err)
 		}
-		_, _, id := jobkey.Split(r.Txn.Ops[0].Item.Key)
+		_, _, id := jobkey.Split(r.Txn.Ops[0].Taken.Key)
 		jobs = append(jobs, kv.Job{Queue: "q", ID: id, Fence: r.Txn.Revision})
 	}
 	return jobs
 }
 
 func TestQueueCommandsAreGolden(t *testing.T) {
-	m := withJobs(t, 0)
+	m := newMachine(t)
+	m.apply(EncodeLevel(feature.Level4))
 	m.apply(EncodeGrant(7, 0, time.Hour, ""))
 	m.mustTxn(put("q/_jobs/0000000000000003", "imported"), put("long/_jobs/"+strings.Repeat("i", 129), ""))
 	var out []byte
@@ -207,7 +208,7 @@ func TestAddedJobsFollowAllOthers(t *testing.T) {
 	if id := m.mustTxn(enqueue("r", ""), put("r/_jobs/own", ""), enqueue("r", "")).Ops[2].JobID(); id <= "own" {
 		t.Errorf("%s has overtaken a job of the same transaction", id)
 	}
-	dead := jobkey.ID(uint64(m.state.Rev+2), 0)
+	dead := jobkey.ID(jobkey.Serial(m.state.Clock, uint64(m.state.Rev+2)), 0)
 	m.mustTxn(put("s/_dead/"+dead, ""), put("r/_jobs/"+strings.Repeat("z", jobkey.MaxIDBytes), ""))
 	if id := m.mustTxn(enqueue("s", "")).Ops[0].JobID(); id == dead {
 		t.Errorf("the id %s of a dead job was repeated", id)

@@ -85,7 +85,7 @@ func (o *model) do(once kv.Idempotency, decide func() Result) Result {
 		return was.res
 	}
 	res := decide()
-	if !command.GaveNoJob((*command.Result)(&res)) {
+	if !gaveNoJob(res) {
 		o.once[once.Key] = modelOutcome{once.Request, o.clock, res}
 	}
 	return res
@@ -371,6 +371,10 @@ func (w *modelWork) set(key string, it kv.Item) kv.Revision {
 	it.Key, it.CreateRevision, it.ModRevision, it.Version = key, w.o.rev+1, w.o.rev+1, 1
 	if old, ok := w.o.keys[key]; ok {
 		it.CreateRevision, it.Version = old.CreateRevision, old.Version+1
+	}
+	it.PutVersion = 0
+	if it.Version > 1 && strings.Contains(key, "/_jobs/") {
+		it.PutVersion = it.Version
 	}
 	w.next[key] = it
 	w.touched[key] = true

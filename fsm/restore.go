@@ -198,7 +198,7 @@ func (b *batch) switchTo(r *restoring, c command.Restore) (kv.Restored, *kv.Erro
 	f.digest = new(r.digest)
 	f.digest.Base = s.Base
 	f.checkpoint(b.w)
-	f.directories, f.taken = mvcc.Directories{Set: r.set}, takenRanges{}
+	f.directories, f.taken = mvcc.Directories{Set: r.set}, takenRanges{stale: true}
 	f.scrub, f.passed = nil, nil
 	f.generation++
 	f.forgetValues()
@@ -260,7 +260,12 @@ func (b *batch) load(was *restoring, d *codec.Decoder) (rejection *kv.Error, err
 	entries := map[string]*mvcc.Record{}
 	var keys []string
 	keyless := map[kv.LeaseID]bool{}
+	takes := loadedTakes{}
 	for len(d.Buf) > 0 {
+		if t, ok := command.DecodeRestoredTake(d); ok && d.Err == nil {
+			takes.add(t, entries)
+			continue
+		}
 		en, exact := command.DecodeRestoreEntry(d)
 		if d.Err != nil {
 			return nil, d.Err
@@ -277,12 +282,20 @@ func (b *batch) load(was *restoring, d *codec.Decoder) (rejection *kv.Error, err
 			keys = append(keys, key)
 		}
 		entries[key] = nil
+		delete(takes, key)
 		if !en.Deleted {
 			entries[key] = mvcc.RecordOf(&en.Item)
 		}
 	}
 	counters, staged := mvcc.Directories{Set: r.set}, mvcc.Image{Reader: b.view.image.Reader} // its base is 0
+	if err := b.loadTakes(&r, takes); err != nil {
+		return nil, err
+	}
+	earlier := newView(&mvcc.Image{Reader: b.view.image.Reader, State: mvcc.State{Set: r.set}})
 	for _, key := range keys {
+		if err := b.noteRestoredKey(earlier, key); err != nil {
+			return nil, err
+		}
 		old, err := staged.Get(r.set.CurrentKey(key))
 		if err != nil {
 			return nil, err

@@ -89,6 +89,7 @@ func (b *batch) replayChange(t *txn, c *kv.BackupEntry, expired bool) error {
 	if err := t.set(o, *mvcc.RecordOf(it), nil); err != nil {
 		return err
 	}
+	o.next.PutVersion = it.PutVersion // only the source knows whether the change was a take
 	if it.CreateRevision == t.rev && b.f.metadata.role.Source.Kind == kv.SourceEtcd {
 		o.next.Create, o.next.Version = t.rev, 1 // one transaction of etcd can delete a key and create it again
 	}

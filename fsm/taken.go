@@ -1,81 +1,61 @@
 package fsm
 
 import (
+	"math"
+	"strings"
+
 	"github.com/google/btree"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/jobkey"
 	"github.com/settkv/sett/kv"
 )
 
 const (
-	// maxTakenBytes is the memory beyond which takenRanges forgets all ranges.
+	// maxTakenBytes is the memory beyond which takenRanges sheds short ranges. At twice as much it forgets all.
 	maxTakenBytes = 8 << 20
 	// takenRangeBytes estimates the memory of a range without its bounds.
 	takenRangeBytes = 64
+	// longRange is the number of jobs from which a range is worth its memory.
+	longRange = 32
 )
 
-// takenRanges caches ranges of keys in which every job has a claim, so that a take need not pass the jobs that earlier
-// takes have passed. The zero value knows no range.
+// takenRanges caches ranges of keys in which every job has a claim or a delay, so that a take need not pass those jobs.
+// A range comes from a take that has passed them, and in a crowded queue also from their writes. The zero value knows
+// no range.
 //
 // Invariant (pure apply): the cache is local to the process, and never changes a result. So the jobs that a take passes
-// count for no limit, like deleted keys. A take is alone in its transaction, so it learns nothing that can be undone.
+// count for no limit, like deleted keys. It learns only from finished commands, so nothing that it knows is undone.
 type takenRanges struct {
 	ranges *btree.BTreeG[kv.Range] // disjoint, each within one queue
 	bytes  int
-	steps  uint64 // counts the scans and the jobs that takes have read
+	steps  uint64 // counts the scans and the jobs that were read
+	shedAt string // the key at which shed goes on
+	// stale is set if the cache has lost the ranges of the crowded queues.
+	stale bool
 }
 
-// firstFree returns the slot of the first job of a queue that has no claim, or nil.
-func (c *takenRanges) firstFree(v *view, queue string) (*slot, error) {
-	all := kv.PrefixRange(queue + jobkey.Jobs)
-	passed := kv.Range{Start: all.Start, End: all.Start}
-	defer func() { c.add(passed) }()
-	for {
-		gap := kv.Range{Start: passed.End, End: all.End}
-		next, known := c.from(gap.Start)
-		known = known && next.Start < all.End
-		if known {
-			gap.End = next.Start
-		}
-		free, err := c.search(v, &gap)
-		passed.End = gap.Start
-		if free != nil || err != nil || !known {
-			return free, err
-		}
-		c.remove(next)
-		passed.End = next.End
-	}
+// queueJobs is one queue in a view.
+type queueJobs struct {
+	v      *view
+	name   string
+	delays bool // the feature level has them
 }
 
-// search is firstFree for a range that the cache doesn't know. It moves the start of gap past the taken jobs.
-func (c *takenRanges) search(v *view, gap *kv.Range) (*slot, error) {
-	if gap.Empty() {
-		return nil, nil
+func (b *batch) jobsOf(queue string) queueJobs {
+	return queueJobs{b.view, queue, b.f.state.Level >= feature.Delays}
+}
+
+func (q queueJobs) all() kv.Range { return kv.PrefixRange(q.name + jobkey.Jobs) }
+
+// blocks reports whether the job with a key has a claim or a delay.
+func (q queueJobs) blocks(job string) (bool, error) {
+	id := job[len(q.name)+len(jobkey.Jobs):]
+	taken, err := q.v.has(q.name + jobkey.Held + id)
+	if taken || err != nil || !q.delays {
+		return taken, err
 	}
-	scan, err := v.scan(*gap, false)
-	if err != nil {
-		return nil, err
-	}
-	defer scan.close()
-	for {
-		c.steps++
-		key, own, rec, err := scan.next()
-		if err != nil || key == "" {
-			return nil, err
-		}
-		queue, _, id := jobkey.Split(key)
-		switch taken, err := v.has(queue + jobkey.Held + id); {
-		case err != nil:
-			return nil, err
-		case taken:
-			gap.Start = key + "\x00"
-			continue
-		case own == nil:
-			own = v.enter(key, rec)
-		}
-		gap.Start = key
-		return own, nil
-	}
+	return q.v.has(q.name + jobkey.Idle + id)
 }
 
 // has reports whether a key exists. It adds no slot, because a take may pass many jobs.
@@ -87,20 +67,88 @@ func (v *view) has(key string) (bool, error) {
 	return rec != nil, err
 }
 
-// changed must be called with each key that a command changes, before the slot is settled. It cuts a job out of its
-// range if the job is new, or has lost its claim.
-func (c *takenRanges) changed(v *view, o *slot) {
-	if c.ranges == nil {
-		return
+// firstFree returns the key of the first free job of a queue, or "".
+func (c *takenRanges) firstFree(q queueJobs) (string, error) {
+	return c.pass(q, q.all().Start, math.MaxInt)
+}
+
+// pass returns the first free job from the key start on, which no range may contain except at its beginning. It joins
+// the jobs and the ranges that it passes to one range. It gives up, and returns "", when it has read limit jobs.
+func (c *takenRanges) pass(q queueJobs, start string, limit int) (free string, err error) {
+	end := q.all().End
+	passed := kv.Range{Start: start, End: start}
+	defer func() { c.add(passed) }()
+	for {
+		gap := kv.Range{Start: passed.End, End: end}
+		next, known := c.from(gap.Start)
+		known = known && next.Start < end
+		if known {
+			gap.End = next.Start
+		}
+		free, err := c.search(q, &gap, &limit)
+		passed.End = gap.Start
+		if free != "" || err != nil || !known || limit == 0 {
+			return free, err
+		}
+		c.remove(next)
+		passed.End = next.End
 	}
-	queue, directory, id := jobkey.Split(o.key)
-	if frees := directory == jobkey.Jobs && o.cur == nil || directory == jobkey.Held && o.next == nil; !frees {
-		return
+}
+
+// search is pass for a range that the cache doesn't know. It moves the start of gap past the jobs that are not free,
+// and subtracts them from limit.
+func (c *takenRanges) search(q queueJobs, gap *kv.Range, limit *int) (free string, err error) {
+	if gap.Empty() {
+		return "", nil
 	}
-	job := queue + jobkey.Jobs + id
-	if s := v.slots[job]; s != nil && s.next == nil { // it is finished
-		return
+	scan, err := q.v.scan(*gap, false)
+	if err != nil {
+		return "", err
 	}
+	defer scan.close()
+	for ; *limit > 0; *limit-- {
+		c.steps++
+		key, _, _, err := scan.next()
+		if err != nil || key == "" {
+			return "", err
+		}
+		switch blocked, err := q.blocks(key); {
+		case err != nil:
+			return "", err
+		case !blocked:
+			gap.Start = key
+			return key, nil
+		}
+		gap.Start = key + "\x00"
+	}
+	return "", nil
+}
+
+// cover enters a job that a command has written, unless it is free. It tries to extend the range before the job. It may
+// enter further jobs, up to about limit.
+func (c *takenRanges) cover(q queueJobs, job string, limit int) error {
+	if c.contains(job) {
+		return nil
+	}
+	if blocked, err := q.blocks(job); !blocked || err != nil {
+		return err
+	}
+	start := q.all().Start
+	if c.ranges != nil {
+		c.ranges.DescendLessOrEqual(kv.Range{End: job}, func(r kv.Range) bool {
+			start = max(start, r.Start)
+			return false
+		})
+	}
+	if _, err := c.pass(q, start, limit+longRange); err != nil || c.contains(job) {
+		return err
+	}
+	_, err := c.pass(q, job, limit)
+	return err
+}
+
+// cut removes a job that may have become free from its range.
+func (c *takenRanges) cut(job string) {
 	if r, ok := c.from(job); ok && r.Contains(job) {
 		c.remove(r)
 		c.add(kv.Range{Start: r.Start, End: job})
@@ -108,11 +156,52 @@ func (c *takenRanges) changed(v *view, o *slot) {
 	}
 }
 
+// shed removes short ranges while the cache is too big. It examines up to n ranges, in turn. So the ends of many
+// delays, which cut ranges into pieces, cost no range that a take would need long to pass.
+func (c *takenRanges) shed(v *view, n int) error {
+	for ; n > 0 && c.bytes > maxTakenBytes; n-- {
+		r, ok := c.from(c.shedAt)
+		c.shedAt = r.End
+		if !ok {
+			continue
+		}
+		switch long, err := v.hasKeys(r, longRange); {
+		case err != nil:
+			return err
+		case !long:
+			c.remove(r)
+		}
+	}
+	return nil
+}
+
+// hasKeys reports whether r has at least n keys.
+func (v *view) hasKeys(r kv.Range, n int) (bool, error) {
+	scan, err := v.scan(r, false)
+	if err != nil {
+		return false, err
+	}
+	defer scan.close()
+	for range n {
+		if key, _, _, err := scan.next(); key == "" || err != nil {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+func (c *takenRanges) contains(key string) bool {
+	r, ok := c.from(key)
+	return ok && r.Contains(key)
+}
+
 // from returns the range that contains key, or else the first one after it.
 func (c *takenRanges) from(key string) (first kv.Range, ok bool) {
 	if c.ranges != nil {
 		c.ranges.AscendGreaterOrEqual(kv.Range{End: key}, func(r kv.Range) bool {
-			first, ok = r, r.End > key
+			if r.End > key {
+				first, ok = r, true
+			}
 			return !ok
 		})
 	}
@@ -123,9 +212,12 @@ func (c *takenRanges) add(r kv.Range) {
 	if r.Start >= r.End {
 		return
 	}
-	if c.ranges == nil || c.bytes > maxTakenBytes {
+	if c.ranges == nil || c.bytes > 2*maxTakenBytes {
+		c.stale = c.stale || c.ranges != nil
 		c.ranges, c.bytes = btree.NewG(32, func(a, b kv.Range) bool { return a.End < b.End }), 0
 	}
+	// A key of a command would keep all of that in memory.
+	r = kv.Range{Start: strings.Clone(r.Start), End: strings.Clone(r.End)}
 	c.ranges.ReplaceOrInsert(r)
 	c.bytes += takenRangeBytes + len(r.Start) + len(r.End)
 }

@@ -9,9 +9,12 @@ import (
 	"net/http"
 	"os"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/settkv/sett/backup"
+	"github.com/settkv/sett/internal/base/feature"
+	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
@@ -61,12 +64,24 @@ func (s *Server) getBackup(ctx context.Context, x *exchange) error {
 	if x.r.Method == http.MethodHead || x.flush() != nil { // the first value may have to wait for memory
 		return nil
 	}
-	if _, err := write(untilStop{x}, b); err != nil {
+	if _, err := write(untilStop{x}, pair.BackupAtLevel(b, readerLevel(x.r))); err != nil {
 		s.log.Warn("backup ended early", "request_id", x.call.ID, "error", err)
 		// The client must not take the file for complete.
 		panic(http.ErrAbortHandler)
 	}
 	return nil
+}
+
+// readerLevel returns the feature level whose backups the sender of r can read. The Go clients of older versions verify
+// what they save. They name no level, and send the User-Agent of Go's library.
+func readerLevel(r *http.Request) uint64 {
+	if level, err := strconv.ParseUint(r.Header.Get(pair.LevelHeader), 10, 64); err == nil {
+		return level
+	}
+	if strings.HasPrefix(r.UserAgent(), "Go-http-client/") {
+		return feature.Level4
+	}
+	return feature.Highest
 }
 
 // getEtcdSnapshot serves GET /v1/snapshot/etcd: a snapshot in etcd's format. The response begins once the node has read all data.

@@ -200,6 +200,14 @@ func (unsupported) RecordRolling(context.Context, kv.RollingRecord, *kv.Trace) e
 	return errUnsupported()
 }
 
+func (unsupported) CountJobs(context.Context, string, *kv.Trace) (kv.QueueStatus, kv.Revision, error) {
+	return kv.QueueStatus{}, 0, errUnsupported()
+}
+
+func (unsupported) Queues(context.Context, kv.QueuesQuery, *kv.Trace) (kv.QueueList, kv.Revision, error) {
+	return kv.QueueList{}, 0, errUnsupported()
+}
+
 func (unsupported) Supply(context.Context, pair.Query, *kv.Trace) (pair.Feed, error) {
 	return nil, errUnsupported()
 }

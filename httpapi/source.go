@@ -24,13 +24,13 @@ func (s *Server) getSourceData(ctx context.Context, x *exchange) error {
 		return badParam("known", "%s is not a decimal number", quote(x.params.get("known")))
 	}
 	q := pair.Query{Part: pair.Part(x.params.get("part")), Revision: rev, Known: known}
+	q.Level, _ = strconv.ParseUint(x.r.Header.Get(pair.LevelHeader), 10, 64) // 0 is the cautious assumption
 	feed, life, err := x.session.Feed(ctx, q)
 	if err != nil {
 		return err
 	}
 	defer feed.Close()
-	level, _ := strconv.ParseUint(x.r.Header.Get(pair.LevelHeader), 10, 64) // 0 is the cautious assumption
-	if err := feed.CheckLevel(level); err != nil {
+	if err := feed.CheckLevel(q.Level); err != nil {
 		return err
 	}
 	s.introduce(x)

@@ -80,8 +80,8 @@ type QueueStatus struct {
 	Name string
 	// Delayed counts the jobs that are not due yet. They are not among the waiting ones.
 	Delayed uint64
-	// OldestAge is the time since the first waiting job was added, or 0 if none waits. For a job with an id of the
-	// user's, it reaches back only as far as the history.
+	// OldestAge is the time since the first waiting job was added or became due, or 0 if none waits. For a job with an
+	// id of the user's, it reaches back only as far as the history.
 	OldestAge time.Duration
 	// DeadJobs describes the first of the dead jobs.
 	DeadJobs []DeadJob

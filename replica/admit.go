@@ -35,6 +35,7 @@ const (
 type costs interface {
 	Cost(t kv.Txn, enough int64) (fsm.Cost, error)
 	ReturnedBytes(t *kv.Txn) (int64, error)
+	Shrinks(t *kv.Txn) (bool, error)
 	Backlogged() bool
 	Info() fsm.Info
 }
@@ -51,7 +52,8 @@ func (r *Replica) admit(ctx context.Context, c command) (release func(error), er
 	}
 	full, quorumFull := r.cfg.Disk.Full(), r.disks.quorumFull.Load()
 	switch worst := fsm.MaxCost(c.txn); {
-	case (full || quorumFull) && format.OnlyClaims(&c.txn): // it waits for space, like a delete
+	case (full || quorumFull) && (format.OnlyClaims(&c.txn) || r.shrinks(&c.txn, worst)):
+		// It waits for space, like a delete.
 	case worst.GrowthBytes > 0 && full:
 		return nil, r.errDiskFull("the leader's disk is nearly full: " +
 			"free space or delete keys; reads and deletes are still served")
@@ -64,6 +66,21 @@ func (r *Replica) admit(ctx context.Context, c command) (release func(error), er
 		}
 	}
 	return r.awaitSpace(ctx, c.txn)
+}
+
+// shrinks reports whether t deletes keys and stores no more than it frees, like a worker that finishes a job with its
+// results. worst is the MaxCost of t.
+func (r *Replica) shrinks(t *kv.Txn, worst fsm.Cost) bool {
+	if worst.GrowthBytes == 0 || worst.MemoryBytes > maxShareBytes {
+		return false
+	}
+	for op := range t.Ops {
+		if op.Kind == kv.OpDelete {
+			shrinks, err := r.costs.Shrinks(t)
+			return shrinks && err == nil
+		}
+	}
+	return false
 }
 
 // errDiskFull returns a rejection with the message msg. It names replaced data, which only an administrator discards.

@@ -57,7 +57,7 @@ func (s *Session) Supply(ctx context.Context, q pair.Query, w *kv.Trace) (pair.F
 	}
 	f := &feed{
 		guard: guard{session: s, allowed: actsAsStandby}, part: q.Part, confirmed: time.Now(), held: time.Now(),
-		files: s.r.fsm.Backups().Series(q, s.r.cfg.ID, backend.CallOf(ctx).Hold),
+		files: s.r.fsm.Backups().Series(q, s.r.cfg.ID, backend.CallOf(ctx).Hold), level: q.Level,
 	}
 	if err := f.open(ctx); err != nil {
 		return nil, err
@@ -69,6 +69,7 @@ func (s *Session) Supply(ctx context.Context, q pair.Query, w *kv.Trace) (pair.F
 type feed struct {
 	guard
 	part      pair.Part
+	level     uint64 // that the standby knows
 	files     *backupstream.Series
 	file      backupstream.Stream // the last one that was opened
 	written   bool
@@ -124,7 +125,7 @@ func (f *feed) Write(ctx context.Context, w io.Writer) (more bool, err error) {
 	if err := f.file.Manifest.Write(w); err != nil {
 		return false, err
 	}
-	_, err = backup.Write(w, &guardedBackup{f.file.Backup, f.guard})
+	_, err = backup.Write(w, &guardedBackup{pair.BackupAtLevel(f.file.Backup, f.level), f.guard})
 	backend.CallOf(ctx).Hold.Drop()
 	return f.file.More || f.part == pair.PartChanges, err
 }

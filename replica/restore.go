@@ -12,6 +12,8 @@ import (
 
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/base/backend"
+	"github.com/settkv/sett/internal/base/feature"
+	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/internal/base/sleep"
 	format "github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/kv"
@@ -134,9 +136,12 @@ func (s *Session) restoreEntries(ctx context.Context, id uint64, b kv.Backup, ex
 		load = fsm.NewRestoreLoad(id, loads, restoreLoadBytes)
 		return nil
 	}
-	for b.Next() {
+	for level := s.r.FeatureLevel(); b.Next(); {
 		load.Exact = exact
-		entry := b.Entry()
+		entry := pair.EntryAtLevel(b.Entry(), level)
+		if level >= feature.PutVersions {
+			entry = load.AddTake(entry)
+		}
 		if !exact {
 			entry = withoutClaim(entry)
 		}

@@ -119,7 +119,7 @@ func (s standbyStore) pack(revisions []pair.Revision) (body []byte, n int, err e
 			return body, n, gapError(fmt.Sprintf("revision %d of the source is too big to replay: it has %d keys and %d MiB",
 				r.Number, len(r.Changes), size>>20))
 		}
-		longer, err := format.AppendRevision(body, s.inClusterTime(r))
+		longer, err := format.AppendRevision(body, s.inClusterTime(pair.RevisionAtLevel(r, s.r.FeatureLevel())))
 		if err != nil {
 			return body, n, err
 		}

@@ -52,6 +52,10 @@ type Extensions interface {
 	Restores(ctx context.Context, w *kv.Trace) (kv.Restores, error)
 	RecordRolling(ctx context.Context, r kv.RollingRecord, w *kv.Trace) error
 
+	// CountJobs returns the status of a queue without holders and dead jobs. Queues returns that of several.
+	CountJobs(ctx context.Context, queue string, w *kv.Trace) (kv.QueueStatus, kv.Revision, error)
+	Queues(ctx context.Context, q kv.QueuesQuery, w *kv.Trace) (kv.QueueList, kv.Revision, error)
+
 	// Standby describes the role of the cluster. Follow makes it a standby, and Switch takes a step of its switch.
 	Standby(ctx context.Context, w *kv.Trace) (kv.StandbyStatus, error)
 	Follow(ctx context.Context, source kv.StandbySource, w *kv.Trace) (kv.StandbyStatus, error)

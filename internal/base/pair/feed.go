@@ -47,10 +47,13 @@ type Query struct {
 	// Revision is that of PartHead, PartKeys and PartDigests, where 0 means the newest one. PartChanges begins after it.
 	Revision kv.Revision
 	Known    uint64
+	// Level is the value of LevelHeader, or 0.
+	Level uint64
 }
 
-// LevelHeader is the request header with the highest feature level that the standby's version knows. Versions of
-// level 4 don't send it. It is no query parameter, because such a source would reject one.
+// LevelHeader is the request header with the highest feature level that the version of a standby, or of a client that
+// reads a backup, knows. Versions of level 4 don't send it. It is no query parameter, because such a source would
+// reject one.
 const LevelHeader = "Sett-Feature-Level"
 
 // Feed is the response to a Query. Only one goroutine may use it.

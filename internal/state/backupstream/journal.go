@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/settkv/sett/internal/base/daytime"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/internal/storage/manifest"
@@ -34,6 +35,7 @@ func (o *Opener) openJournal(opts Options) (Stream, error) {
 		Base: opts.Since, Revision: im.Rev,
 	}}
 	j := &journal{backup: b, walk: o.r.Walk(opts.Since, im.Rev)}
+	j.foldsTakes = !opts.forStandby && im.State.Level >= feature.PutVersions
 	return Stream{Backup: daytime.ShiftExpiry(j, m.Corrections.Skew()), Manifest: m, More: !im.Newest()}, nil
 }
 
@@ -119,10 +121,13 @@ func authorsAfter(im *mvcc.Image, since kv.Revision) (authors manifest.Authors, 
 	return authors, nil
 }
 
-// journal has an entry for each change of a walk.
+// journal has an entry for each change of a walk. If foldsTakes is set, that of a claim can also stand for the change
+// of its job, which is then named in folded.
 type journal struct {
 	*backup
-	walk *mvcc.Walk
+	walk       *mvcc.Walk
+	foldsTakes bool
+	folded     mvcc.KeyChange
 }
 
 // Close releases the journal. It is idempotent.
@@ -136,6 +141,9 @@ func (j *journal) Next() bool {
 		return false
 	}
 	c, err := j.walk.NextChange()
+	if c != nil && c.Rev == j.folded.Rev && c.Key == j.folded.Key {
+		c, err = j.walk.NextChange()
+	}
 	if c != nil {
 		err = j.take(c)
 	}
@@ -156,5 +164,8 @@ func (j *journal) take(c *mvcc.Change) error {
 	if err != nil {
 		return err
 	}
-	return j.setEntry(j.walk.Image, c.Key, rec)
+	if err := j.setEntry(j.walk.Image, c.Key, rec); err != nil || !j.foldsTakes {
+		return err
+	}
+	return j.foldTake()
 }

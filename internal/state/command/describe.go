@@ -78,8 +78,11 @@ func writeOp(b *strings.Builder, o *kv.Op) {
 	default:
 		fmt.Fprintf(b, " %v %q", o.Kind, o.Key)
 	}
-	if o.Kind == kv.OpTake && o.By != 0 {
-		fmt.Fprintf(b, " attempts %d", o.By)
+	if o.MaxAttempts != 0 {
+		fmt.Fprintf(b, " attempts %d", o.MaxAttempts)
+	}
+	if o.Delay != 0 {
+		fmt.Fprintf(b, " delay %v", o.Delay)
 	}
 	switch {
 	case o.Counter != nil:

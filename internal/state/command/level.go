@@ -54,7 +54,8 @@ func Level(cmd []byte) uint64 {
 }
 
 // maxTxnLevel is the highest level of a part of a transaction.
-var maxTxnLevel = uint64(slices.Max(slices.Concat(opLevels[:], opFlagLevels[:], condTargetLevels[:], condOpLevels[:])))
+var maxTxnLevel = uint64(max(feature.Delays,
+	slices.Max(slices.Concat(opLevels[:], opFlagLevels[:], condTargetLevels[:], condOpLevels[:]))))
 
 func txnLevel(body []byte) uint64 {
 	t, _ := checkTxn(body) // EncodeTxn or Check has validated it
@@ -72,6 +73,9 @@ func txnLevel(body []byte) uint64 {
 		level = max(level, opLevels[op.Kind])
 		if op.Counter != nil {
 			level = max(level, feature.Integers)
+		}
+		if op.Delay != 0 {
+			level = max(level, feature.Delays)
 		}
 		for flags := flagsOf(op); flags != 0; flags &= flags - 1 {
 			level = max(level, opFlagLevels[flags&-flags]) // the lowest bit

@@ -77,7 +77,7 @@ func TestEverythingInACommandHasALevel(t *testing.T) {
 		check(fmt.Sprint("flag ", i), bits.OnesCount(uint(i)) == 1 && i&opFlags != 0, uint64(opFlagLevels[i]))
 	}
 	for typ, fields := range map[reflect.Type]int{
-		reflect.TypeFor[kv.Txn](): 5, reflect.TypeFor[kv.Cond](): 6, reflect.TypeFor[kv.Op](): 18,
+		reflect.TypeFor[kv.Txn](): 5, reflect.TypeFor[kv.Cond](): 6, reflect.TypeFor[kv.Op](): 20,
 		reflect.TypeFor[kv.Query](): 8, reflect.TypeFor[kv.Counter](): 3,
 	} {
 		if typ.NumField() != fields {

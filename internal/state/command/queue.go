@@ -1,9 +1,29 @@
 package command
 
 import (
+	"time"
+
 	"github.com/settkv/sett/internal/base/jobkey"
+	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/kv"
 )
+
+// delayMark precedes an enqueue that has a delay, as counterMark precedes an increment.
+const delayMark = 33
+
+// decodeDelay reads the bytes after delayMark.
+func decodeDelay(d *codec.Decoder) time.Duration {
+	ms := d.Uvarint()
+	d.FailIf(ms == 0 || ms > uint64(MaxTTL/time.Millisecond))
+	return time.Duration(ms) * time.Millisecond
+}
+
+// TakeResult returns the result of a take at rev. Its older fields are those of the stored form.
+func TakeResult(rev kv.Revision, t kv.Taken) kv.OpResult {
+	return kv.OpResult{
+		Kind: kv.OpTake, ModRevision: rev, Taken: &t, Item: &kv.Item{Key: t.Key}, Count: t.Attempt, More: t.Spent,
+	}
+}
 
 // IsTake reports whether t takes a job, and does nothing else.
 func IsTake(t *kv.Txn) bool {
@@ -23,17 +43,13 @@ func OnlyClaims(t *kv.Txn) bool {
 	return true
 }
 
-// GaveNoJob reports whether r is the result of a take that has found no job, or one without attempts.
-func GaveNoJob(r *Result) bool {
-	if r.Err != nil {
-		return r.Err.Reason == kv.ReasonNoJob
-	}
-	return len(r.Txn.Ops) == 1 && r.Txn.Ops[0].Kind == kv.OpTake && r.Txn.Ops[0].More
-}
-
 // validateQueueOp checks op, which is a part of t, if it adds or takes a job.
 func validateQueueOp(t *kv.Txn, op *kv.Op) error {
 	switch take := op.Kind == kv.OpTake; {
+	case op.Delay != 0 && (op.Kind != kv.OpEnqueue || !validTTL(op.Delay)):
+		return badTxn("only an enqueue can have a delay, in whole milliseconds")
+	case op.MaxAttempts != 0 && !take:
+		return badTxn("only a take can limit the attempts")
 	case !take && op.Kind != kv.OpEnqueue:
 		return nil
 	case op.Previous:

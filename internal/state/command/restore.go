@@ -118,9 +118,14 @@ func checkRestore(d *codec.Decoder) (level uint64) {
 	}
 	for len(d.Buf) > 0 {
 		if d.Buf[0]&^restoredDeleted != 0 {
-			level = feature.Leases
+			level = max(level, feature.Leases)
 		}
-		DecodeRestoreEntry(d)
+		if d.Buf[0]&(restoredPutAgain|restoredTake) != 0 {
+			level = max(level, feature.PutVersions)
+		}
+		if _, ok := DecodeRestoredTake(d); !ok {
+			DecodeRestoreEntry(d)
+		}
 	}
 	return level
 }
@@ -136,14 +141,17 @@ const (
 	restoredDeleted = 1 << iota
 	restoredLeased
 	restoredExact // the entry has its revisions, and its lease can be renewed
-	restoredFlags = 1<<iota - 1
+	// These need feature level 5.
+	restoredPutAgain // the entry ends with a PutVersion
+	restoredTake     // see AppendRestoredTake
+	restoredFlags    = 1<<iota - 1
 )
 
 // AppendRestoreEntry appends a valid entry to a load.
 func AppendRestoreEntry(cmd []byte, en *kv.BackupEntry, exact bool) []byte {
 	e, it := codec.Encoder{Buf: cmd}, &en.Item
 	leased := it.Lease != 0 && !en.Deleted
-	e.Flags(en.Deleted, leased, exact)
+	e.Flags(en.Deleted, leased, exact, it.PutVersion != 0 && !en.Deleted)
 	e.Text(it.Key)
 	if en.Deleted {
 		return e.Buf
@@ -160,7 +168,37 @@ func AppendRestoreEntry(cmd []byte, en *kv.BackupEntry, exact bool) []byte {
 	if exact {
 		e.Uvarint(uint64(it.CreateRevision), uint64(it.ModRevision))
 	}
+	if it.PutVersion != 0 {
+		e.Uvarint(it.PutVersion)
+	}
 	return e.Buf
+}
+
+// RestoredTake gives a job that a restore has loaded a higher version, and keeps its value. Rev is its new mod
+// revision, or 0 unless the restore is exact.
+type RestoredTake struct {
+	Key     string
+	Version uint64
+	Rev     kv.Revision
+}
+
+// AppendRestoredTake appends t to a load, in place of an entry.
+func AppendRestoredTake(cmd []byte, t RestoredTake) []byte {
+	e := codec.Encoder{Buf: append(cmd, restoredTake)}
+	e.Text(t.Key)
+	e.Uvarint(t.Version, uint64(t.Rev))
+	return e.Buf
+}
+
+// DecodeRestoredTake decodes the next part of a load, unless that is an entry.
+func DecodeRestoredTake(d *codec.Decoder) (t RestoredTake, ok bool) {
+	if len(d.Buf) == 0 || d.Buf[0] != restoredTake {
+		return t, false
+	}
+	d.Byte()
+	t = RestoredTake{Key: d.Text(), Version: min(d.Uvarint(), kv.MaxRestoredCount), Rev: d.Revision()}
+	d.FailIf(t.Key == "" || len(t.Key) > kv.MaxKeyBytesBound || t.Version == 0)
+	return t, true
 }
 
 // ValidateEntry returns an error if an entry of a backup can't be stored. It may be a lease without a key.
@@ -189,7 +227,7 @@ func ValidateEntry(en *kv.BackupEntry, exact bool) error {
 // DecodeRestoreEntry decodes and validates the next entry of a load. Its key is empty for a lease without keys. Unless
 // exact is set, it has no revisions.
 func DecodeRestoreEntry(d *codec.Decoder) (en kv.BackupEntry, exact bool) {
-	flags, it := d.Flags(restoredFlags), &en.Item
+	flags, it := d.Flags(restoredFlags&^restoredTake), &en.Item
 	it.Key, en.Deleted, exact = d.Text(), flags&restoredDeleted != 0, flags&restoredExact != 0
 	if en.Deleted {
 		return en, exact
@@ -204,6 +242,9 @@ func DecodeRestoreEntry(d *codec.Decoder) (en kv.BackupEntry, exact bool) {
 	}
 	if exact {
 		it.CreateRevision, it.ModRevision = d.Revision(), d.Revision()
+	}
+	if flags&restoredPutAgain != 0 {
+		it.PutVersion = min(d.Uvarint(), it.Version)
 	}
 	d.FailIf(expires > maxExpiresAt || ttl > uint64(kv.MaxLeaseTTL.Milliseconds()) || ValidateEntry(&en, exact) != nil)
 	return en, exact

@@ -258,6 +258,9 @@ func decodeOpResult(d *codec.Decoder, depth int) kv.OpResult {
 	if flags&opHasTxn != 0 {
 		o.Txn = &kv.TxnResult{Succeeded: d.Bool(), Ops: decodeOpResults(d, depth+1)}
 	}
+	if o.Kind == kv.OpTake && o.Item != nil {
+		o.Taken = &kv.Taken{Key: o.Item.Key, Attempt: o.Count, Spent: o.More}
+	}
 	return o
 }
 

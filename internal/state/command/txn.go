@@ -113,6 +113,10 @@ func encodeOp(e *codec.Encoder, op *kv.Op) {
 	if op.Counter != nil {
 		encodeCounter(e, op.Counter)
 	}
+	if op.Delay != 0 {
+		e.Byte(delayMark)
+		e.Uvarint(uint64(op.Delay / time.Millisecond))
+	}
 	e.Byte(byte(op.Kind))
 	e.Byte(flagsOf(op))
 	if op.Kind == kv.OpTxn {
@@ -142,7 +146,7 @@ func encodeOp(e *codec.Encoder, op *kv.Op) {
 	} else {
 		e.Uvarint(codec.Millis(op.ExpiresAt))
 	}
-	e.Varint(op.By)
+	e.Varint(cmp.Or(int64(op.MaxAttempts), op.By))
 	if op.Lease != 0 {
 		e.Lease(op.Lease)
 	}
@@ -187,6 +191,10 @@ func decodeOp(d *codec.Decoder, depth int) kv.Op {
 		op.Counter = decodeCounter(d)
 		op.Kind = kv.OpKind(d.Byte())
 	}
+	if op.Kind == delayMark {
+		op.Delay = decodeDelay(d)
+		op.Kind = kv.OpKind(d.Byte())
+	}
 	flags := d.Flags(opFlags)
 	op.Previous, op.Reverse, op.KeysOnly = flags&opPrevious != 0, flags&opReverse != 0, flags&opKeysOnly != 0
 	op.KeepValue, op.KeepLease = flags&opKeepValue != 0, flags&opKeepLease != 0
@@ -218,6 +226,9 @@ func decodeOp(d *codec.Decoder, depth int) kv.Op {
 		op.TTL = time.Duration(ttl) * time.Millisecond
 	}
 	op.By = d.Varint()
+	if op.Kind == kv.OpTake {
+		op.MaxAttempts, op.By = uint64(op.By), 0
+	}
 	if flags&opLease != 0 {
 		op.Lease = d.Lease()
 		d.FailIf(op.Lease == 0)
@@ -236,7 +247,7 @@ func PartBytes(c *kv.Cond, op *kv.Op) int {
 	if op.Query != nil {
 		return 3*OperationBytes + len(op.Range.Start) + len(op.Range.End)
 	}
-	if op.Counter != nil {
+	if op.Counter != nil || op.Delay != 0 {
 		return 2*OperationBytes + len(op.Key) + len(op.Value) + len(op.ContentType)
 	}
 	return OperationBytes + len(op.Key) + len(op.Value) + len(op.ContentType) + len(op.Range.Start) + len(op.Range.End)

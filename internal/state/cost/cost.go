@@ -31,7 +31,7 @@ const (
 	// ResultBytes estimates the memory of an item, or of an operation's result, without keys and values.
 	ResultBytes = 128
 	// The memory of a decoded operation with its result, of a slot, of a record, and of a directory's counter.
-	operationMemory = 288
+	operationMemory = 312
 	slotMemory      = 160
 	RecordMemory    = 192
 	counterMemory   = 128
@@ -84,6 +84,7 @@ type estimator struct {
 	visited  int    // records read for ranges
 	deleted  int    // keys that the operations so far may have deleted
 	shifted  bool   // records were read that Apply may not visit
+	listed   bool   // the list of crowded queues is counted
 	written  int64  // size of the items that the operations so far may have written
 	returned int64  // size of the items in the result
 }
@@ -337,6 +338,7 @@ func (e *estimator) write(op *kv.Op, old shape) {
 	e.MemoryBytes += RecordMemory
 	e.written += int64(recordBytes + len(op.Key) + len(op.ContentType) + len(op.Value) + numberBytes)
 	e.GrowthBytes += 2 * (e.DiskBytes - before) // a deletion also writes the history
+	e.queueKey(op.Key)
 }
 
 // ItemOverheadBytes estimates the memory of an item of a result, without its key and its value.

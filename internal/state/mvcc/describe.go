@@ -69,6 +69,9 @@ func (r *Record) String() string {
 		return "none"
 	}
 	text := fmt.Sprintf("revision %d, created %d, version %d, %q", r.Mod, r.Create, r.Version, r.ContentType)
+	if r.PutVersion != 0 {
+		text += fmt.Sprintf(", put as version %d", r.PutVersion)
+	}
 	if r.End != 0 {
 		text += fmt.Sprintf(", ended %d", r.End)
 	}

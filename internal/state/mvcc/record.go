@@ -19,6 +19,7 @@ type Record struct {
 	Expires     uint64     // cluster milliseconds, 0: never
 	Lease       kv.LeaseID // 0: none
 	Size        uint64     // of the value, in bytes
+	PutVersion  uint64     // see kv.Item; the digest ignores it, because older versions copy a job without it
 
 	Value []byte // nil if the value lies in pieces
 	// For a value in pieces, Runs names the pieces in order, Chain is the hash of the complete ones, and Hash that of
@@ -38,7 +39,8 @@ const (
 	flagPieces
 	flagEnded
 	flagLease
-	recordFlags = 1<<iota - 1
+	flagPutVersion // needs the fifth feature level
+	recordFlags    = 1<<iota - 1
 )
 
 // InPieces reports whether the value is stored outside the record.
@@ -70,11 +72,12 @@ func (r *Record) DropValue() { r.Hash, r.Value = r.ValueHash(), nil }
 func (r *Record) Cost(key string) uint64 { return uint64(len(key)) + uint64(len(r.Value)) + 48 }
 
 // Append appends the stored form of r to dst: version, flags, mod, mod−create, number of changes; depending on the
-// flags, the expiry, the content type, end−mod and the lease; and then the value, or its size, runs and hashes.
+// flags, the expiry, the content type, end−mod, the lease and the put version; and then the value, or its size,
+// runs and hashes.
 func (r *Record) Append(dst []byte) []byte {
 	e := codec.Encoder{Buf: dst}
 	e.Byte(recordVersion)
-	e.Flags(r.Expires != 0, r.ContentType != "", r.InPieces(), r.End != 0, r.Lease != 0)
+	e.Flags(r.Expires != 0, r.ContentType != "", r.InPieces(), r.End != 0, r.Lease != 0, r.PutVersion != 0)
 	e.Uvarint(uint64(r.Mod), uint64(r.Mod-r.Create), r.Version)
 	if r.Expires != 0 {
 		e.Uvarint(r.Expires)
@@ -87,6 +90,9 @@ func (r *Record) Append(dst []byte) []byte {
 	}
 	if r.Lease != 0 {
 		e.Lease(r.Lease)
+	}
+	if r.PutVersion != 0 {
+		e.Uvarint(r.PutVersion)
 	}
 	if !r.InPieces() {
 		return append(e.Buf, r.Value...)
@@ -123,6 +129,9 @@ func (r *Record) decode(b []byte) (*Record, error) {
 	if flags&flagLease != 0 {
 		r.Lease = d.Lease()
 	}
+	if flags&flagPutVersion != 0 {
+		r.PutVersion = d.Uvarint()
+	}
 	if flags&flagPieces == 0 {
 		r.Value, r.Size = d.Buf, uint64(len(d.Buf))
 		d.FailIf(r.Size > InlineBytes)
@@ -157,7 +166,7 @@ func (r *Record) Item(key string) *kv.Item {
 func (r *Record) Fill(it *kv.Item, key string) {
 	*it = kv.Item{
 		Key: key, Value: r.Value, CreateRevision: r.Create, ModRevision: r.Mod, Version: r.Version,
-		ContentType: r.ContentType, ExpiresAt: codec.TimeOf(r.Expires), Lease: r.Lease,
+		ContentType: r.ContentType, ExpiresAt: codec.TimeOf(r.Expires), Lease: r.Lease, PutVersion: r.PutVersion,
 	}
 	if it.Value == nil && !r.InPieces() {
 		it.Value = []byte{}
@@ -169,6 +178,7 @@ func RecordOf(it *kv.Item) *Record {
 	return &Record{
 		Create: it.CreateRevision, Mod: it.ModRevision, Version: it.Version, ContentType: it.ContentType,
 		Expires: codec.Millis(it.ExpiresAt), Lease: it.Lease, Size: uint64(len(it.Value)), Value: it.Value,
+		PutVersion: it.PutVersion,
 	}
 }
 

@@ -106,7 +106,7 @@ func (p *UndoPlanner) plan(w *Walk, c *Change) (*undo.Step, error) {
 
 // laterChange returns SkipChanged if a change of a key after revision to is still in effect. None is if an undo has
 // given the key its content of that revision back. A write in which the same author repeats that content does not
-// count, because its undo writes nothing. cur is the key's current record, or nil.
+// count, because its undo writes nothing, and neither does a take. cur is the key's current record, or nil.
 func (p *UndoPlanner) laterChange(im *Image, key string, cur *Record, to kv.Revision) (kv.SkipReason, error) {
 	past := *im
 	past.Rev = to
@@ -127,9 +127,10 @@ func (p *UndoPlanner) laterChange(im *Image, key string, cur *Record, to kv.Revi
 		if err != nil || by.Cause == kv.CauseUndo {
 			return "", err
 		}
+		later := cur
 		past.Rev = cur.Mod - 1
 		cur, err = past.Record(key)
-		if err != nil || by.Author != selected.Author || !sameContent(left, cur) {
+		if err != nil || by.Author != selected.Author && !later.IsTake(key, cur) || !sameContent(left, cur) {
 			return kv.SkipChanged, err
 		}
 	}
@@ -169,22 +170,35 @@ func (p *UndoPlanner) selected(im *Image, c *Change, cur *Record) (newest, from,
 }
 
 // eachChange calls fn with the revisions that have changed a key, the newest first, until it returns false. cur is the key's
-// current record, or nil.
+// current record, or nil. The take of a job is no change.
 func (im *Image) eachChange(key string, cur *Record, fn func(kv.Revision) bool) error {
 	var newer kv.Revision
-	if cur != nil {
-		if newer = cur.Mod; !fn(newer) {
-			return nil
+	var undecided *Record // the record of newer, if only the one before it tells whether it is a take
+	written := func(rec *Record) bool {
+		newer, undecided = rec.Mod, nil
+		if !rec.MayBeTake(key) {
+			return fn(rec.Mod)
 		}
+		undecided = new(*rec)
+		undecided.DropValue() // the iterator reuses its memory
+		return true
+	}
+	if cur != nil && !written(cur) {
+		return nil
 	}
 	it := im.versions(key, im.State.Rev, false)
 	defer it.Close()
 	for it.Next() {
 		rec, err := im.decode(it.Value())
-		if err != nil || rec.End != newer && !fn(rec.End) || !fn(rec.Mod) {
+		if err != nil || undecided != nil && !undecided.IsTake(key, rec) && !fn(newer) {
 			return err
 		}
-		newer = rec.Mod
+		if rec.End != newer && !fn(rec.End) || !written(rec) {
+			return nil
+		}
+	}
+	if undecided != nil {
+		fn(newer)
 	}
 	return it.Err()
 }

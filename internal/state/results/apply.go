@@ -34,6 +34,8 @@ type Command struct {
 	Open  bool
 	// Wanted is set if a client waits for the result. Otherwise a stored one is not decoded.
 	Wanted bool
+	// Provisional may be set while the command runs. Its result is then not stored, so a retry is decided again.
+	Provisional bool
 }
 
 // Apply returns the stored result of c, and its size. If there is none, it calls run and stores the result, unless it must
@@ -55,7 +57,7 @@ func (t *Table) Apply(c *Command, run func() (command.Result, error)) (res comma
 		return command.Result{Err: f.rejection, Txn: kv.TxnResult{Revision: t.state.Rev}}, 0, err
 	}
 	res, err = run()
-	if err != nil || res.Err != nil && temporary(res.Err) || command.GaveNoJob(&res) {
+	if err != nil || res.Err != nil && temporary(res.Err) || c.Provisional {
 		return res, 0, err // not stored, because the client retries with the same key
 	}
 	o := &Record{Request: c.Once.Request, Decided: t.state.Clock, Body: command.EncodeResult(&res), Owner: c.Owner}

@@ -1,0 +1,122 @@
+package fsm
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/internal/base/jobkey"
+	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/kv"
+)
+
+// listedQueues returns the names of all pages of two queues.
+func (m *machine) listedQueues(prefix string, shown func(string) bool) (names []string) {
+	for q := (kv.QueuesQuery{Prefix: prefix, Limit: 2}); ; q.After = names[len(names)-1] {
+		page, _, err := m.Queues(m.t.Context(), q, shown)
+		check.Must(m.t, err)
+		for _, s := range page.Queues {
+			names = append(names, s.Name)
+		}
+		if !page.More {
+			return names
+		}
+	}
+}
+
+func TestQueuesOfAnyDepthAreListed(t *testing.T) {
+	t.Parallel()
+	m, all := atMorning(t), func(string) bool { return true }
+	want := []string{"/app/mail", "a-b", "a/B", "a", "a/b", "a/b/c", strings.Repeat("l", 200), "only/has/dead", "\xff"}
+	for _, name := range append(slices.Clone(want), "a/b/emptied") {
+		m.mustTxn(enqueue(name, ""))
+	}
+	m.mustTxn(kv.Op{Kind: kv.OpDeleteRange, Range: kv.PrefixRange("a/b/emptied")},
+		kv.Op{Kind: kv.OpDeleteRange, Range: kv.PrefixRange("only/")}, put("only/has/dead/_dead/1", ""),
+		put("a/_dead/1", ""), put("claim/_held/1", ""), put("no//_jobs/1", ""), put("plain/key", ""))
+	restored := atMorning(t)
+	restored.restoreFrom(m.backupEntries(t, 0, 0))
+	m.restart()
+	for _, m := range []*machine{m, restored} {
+		if got := m.listedQueues("", all); !slices.Equal(got, want) {
+			t.Errorf("the queues are %q, want %q", got, want)
+		}
+	}
+	got := m.listedQueues("a/", func(name string) bool { return name != "a/b" })
+	if want := []string{"a/B", "a/b/c"}; !slices.Equal(got, want) {
+		t.Errorf("the selected queues are %q, want %q", got, want)
+	}
+}
+
+func TestListOfDeepQueuesIsBounded(t *testing.T) {
+	t.Parallel()
+	m := atMorning(t)
+	m.inThousands(maxDeepQueues+1, func(i int) []kv.Op { return []kv.Op{enqueue(fmt.Sprint("a/b/", i), "")} })
+	m.snapshot()
+	m.restart()
+	if deep := m.metadata.deepQueues; len(deep) != maxDeepQueues || deep["a/b/0"] != 0 {
+		t.Errorf("%d queues are recorded, the first in place %d", len(deep), deep["a/b/0"])
+	}
+}
+
+func TestClaimsAndDelaysOfDeletedJobsDoNotCount(t *testing.T) {
+	t.Parallel()
+	rng := rand.New(rand.NewPCG(long.Seed(t), 0))
+	m := atMorning(t)
+	for round := range 40 {
+		queue := fmt.Sprint([]string{"q", "a/b/"}[round%2], round)
+		want, ops := kv.QueueStatus{Name: queue}, []kv.Op{put("k", "")}
+		shares := [4]float64{rng.Float64(), rng.Float64(), rng.Float64(), rng.Float64()}
+		for id := range rng.IntN(60) {
+			var has [4]bool
+			for i, directory := range []string{jobkey.Jobs, jobkey.Held, jobkey.Idle, jobkey.Dead} {
+				has[i] = rng.Float64() < shares[i]
+				if has[i] {
+					ops = append(ops, put(fmt.Sprint(queue, directory, id), ""))
+				}
+			}
+			for count, is := range map[*uint64]bool{
+				&want.Taken: has[0] && has[1], &want.Delayed: has[0] && !has[1] && has[2],
+				&want.Waiting: has[0] && !has[1] && !has[2], &want.Dead: has[3],
+			} {
+				if is {
+					*count++
+				}
+			}
+		}
+		m.mustTxn(ops...)
+		got, _, err := m.CountJobs(t.Context(), queue)
+		got.OldestAge = 0
+		if err != nil || !reflect.DeepEqual(got, want) {
+			t.Fatalf("the status is %+v, want %+v: %v", got, want, err)
+		}
+	}
+}
+
+func TestAgeOfTheOldestJob(t *testing.T) {
+	t.Parallel()
+	m := atMorning(t)
+	const hour = 3_600_000
+	m.mustTxn(enqueue("added", ""), put("own/_jobs/a", ""), delayed("due", time.Hour), delayed("early", 9*time.Hour))
+	m.expireAt(aMorning + 2*hour)
+	m.expireAt(aMorning + 3*hour)
+	m.mustTxn(put("k", "")) // stores the clock
+	imported := atMorning(t)
+	imported.expireAt(aMorning + 3*hour)
+	imported.restoreFrom(m.backupEntries(t, 0, 0))
+	for _, c := range []struct {
+		m     *machine
+		queue string
+		hours time.Duration
+	}{{m, "added", 3}, {m, "own", 3}, {m, "due", 1}, {m, "early", 0}, {imported, "added", 3}} {
+		s, _, err := c.m.CountJobs(t.Context(), c.queue)
+		if err != nil || s.OldestAge.Truncate(time.Hour) != c.hours*time.Hour {
+			t.Errorf("%s: the age is %v, want %d hours: %v", c.queue, s.OldestAge, c.hours, err)
+		}
+	}
+}

@@ -265,5 +265,5 @@ func (c *Client) Queues(ctx context.Context, q kv.QueuesQuery) (kv.QueueList, er
 	setParam(r.query, "limit", q.Limit, strconv.Itoa)
 	var res wire.QueueList
 	err := c.call(ctx, r, &res)
-	return res.List(), err
+	return res.List(), needsUpgrade(err, "list its queues")
 }

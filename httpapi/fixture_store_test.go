@@ -434,6 +434,13 @@ func (s *store) SetSettings(ctx context.Context, c kv.SettingsChange, w *kv.Trac
 	return s.session.SetSettings(ctx, c, w)
 }
 
+func (s *store) Queues(ctx context.Context, q kv.QueuesQuery, w *kv.Trace) (kv.QueueList, kv.Revision, error) {
+	if s.fail != nil {
+		return kv.QueueList{}, 0, s.fail
+	}
+	return s.session.Queues(ctx, q, w)
+}
+
 func (s *store) Usage(ctx context.Context, q kv.UsageQuery, w *kv.Trace) ([]kv.Usage, string, kv.Revision, error) {
 	if s.fail != nil {
 		return nil, "", 0, s.fail

@@ -85,7 +85,7 @@ func (x *exchange) rightRequest(e *kv.Error) string {
 	case e.Hint == kv.HintUnknownRoute && route == gate.NoRoute:
 		return rightPath(x.call.Path)
 	case e.Code == kv.CodeMethodNotAllowed && route == "queue" && x.r.Method == http.MethodDelete:
-		return "DELETE /v1/kv/NAME/_jobs/ID deletes one job, and DELETE /v1/kv?prefix=NAME/_jobs/ all; " + adviceQueue
+		return "DELETE /v1/kv/NAME/_jobs/ID deletes one job, and DELETE /v1/kv?prefix=NAME/_ all; " + adviceQueue
 	case e.Code == kv.CodeMethodNotAllowed:
 		return methodAdvice[route]
 	case x.call.Write && bodyShapes[route] != "" && misplacesFields(e):
@@ -98,8 +98,8 @@ func (x *exchange) rightRequest(e *kv.Error) string {
 		return adviceLock
 	case (route == "lock" || route == "queue_take") && e.Param == "wait":
 		return "timeout=1m bounds the wait"
-	case route == "queue_add" && (e.Param == "ttl" || e.Param == "id"):
-		return "enqueue in a transaction takes a ttl, and PUT /v1/kv/NAME/_jobs/ID adds a job with your own id"
+	case route == "queue_add" && e.Param == "id":
+		return "PUT /v1/kv/NAME/_jobs/ID adds a job with your own id"
 	}
 	return rightParam(e.Param)
 }

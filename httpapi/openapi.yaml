@@ -1026,17 +1026,44 @@ paths:
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/OutcomeUnknown"}
 
+  /v1/queues:
+    parameters:
+      - {$ref: "#/components/parameters/request-id"}
+      - {$ref: "#/components/parameters/redirect"}
+      - {$ref: "#/components/parameters/numbered"}
+      - {$ref: "#/components/parameters/timing"}
+    get:
+      tags: [coordination]
+      operationId: listQueues
+      summary: List the work queues that have jobs, and that the caller may read
+      parameters:
+        - {$ref: "#/components/parameters/timeout"}
+        - {name: prefix, in: query, description: the beginning of their names, schema: {type: string}}
+        - {name: after, in: query, description: the last name of the previous page, schema: {type: string}}
+        - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
+      responses:
+        "200":
+          description: A page of queues at one revision
+          content: {application/json: {schema: {$ref: "#/components/schemas/QueueList"}}}
+        "400": {$ref: "#/components/responses/Invalid"}
+        "401": {$ref: "#/components/responses/Unauthenticated"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "429": {$ref: "#/components/responses/Overloaded"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/Timeout"}
+
   /v1/queues/{name}:
     parameters: *queue
     get:
       tags: [coordination]
       operationId: getQueue
-      summary: Count the jobs of a work queue, and show who has which
+      summary: Count the jobs of a work queue, and show the taken and the dead ones
       parameters:
         - {$ref: "#/components/parameters/timeout"}
         - name: limit
           in: query
-          description: the number of holders to show
+          description: the number of holders to show, and of dead jobs
           schema: {type: integer, minimum: 1, maximum: 1000, default: 100}
       responses:
         "200":
@@ -1057,6 +1084,8 @@ paths:
       operationId: addJob
       summary: Add a job, whose value is the body
       parameters:
+        - {$ref: "#/components/parameters/job-delay"}
+        - {name: ttl, in: query, description: "deletes the job after this time, which includes the delay", schema: {type: string}}
         - {$ref: "#/components/parameters/timeout"}
         - {$ref: "#/components/parameters/idempotency-key"}
       requestBody: {content: {"*/*": {}}}
@@ -1146,8 +1175,11 @@ paths:
     post:
       tags: [coordination]
       operationId: releaseJob
-      summary: Return a job to its queue at once
+      summary: Return a job to its queue, or give it up
       parameters:
+        - {$ref: "#/components/parameters/job-delay"}
+        - {name: dead, in: query, description: sets the job aside instead, schema: {type: boolean}}
+        - {name: reason, in: query, description: "with dead, why the job is given up", schema: {type: string, maxLength: 1024}}
         - {$ref: "#/components/parameters/job"}
         - {$ref: "#/components/parameters/job-fence"}
         - {$ref: "#/components/parameters/timeout"}
@@ -1173,12 +1205,16 @@ paths:
     post:
       tags: [coordination]
       operationId: retryJob
-      summary: Return a job that was set aside
+      summary: Return a job that was set aside, or all of them
       parameters:
-        - {$ref: "#/components/parameters/job"}
+        - {name: id, in: query, description: the id of the dead job, schema: {type: string}}
+        - {name: all, in: query, description: "instead of id, returns all jobs that are dead now", schema: {type: boolean}}
         - {$ref: "#/components/parameters/timeout"}
         - {$ref: "#/components/parameters/idempotency-key"}
       responses:
+        "200":
+          description: The result of all=true
+          content: {application/json: {schema: {$ref: "#/components/schemas/Retried"}}}
         "204": {description: The job is free}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
@@ -2460,6 +2496,7 @@ components:
     holder: {name: lease, in: query, required: true, description: the lease that holds the lock or waits for it, schema: {$ref: "#/components/schemas/LeaseID"}}
     fence: {name: fence, in: query, description: only if the lease still has this fence; without it a late request affects a later claim of the lease, schema: {type: integer, format: int64, minimum: 1}}
     job: {name: id, in: query, required: true, description: the id of the job, schema: {type: string}}
+    job-delay: {name: delay, in: query, description: no worker gets the job before this time has passed, schema: {type: string, default: 0s}}
     job-fence: {name: fence, in: query, required: true, schema: {type: integer, format: int64, minimum: 1}}
     job-ttl: {name: ttl, in: query, description: the job returns after this time, schema: {type: string, default: 30s}}
     wait: {name: timeout, in: query, description: "bounds the wait in the queue; default 10s; 0 only tries, and never is no bound", schema: {type: string}, example: 1m}
@@ -2752,6 +2789,7 @@ components:
         value_base64: {$ref: "#/components/schemas/Base64"}
         fence: {type: integer, format: int64, minimum: 0}
         attempt: {type: integer, format: int64, minimum: 0}
+        content_type: {type: string}
     JobHolder:
       type: object
       required: [fence, attempt]
@@ -2774,6 +2812,49 @@ components:
         taken: {type: integer, format: int64, minimum: 0}
         dead: {type: integer, format: int64, minimum: 0}
         holders: {type: array, items: {$ref: "#/components/schemas/JobHolder"}}
+        delayed: {type: integer, format: int64, minimum: 0}
+        oldest_age_ms: &oldestAge
+          type: integer
+          format: int64
+          minimum: 0
+          description: the time since the first waiting job was added or became due
+        dead_jobs: {type: array, items: {$ref: "#/components/schemas/DeadJob"}}
+        note: {type: string, description: advice for people}
+    DeadJob:
+      type: object
+      additionalProperties: false
+      properties:
+        id: {type: string}
+        id_base64: {$ref: "#/components/schemas/Base64"}
+        reason: {type: string}
+        reason_base64: {$ref: "#/components/schemas/Base64"}
+    QueueList:
+      type: object
+      required: [queues, more]
+      additionalProperties: false
+      properties:
+        queues:
+          type: array
+          items:
+            type: object
+            required: [waiting, delayed, taken, dead, oldest_age_ms]
+            additionalProperties: false
+            properties:
+              name: {type: string}
+              name_base64: {$ref: "#/components/schemas/Base64"}
+              waiting: {type: integer, format: int64, minimum: 0}
+              delayed: {type: integer, format: int64, minimum: 0}
+              taken: {type: integer, format: int64, minimum: 0}
+              dead: {type: integer, format: int64, minimum: 0}
+              oldest_age_ms: *oldestAge
+        more: {type: boolean}
+    Retried:
+      type: object
+      required: [returned, skipped]
+      additionalProperties: false
+      properties:
+        returned: {type: integer, format: int64, minimum: 0}
+        skipped: {type: integer, format: int64, minimum: 0, description: "jobs that stay dead, because another job has their id or they have changed"}
     ElectionLine:
       oneOf:
         - allOf: [{$ref: "#/components/schemas/Claim"}, {type: object, required: [type, revision], properties: {type: {const: leader}, revision: {$ref: "#/components/schemas/Revision"}}}]
@@ -3150,6 +3231,7 @@ components:
             value_base64: {$ref: "#/components/schemas/Base64"}
             content_type: {type: string}
             ttl: {$ref: "#/components/schemas/TTL"}
+            delay: {type: [string, number], description: no worker gets the job before this time has passed}
         touch:
           type: object
           required: [ttl]

@@ -441,6 +441,7 @@ func theRequests(backupFile string) []step {
 		{req: "GET /v1/leases?"}, {req: "POST /v1/leases?", body: `{"ttl":"1h"}`, headers: js}, {req: "GET /v1/leases/a?"}, {req: "DELETE /v1/leases/a?"}, {req: "POST /v1/leases/a/renew?"},
 		{req: "GET /v1/locks?"}, {req: "GET /v1/locks/l?"}, {req: "POST /v1/locks/l?lease=a&"}, {req: "DELETE /v1/locks/l?lease=a&"}, {req: "GET /v1/elections/l?"}, {req: "POST /v1/elections/l?lease=a&"},
 		{req: "PUT /v1/elections/l?lease=a&"}, {req: "DELETE /v1/elections/l?lease=a&"}, {req: "POST /v1/elections/l/resign?lease=a&"}, {req: "GET /v1/elections/l/observe?"},
+		{req: "GET /v1/queues?"},
 		{req: "GET /v1/queues/q?"}, {req: "POST /v1/queues/q/add?"}, {req: "POST /v1/queues/q/take?"},
 		{req: "POST /v1/queues/q/finish?id=a&fence=2&"}, {req: "POST /v1/queues/q/release?id=a&fence=2&"},
 		{req: "POST /v1/queues/q/extend?id=a&fence=2&"}, {req: "POST /v1/queues/q/retry?id=a&"},

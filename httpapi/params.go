@@ -113,7 +113,7 @@ func (p params) flag(name string) bool {
 var flagParams = []string{
 	"timing", "redirect", "numbered", "previous", "reverse", "keys_only", "count_only", "all", "atomic",
 	"keys", "force", "health", "keep_revisions", "verbose", "raw", "attributed", "overwrite", "strict", "initial",
-	"writable", "active", "quorum",
+	"writable", "active", "quorum", "dead",
 }
 
 // checkFlags verifies the values of the boolean parameters.

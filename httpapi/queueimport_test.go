@@ -22,7 +22,8 @@ func TestDeadJobKeepsAnotherWithItsID(t *testing.T) {
 		{req: "POST /v1/queues/q/take?ttl=1h", status: 200},
 		{req: "POST /v1/queues/q/release?id=a&fence=4", status: 204},
 		{req: "POST /v1/queues/q/take?timeout=0&attempts=1", status: 204},
-		{req: "GET /v1/queues/q", status: 200, want: line(`{"waiting":0,"taken":0,"dead":2,"holders":[]}`)},
+		{req: "GET /v1/queues/q", status: 200, want: line(`{"waiting":0,"taken":0,"dead":2,"holders":[],` +
+			`"delayed":0,"oldest_age_ms":0,"dead_jobs":[{"id":"a"},{"id":"a-6"}]}`)},
 		{req: "POST /v1/queues/q/retry?id=a-6", status: 204},
 	})
 }

@@ -3,11 +3,14 @@ package httpapi
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"math"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/settkv/sett/internal/base/jobkey"
 	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/internal/front/queues"
 	"github.com/settkv/sett/kv"
@@ -19,8 +22,9 @@ const (
 	queuePath   = queuePrefix + "{name:.+}"
 	// defaultJobTTL is the time of a worker that names neither a ttl nor a lease.
 	defaultJobTTL = 30 * time.Second
-	// These bound the holders in the status of a queue.
+	// These bound the holders and the dead jobs in the status of a queue.
 	defaultListedHolders, maxListedHolders = 100, 1000
+	defaultListedQueues                    = 100
 )
 
 // queueRoute returns the route POST /v1/queues/{name}/ACTION. h gets a valid name.
@@ -47,13 +51,43 @@ func (s *Server) getQueue(ctx context.Context, x *exchange) error {
 		return err
 	}
 	status, err := queues.Status(ctx, x.session, x.pathName(), limit)
-	return x.writeResult(wire.NewQueueStatus(status), err)
+	f := wire.NewQueueStatus(status)
+	if f.Waiting+f.Delayed+f.Taken+f.Dead == 0 {
+		f.Note = guessedPath(x.pathName())
+	}
+	return x.writeResult(f, err)
 }
+
+// guessedPath returns advice if the name of an empty queue looks like the path of a part of another one.
+func guessedPath(name string) string {
+	i := strings.LastIndexByte(name, '/')
+	if i < 0 || !slices.Contains([]string{"stats", "dead", "jobs", "count", "size", "length", "info"}, name[i+1:]) {
+		return ""
+	}
+	return fmt.Sprintf("this is the empty queue %s; the path without %s has the counts and the dead jobs of %s",
+		quote(name), name[i:], quote(name[:i]))
+}
+
+// listQueues serves GET /v1/queues.
+func (s *Server) listQueues(ctx context.Context, x *exchange) error {
+	limit, err := x.params.number("limit", 1, kv.MaxQueuesLimit, defaultListedQueues)
+	if err != nil {
+		return err
+	}
+	q := kv.QueuesQuery{Prefix: x.params.get("prefix"), After: x.params.get("after"), Limit: limit}
+	list, err := x.session.Queues(ctx, q)
+	return x.writeResult(wire.NewQueueList(list), err)
+}
+
+func (p params) delay() (time.Duration, error) { return p.duration("delay", 0, kv.MaxTTL, 0) }
 
 func (s *Server) addJob(ctx context.Context, x *exchange) (err error) {
 	op := kv.Op{Kind: kv.OpEnqueue, Key: x.pathName()}
+	var badDelay, badTTL error
 	op.ContentType, _, err = singleHeader(x.r.Header, "Content-Type")
-	if err != nil {
+	op.Delay, badDelay = x.params.delay()
+	op.TTL, badTTL = x.params.ttl()
+	if err := cmp.Or(err, badDelay, badTTL); err != nil {
 		return err
 	}
 	op.Value, err = x.readValue(op.Key)
@@ -106,12 +140,7 @@ func (x *exchange) job(required ...string) (kv.Job, error) {
 }
 
 // asHolder executes a transaction that succeeds only if the worker still has its job.
-func (x *exchange) asHolder(ctx context.Context, txn func(kv.Job) kv.Txn) error {
-	job, err := x.job("id", "fence")
-	if err != nil {
-		return err
-	}
-	t := txn(job)
+func (x *exchange) asHolder(ctx context.Context, job kv.Job, t kv.Txn) error {
 	t.Once = x.once(nil)
 	res, err := x.session.Txn(ctx, t)
 	if err == nil && !res.Succeeded {
@@ -121,25 +150,71 @@ func (x *exchange) asHolder(ctx context.Context, txn func(kv.Job) kv.Txn) error 
 }
 
 func (s *Server) finishJob(ctx context.Context, x *exchange) error {
-	return x.asHolder(ctx, func(j kv.Job) kv.Txn { return j.Finish() })
-}
-
-func (s *Server) releaseJob(ctx context.Context, x *exchange) error {
-	return x.asHolder(ctx, queues.Release)
-}
-
-func (s *Server) extendJob(ctx context.Context, x *exchange) error {
-	ttl, err := x.params.duration("ttl", kv.MinTTL, kv.MaxTTL, defaultJobTTL)
+	job, err := x.job("id", "fence")
 	if err != nil {
 		return err
 	}
-	return x.asHolder(ctx, func(j kv.Job) kv.Txn { return queues.Extend(j, ttl) })
+	return x.asHolder(ctx, job, job.Finish())
+}
+
+func (s *Server) releaseJob(ctx context.Context, x *exchange) error {
+	job, err := x.job("id", "fence")
+	delay, badDelay := x.params.delay()
+	if err := cmp.Or(err, badDelay); err != nil {
+		return err
+	}
+	if x.params.flag("dead") {
+		return x.giveUp(ctx, job)
+	}
+	if err := x.params.reject("only a job that is given up has a reason; add dead=true", "reason"); err != nil {
+		return err
+	}
+	t, err := queues.Delay(x.session, job, delay)
+	if err != nil {
+		return err
+	}
+	return x.asHolder(ctx, job, t)
+}
+
+func (x *exchange) giveUp(ctx context.Context, job kv.Job) error {
+	reason := x.params.get("reason")
+	if len(reason) > jobkey.MaxReasonBytes {
+		return badParam("reason", "it may have %d bytes, not %d; shorten it", jobkey.MaxReasonBytes, len(reason))
+	}
+	if err := x.params.reject("a dead job waits until it is retried; give delay or dead", "delay"); err != nil {
+		return err
+	}
+	return x.writeDone(queues.GiveUp(ctx, x.session, job, reason, x.once(nil)))
+}
+
+func (s *Server) extendJob(ctx context.Context, x *exchange) error {
+	ttl, badTTL := x.params.duration("ttl", kv.MinTTL, kv.MaxTTL, defaultJobTTL)
+	job, err := x.job("id", "fence")
+	if err := cmp.Or(badTTL, err); err != nil {
+		return err
+	}
+	return x.asHolder(ctx, job, queues.Extend(job, ttl))
 }
 
 func (s *Server) retryJob(ctx context.Context, x *exchange) error {
-	job, err := x.job("id")
+	if x.params.flag("all") {
+		return x.retryAll()
+	}
+	if !x.params.has("id") {
+		return badParam("id", "it is missing; GET /v1/queues/NAME lists the dead jobs, and all=true returns them all")
+	}
+	job, err := x.job()
 	if err != nil {
 		return err
 	}
 	return x.writeDone(queues.Retry(ctx, x.session, job, x.once(nil)))
+}
+
+// retryAll serves retry?all=true. The request's timeout bounds each of its transactions.
+func (x *exchange) retryAll() error {
+	if err := cmp.Or(x.params.reject("give id or all", "id"), x.noBody()); err != nil {
+		return err
+	}
+	res, err := queues.RetryAll(x.r.Context(), x.session, x.pathName(), x.once(nil))
+	return x.writeResult(wire.Retried(res), err)
 }

@@ -64,23 +64,27 @@ func (t *taker) write(ctx context.Context, txn kv.Txn) (res kv.TxnResult, err er
 // claim makes the first free job that has attempts left t.job, without its value.
 func (t *taker) claim(ctx context.Context) error {
 	take := kv.Op{Kind: kv.OpTake, Key: t.Queue, Value: []byte(t.Worker), TTL: t.TTL, Lease: t.Lease}
-	take.By = int64(t.Attempts)
+	take.MaxAttempts = t.Attempts
 	for ctx.Err() == nil {
 		res, err := t.write(ctx, kv.Txn{Then: []kv.Op{take}, Once: t.Once})
 		if err != nil {
 			return err
 		}
-		_, _, id := jobkey.Split(res.Ops[0].Item.Key)
-		t.job = kv.Job{Queue: t.Queue, ID: id, Fence: res.Revision, Attempt: res.Ops[0].Count}
+		taken := res.Ops[0].Taken
+		_, _, id := jobkey.Split(taken.Key)
+		t.job = kv.Job{Queue: t.Queue, ID: id, Fence: res.Revision, Attempt: taken.Attempt}
 		switch {
-		case res.Ops[0].More:
+		case taken.Spent:
 		case res.Replayed:
 			return t.takeOver(ctx)
 		default:
 			return nil
 		}
 		// If a quota or a full disk rejects the move, takes pass the job until its claim ends, and then try again.
-		err = t.s.Step(func(s gate.Session) error { return setAside(context.WithoutCancel(ctx), s, t.job) })
+		err = t.s.Step(func(s gate.Session) error {
+			_, err := setAside(context.WithoutCancel(ctx), s, t.job, "", kv.Idempotency{})
+			return err
+		})
 		if err != nil && isTransient(err) {
 			return err
 		}
@@ -117,7 +121,7 @@ func (t *taker) deliver(ctx context.Context) (kv.Job, error) {
 	if err != nil {
 		return kv.Job{}, t.fail(ctx, err)
 	}
-	t.job.Value = it.Value
+	t.job.Value, t.job.ContentType = it.Value, it.ContentType
 	return t.job, nil
 }
 

@@ -278,7 +278,7 @@ func TestFinishKeepsAJobThatWasPutAgain(t *testing.T) {
 	if !r.succeeds(job.Finish()) {
 		t.Error("the worker has lost its claim")
 	}
-	r.want(<-done, "new", 3)
+	r.want(<-done, "new", 1)
 }
 
 func (r *rig) put(key, value string) {

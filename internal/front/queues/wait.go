@@ -155,20 +155,25 @@ func (l *line) count(ctx context.Context, w kv.Watcher) error {
 	return nil
 }
 
-// freed returns the number of jobs that events have added or have left without a claim. It is never too low.
+// freed returns the number of jobs that events have added, or have left without a claim or a delay. It is never
+// too low.
 func freed(events []*kv.Event) int {
 	free, gone := map[string]bool{}, map[string]bool{}
+	blocked := map[string]kv.Revision{} // by the write of a claim or a delay
 	for _, e := range events {
 		_, directory, id := jobkey.Split(e.Item.Key)
-		job, claim := directory == jobkey.Jobs, directory == jobkey.Held
+		job, blocks := directory == jobkey.Jobs, directory == jobkey.Held || directory == jobkey.Idle
 		put := e.Type == kv.EventPut
 		if job {
 			gone[id] = !put
 		}
+		if blocks && put {
+			blocked[id] = e.Revision
+		}
 		switch {
-		case gone[id], claim && put:
+		case gone[id], blocked[id] == e.Revision:
 			delete(free, id)
-		case claim, job && e.Item.CreateRevision == e.Revision:
+		case blocks, job && e.Item.CreateRevision == e.Revision:
 			free[id] = true
 		}
 	}

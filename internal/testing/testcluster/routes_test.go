@@ -71,6 +71,7 @@ func routeCases(backup, source string) map[string]routeCase {
 		"DELETE /v1/elections/{name}":           {need: need(kv.PermissionDelete), query: "lease=1"},
 		"POST /v1/elections/{name}/resign":      {need: need(kv.PermissionDelete), query: "lease=1"},
 		"GET /v1/elections/{name}/observe":      {need: need(kv.PermissionRead, kv.PermissionWatch)},
+		"GET /v1/queues":                        {},
 		"GET /v1/queues/{name}":                 {need: need(kv.PermissionRead)},
 		"POST /v1/queues/{name}/add":            {need: need(kv.PermissionWrite)},
 		"POST /v1/queues/{name}/take":           {need: keyPermissions[:3], query: "timeout=0&ttl=1h"},

@@ -139,6 +139,8 @@ type Node struct {
 	stopLoops context.CancelFunc // ends the loops of startLoops
 	wg        sync.WaitGroup
 
+	queueMetric *queueMetric
+
 	fatalOnce sync.Once
 	fatalErr  atomic.Pointer[error]
 	done      chan struct{}

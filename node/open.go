@@ -79,6 +79,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 	n.follower.Start()
 	n.registerFollower()
 	n.registerFindings()
+	n.registerQueues()
 	n.openTraces(ctx)
 	n.registerState()
 	n.serveClients(ports, conns, memory)
@@ -95,6 +96,7 @@ func (n *Node) startLoops() {
 	ctx, n.stopLoops = context.WithCancel(context.Background())
 	n.wg.Go(func() { n.watchDisk(ctx) })
 	n.wg.Go(func() { n.logFindings(ctx) })
+	n.wg.Go(func() { n.queueMetric.run(ctx) })
 	if n.clientTLS != nil {
 		n.wg.Go(func() { n.clientTLS.follow(ctx) })
 	}

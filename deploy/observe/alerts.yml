@@ -122,3 +122,16 @@ groups:
         annotations:
           summary: A switch is unfinished, so no cluster takes writes
           description: At the standby, run sett standby switch again, or with --abort.
+
+      - alert: SettQueueHasDeadJobs
+        expr: max by (queue) (max_over_time(sett_queue_jobs{state="dead"}[1m])) > 0
+        annotations:
+          summary: The queue {{ $labels.queue }} has {{ $value }} dead jobs
+          description: sett queue status shows their reasons. sett queue retry --all returns them.
+
+      - alert: SettQueueBehind
+        expr: max by (queue) (max_over_time(sett_queue_oldest_age_seconds[1m])) > 15 * 60
+        for: 15m
+        annotations:
+          summary: A job of the queue {{ $labels.queue }} has waited for {{ $value | humanizeDuration }}
+          description: The queue has no workers, or too few. sett queue status shows who has a job.

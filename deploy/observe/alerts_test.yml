@@ -227,3 +227,29 @@ tests:
             exp_annotations:
               summary: The cluster has the finding certificate-ends (advice)
               description: sett status names the node and the remedy.
+
+  - name: jobs die in one queue until they are retried, and another one loses its workers
+    interval: 30s
+    input_series:
+      - {series: 'sett_queue_jobs{instance="a", queue="mail", state="dead"}', values: 0x10 3x10 stale}
+      - {series: 'sett_queue_jobs{instance="b", queue="mail", state="dead"}', values: _x23 3x10 0x60}
+      - {series: 'sett_queue_jobs{instance="a", queue="pay", state="waiting"}', values: 9x90}
+      - {series: 'sett_queue_oldest_age_seconds{instance="a", queue="pay"}', values: 0+30x90}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: SettQueueHasDeadJobs}
+      - eval_time: 11m # between two leaders
+        alertname: SettQueueHasDeadJobs
+        exp_alerts:
+          - exp_labels: {queue: mail}
+            exp_annotations:
+              summary: The queue mail has 3 dead jobs
+              description: sett queue status shows their reasons. sett queue retry --all returns them.
+      - {eval_time: 20m, alertname: SettQueueHasDeadJobs}
+      - {eval_time: 29m, alertname: SettQueueBehind}
+      - eval_time: 32m
+        alertname: SettQueueBehind
+        exp_alerts:
+          - exp_labels: {queue: pay}
+            exp_annotations:
+              summary: A job of the queue pay has waited for 32m 0s
+              description: The queue has no workers, or too few. sett queue status shows who has a job.

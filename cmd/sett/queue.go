@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,31 +23,47 @@ func (a *app) queueCommand() *cobra.Command {
 		Example: `  sett queue add mail ada@example.com
   sett queue take mail --ttl 1m | {
     read -r id fence attempt && ./send.sh && sett queue finish mail "$id" "$fence"
-  }`,
+  }
+
+  sett queue work mail -- ./send.sh      # the same for all jobs, with retries
+  sett queue list`,
 	}
 	finish := func(ctx context.Context, q client.Queue, job kv.Job) error { return q.Finish(ctx, job) }
-	release := func(ctx context.Context, q client.Queue, job kv.Job) error { return q.Release(ctx, job) }
 	cmd.AddCommand(a.queueAddCommand(), a.queueTakeCommand(),
-		a.heldJobCommand("finish", "finished", "Delete a job that is done", finish),
-		a.heldJobCommand("release", "released", "Return a job to its queue at once", release),
-		a.queueExtendCommand(), a.queueRetryCommand(), a.queueStatusCommand())
+		a.heldJobCommand("finish", new("finished"), "Delete a job that is done", finish),
+		a.queueReleaseCommand(),
+		a.queueExtendCommand(), a.queueRetryCommand(), a.queueStatusCommand(), a.queueListCommand())
 	return cmd
 }
 
 func (a *app) queueAddCommand() *cobra.Command {
-	var o client.OnceOptions
+	var o client.JobOptions
 	cmd := &cobra.Command{
 		Use: "add NAME [VALUE]", Short: "Add a job, and print its id", Args: cobra.RangeArgs(1, 2),
 		Long: "Add a job to the end of a queue, and print its id.\n\n" + valueHelp,
 	}
 	onceFlag(cmd, &o.IdempotencyKey)
+	delayFlag(cmd, &o.Delay)
+	ttlFlag(cmd, &o.TTL, "delete the job after this time, which includes the delay (default never)")
+	cmd.Flags().StringVar(&o.ContentType, "content-type", "", "content type of the job")
 	value := a.valueFlag(cmd)
 	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
-		id, err := cl.Queue(args[0]).Add(ctx, *value, o)
+		id, err := cl.Queue(args[0]).AddJob(ctx, *value, o)
 		if err != nil {
 			return err
 		}
 		return conn.printResult(wire.NewJobName(kv.Job{Queue: args[0], ID: id}), id, id)
+	})
+}
+
+func delayFlag(cmd *cobra.Command, delay *time.Duration) {
+	text := cmd.Flags().String("delay", "0s", "let no worker get the job before this time has passed")
+	prepare(cmd, func([]string) (err error) {
+		*delay, err = input.Duration(*text)
+		if err != nil || *delay < 0 {
+			return usagef("bad value %q for --delay: give a duration such as 30s or 2h", *text)
+		}
+		return nil
 	})
 }
 
@@ -58,7 +76,10 @@ func (a *app) queueTakeCommand() *cobra.Command {
 		Use: "take NAME", Short: "Wait for the oldest free job, and take it", Args: cobra.ExactArgs(1),
 		Long: `Wait for the oldest free job, and take it. The first line of the output has its id, its
 fence and the number of the attempt. The rest is its value. The exit code is 3 if there
-is no job within --wait.`,
+is no job within --wait.
+
+An id with unusual characters is printed in quotes, as one word that the other commands
+accept.`,
 	}
 	ttlFlag(cmd, &o.TTL, jobTTLUsage)
 	fs := cmd.Flags()
@@ -84,14 +105,15 @@ is no job within --wait.`,
 		case conn.output == outputJSON:
 			return a.printf("%s\n", wire.AppendJob(nil, job, func(b []byte) []byte { return b }))
 		}
-		return a.writeVerbatim(fmt.Appendf(nil, "%s %d %d\n%s", shownName(job.ID), job.Fence, job.Attempt, job.Value))
+		return a.writeVerbatim(fmt.Appendf(nil, "%s %d %d\n%s", jobWord(job.ID), job.Fence, job.Attempt, job.Value))
 	})
 }
 
 // jobAction does something to a job that the caller has taken.
 type jobAction func(context.Context, client.Queue, kv.Job) error
 
-func (a *app) heldJobCommand(verb, done, short string, run jobAction) *cobra.Command {
+// heldJobCommand returns a command on a job. done has the verb for its output.
+func (a *app) heldJobCommand(verb string, done *string, short string, run jobAction) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: verb + " NAME ID FENCE", Short: short + " (exit code 4 if it was lost)", Args: cobra.ExactArgs(3),
 	}
@@ -100,66 +122,120 @@ func (a *app) heldJobCommand(verb, done, short string, run jobAction) *cobra.Com
 		if err != nil || fence == 0 {
 			return usagef("bad value %q for FENCE: give the second word that sett queue take has printed", args[2])
 		}
-		switch err := run(ctx, cl.Queue(args[0]), kv.Job{ID: args[1], Fence: kv.Revision(fence)}); {
+		id, err := withJobID(args[1], client.ErrNotHeld, func(id string) error {
+			return run(ctx, cl.Queue(args[0]), kv.Job{ID: id, Fence: kv.Revision(fence)})
+		})
+		switch {
 		case errors.Is(err, client.ErrNotHeld):
 			return &codedError{exitPrecondition, err}
 		case err != nil:
 			return err
 		}
-		return conn.printJobDone(done, args)
+		return conn.printJobDone(*done, args[0], id)
 	})
 }
 
-// printJobDone prints what became of the job that the arguments NAME and ID name.
-func (c *connection) printJobDone(done string, args []string) error {
-	return c.printDone(wire.NewJobName(kv.Job{Queue: args[0], ID: args[1]}), "%s job %s", done, shownName(args[1]))
+// jobWord returns an id as one word for a shell's read, which no command takes for a flag.
+func jobWord(id string) string {
+	if shownName(id) == id && id != "" && id[0] != '-' {
+		return id
+	}
+	return strings.ReplaceAll(strconv.Quote(id), " ", `\x20`)
+}
+
+// withJobID calls do with word as an id. If that fails with unknown, and word may come from jobWord, it tries the id
+// that word stands for. It returns the last id.
+func withJobID(word string, unknown error, do func(id string) error) (string, error) {
+	err := do(word)
+	if id, bad := strconv.Unquote(word); errors.Is(err, unknown) && bad == nil && word[0] == '"' {
+		return id, do(id)
+	}
+	return word, err
+}
+
+// printJobDone prints what became of a job.
+func (c *connection) printJobDone(done, queue, id string) error {
+	return c.printDone(wire.NewJobName(kv.Job{Queue: queue, ID: id}), "%s job %s", done, shownName(id))
+}
+
+func (a *app) queueReleaseCommand() *cobra.Command {
+	var delay time.Duration
+	var dead bool
+	var reason string
+	done := "released"
+	release := func(ctx context.Context, q client.Queue, job kv.Job) error {
+		if dead {
+			done = "gave up"
+			return q.GiveUp(ctx, job, reason)
+		}
+		return q.ReleaseAfter(ctx, job, delay)
+	}
+	cmd := a.heldJobCommand("release", &done, "Return a job to its queue, or give it up", release)
+	delayFlag(cmd, &delay)
+	cmd.Flags().BoolVar(&dead, "dead", false, "give the job up: set it aside until sett queue retry")
+	cmd.Flags().StringVar(&reason, "reason", "", "why the job is given up; sett queue status shows it")
+	prepare(cmd, func([]string) error {
+		switch {
+		case dead && delay != 0:
+			return usagef("give --delay or --dead: a dead job waits until it is retried")
+		case !dead && reason != "":
+			return usagef("only a job that is given up has a reason; add --dead")
+		}
+		return nil
+	})
+	return cmd
 }
 
 func (a *app) queueExtendCommand() *cobra.Command {
 	var ttl time.Duration
 	extend := func(ctx context.Context, q client.Queue, job kv.Job) error { return q.Extend(ctx, job, ttl) }
-	cmd := a.heldJobCommand("extend", "extended", "Keep a job for longer", extend)
+	cmd := a.heldJobCommand("extend", new("extended"), "Keep a job for longer", extend)
 	ttlFlag(cmd, &ttl, jobTTLUsage)
 	return cmd
 }
 
 func (a *app) queueRetryCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "retry NAME ID", Short: "Return a job that was set aside to its queue", Args: cobra.ExactArgs(2),
-		Long: "Return a job that was set aside to its queue. sett ls NAME/_dead/ lists such jobs.",
+		Use: "retry NAME [ID]", Short: "Return dead jobs to their queue", Args: cobra.RangeArgs(1, 2),
+		Long: `Return a dead job to its place in the queue, or with --all every one. Its attempts count
+from 1 again. sett queue status lists the dead jobs with their reasons.`,
 	}
-	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
-		if err := cl.Queue(args[0]).Retry(ctx, args[1]); err != nil {
-			return err
+	all := cmd.Flags().Bool("all", false, "return all dead jobs (exit code 4 if some stay dead)")
+	prepare(cmd, func(args []string) error {
+		if *all == (len(args) == 2) {
+			return usagef("give either the id of a dead job, or --all")
 		}
-		return conn.printJobDone("returned", args)
+		return nil
 	})
-}
-
-func (a *app) queueStatusCommand() *cobra.Command {
-	cmd := &cobra.Command{
-		Use: "status NAME", Aliases: []string{"show"}, Args: cobra.ExactArgs(1),
-		Short: "Count the jobs of a queue, and show who has which",
-	}
-	limit := cmd.Flags().Int("limit", 100, "show this many taken jobs, 1000 at most")
 	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
-		s, err := cl.Queue(args[0]).Status(ctx, *limit)
+		q := cl.Queue(args[0])
+		if *all {
+			return conn.retryAll(ctx, q)
+		}
+		id, err := withJobID(args[1], kv.ErrNotFound, func(id string) error { return q.Retry(ctx, id) })
 		if err != nil {
 			return err
 		}
-		err = conn.printResult(wire.NewQueueStatus(s), fmt.Sprintf("%d\t%d\t%d", s.Waiting, s.Taken, s.Dead),
-			fmt.Sprintf("%d waiting, %d taken, %d dead", s.Waiting, s.Taken, s.Dead))
-		if err != nil || conn.output == outputJSON || len(s.Holders) == 0 {
-			return err
-		}
-		rows := [][]string{{"ID", "FENCE", "ATTEMPT", "WORKER", "UNTIL"}}
-		for _, h := range s.Holders {
-			end := input.FormatTime(h.ExpiresAt.Local())
-			if h.Lease != 0 {
-				end = "the end of lease " + h.Lease.String()
-			}
-			rows = append(rows, []string{shownName(h.ID), fmt.Sprint(h.Fence), fmt.Sprint(h.Attempt), shownName(h.Worker), end})
-		}
-		return conn.printTable(nil, rows)
+		return conn.printJobDone("returned", args[0], id)
 	})
+}
+
+func (c *connection) retryAll(ctx context.Context, q client.Queue) error {
+	res, err := q.RetryAll(ctx)
+	if err != nil {
+		return err
+	}
+	err = c.printResult(wire.Retried(res), res.Returned, "returned "+countJobs(res.Returned))
+	if err != nil || res.Skipped == 0 {
+		return err
+	}
+	return &codedError{exitPrecondition, fmt.Errorf("%s stayed dead, because the queue has other jobs with those "+
+		"ids, or they have changed meanwhile; retry when the others are finished", countJobs(res.Skipped))}
+}
+
+func countJobs(n uint64) string {
+	if n == 1 {
+		return "1 job"
+	}
+	return fmt.Sprintf("%d jobs", n)
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/settkv/sett/internal/base/jobkey"
 	"github.com/settkv/sett/kv"
 )
 
@@ -12,17 +13,22 @@ import (
 func isReserved(key string) bool { return strings.HasPrefix(key, "!badger!") }
 
 // losses counts the keys that Badger can't hold as they are. No key of Sett is too long for Badger.
-type losses struct{ reserved, leased, typed loss }
+type losses struct{ reserved, claims, leased, typed loss }
 
 type loss struct {
 	keys  uint64
 	first string
 }
 
-func (l *losses) count(item *kv.Item) {
+// keeps counts what Badger loses of an item, and reports whether the item is written at all.
+func (l *losses) keeps(item *kv.Item) bool {
 	if isReserved(item.Key) {
 		l.reserved.add(item.Key)
-		return
+		return false
+	}
+	if item.Lease != 0 && item.ContentType == jobkey.ClaimType { // after an import, no worker would get its job
+		l.claims.add(item.Key)
+		return false
 	}
 	if item.Lease != 0 {
 		l.leased.add(item.Key)
@@ -30,6 +36,7 @@ func (l *losses) count(item *kv.Item) {
 	if !keepsType(item.ContentType) {
 		l.typed.add(item.Key)
 	}
+	return true
 }
 
 // keepsType reports whether a content type says no more than the byte of user metadata.
@@ -39,6 +46,7 @@ func keepsType(contentType string) bool {
 
 func (l *losses) notes() []string {
 	notes := l.reserved.appendNote(nil, "keys that begin with !badger! are left out, because Badger reserves them")
+	notes = l.claims.appendNote(notes, "claims of jobs that end with a lease are left out, so their jobs are free")
 	notes = l.leased.appendNote(notes, "keys with a lease never expire in Badger, which has no leases")
 	return l.typed.appendNote(notes, "keys lose their content type, of which Badger keeps only "+userMetaParameter)
 }

@@ -41,8 +41,7 @@ func NewWriter(w io.Writer) *Writer {
 // Add adds a key, whose ModRevision becomes its version. It writes the first key at once, so that an interrupted file
 // is not empty. After an error, all calls return that error.
 func (w *Writer) Add(item *kv.Item) error {
-	w.losses.count(item)
-	if isReserved(item.Key) {
+	if !w.losses.keeps(item) {
 		return w.err
 	}
 	w.summary.Keys++

@@ -8,6 +8,7 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"github.com/settkv/sett/internal/base/jobkey"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -25,7 +26,7 @@ type converter struct {
 	// scope is the partition and the namespace of Consul's entries, or nil before the first entry.
 	scope *[2]string
 
-	leases, sessions, flags int
+	leases, sessions, flags, blockers int
 }
 
 func newConverter(f Format, detected bool) *converter {
@@ -47,6 +48,11 @@ func (c *converter) appendLine(dst []byte, e *entry) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	if c.format == Etcd && blocksJob(string(key), e) {
+		c.blockers++
+		c.leases -= count(e, "lease")
+		return dst, nil
+	}
 	text, err := e.text("value", "Value")
 	if err != nil {
 		return nil, err
@@ -63,6 +69,15 @@ func (c *converter) appendLine(dst []byte, e *entry) ([]byte, error) {
 		return nil, errors.New(kv.AsError(err).Msg)
 	}
 	return wire.AppendPut(dst, &kv.Item{Key: string(key), Value: value}), nil
+}
+
+// blocksJob reports whether an entry of etcd's API is the claim or the delay of a job. That API hides their expiry, so
+// the job would never be free again.
+func blocksJob(key string, e *entry) bool {
+	queue, directory, _ := jobkey.Split(key)
+	isEmpty := count(e, "value") == 0
+	return kv.CheckQueue(queue) == nil && (directory == jobkey.Idle && isEmpty ||
+		directory == jobkey.Held && len(e.raw("value")) <= 2*jobkey.MaxWorkerBytes)
 }
 
 // identifies reports whether f shows that its object is meant as an entry, even if another field is misspelled.
@@ -150,6 +165,8 @@ func (c *converter) dropped() (warnings []string) {
 		}
 	}
 	add(c.leases, "dropped the etcd lease of %s: such a key never expires, unless you run sett touch KEY --ttl DURATION")
+	add(c.blockers, "left out %s in the directories _held and _idle of queues, whose expiry etcd's format lacks: "+
+		"those jobs are free at once; sett export keeps delays")
 	add(c.sessions, "dropped the Consul session of %s: such a key is not locked and never expires")
 	add(c.flags, "dropped the Consul flags of %s: Sett has no flags")
 	if c.scope != nil && slices.ContainsFunc(c.scope[:], func(s string) bool { return s != "" && s != `""` && s != `"default"` }) {

@@ -53,6 +53,11 @@ func TestInputsAreConverted(t *testing.T) {
 		in, want, warning string
 		o                 Options
 	}{
+		"claim and delay": {
+			in: etcdResponse(`{"key":"cS9faGVsZC9h","version":1,"value":"dw=="},`+
+				`{"key":"cS9faWRsZS9i","version":1},`+etcdShop, ""),
+			want: shop, warning: "left out 2 keys",
+		},
 		"lines":               {in: shop + "\n" + shop, want: shop + "\n" + shop},
 		"array":               {in: `[{"key":"app/name","value":"shop"}, {"delete":"é😀"}]`, want: shop + `{"delete":"é😀"}` + "\n"},
 		"indented":            {in: "{\n \"key\": \"app/name\",\n \"value\": \"shop\"\n}\n", want: shop},

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
 )
@@ -21,8 +22,11 @@ import (
 const (
 	queueWorkers, jobAttempts = 4, 3
 	jobTTL                    = time.Second
+	// A job must wait for certainDelay of its jobDelay. The clocks of two sites may differ by the rest.
+	jobDelay, certainDelay = 2 * time.Second, time.Second
 
 	finishedJobs figure = "finished jobs of a queue"
+	delayedJobs  figure = "jobs that were released with a delay"
 	returnedJobs figure = "jobs that returned to another worker"
 	lostJobs     figure = "rejected finishes of jobs that their workers had lost"
 )
@@ -39,6 +43,8 @@ type workQueue struct {
 type jobRecord struct {
 	id       string // empty unless the add was acknowledged
 	attempts []attempt
+	// due is the earliest time at which the delay of its add can end.
+	due time.Time
 }
 
 // attempt is a job in the hands of one worker.
@@ -49,6 +55,8 @@ type attempt struct {
 	// released and finished are set if those requests were acknowledged, in this order. unknown is set if the finish
 	// may have been applied, and withResult if it also appends a byte to the job's result.
 	released, finished, unknown, withResult bool
+	// taken is when the worker got the job. due is the earliest end of the delay of an acknowledged release.
+	taken, due time.Time
 }
 
 // startQueue starts the producer and the workers in wg. They end with ctx.
@@ -71,11 +79,16 @@ func (q *workQueue) produce(ctx context.Context) {
 	for i := 0; sleep.For(ctx, 200*time.Millisecond); i += min(1, rand.IntN(5)) {
 		value := fmt.Sprint(q.name, "/result/", i)
 		q.mu.Lock()
-		job := cmp.Or(q.jobs[value], &jobRecord{})
+		o := client.JobOptions{IdempotencyKey: value}
+		var due time.Time
+		if i%3 == 0 && q.run.level >= feature.Delays {
+			o.Delay, due = jobDelay, time.Now().Add(certainDelay)
+		}
+		job := cmp.Or(q.jobs[value], &jobRecord{due: due})
 		q.jobs[value] = job
 		q.mu.Unlock()
 		q.persist(ctx, func(ctx context.Context) error {
-			id, err := q.queue.Add(ctx, []byte(value), client.OnceOptions{IdempotencyKey: value})
+			id, err := q.queue.AddJob(ctx, []byte(value), o)
 			job.id = cmp.Or(id, job.id)
 			return err
 		})
@@ -96,8 +109,14 @@ func (q *workQueue) work(ctx context.Context) {
 	if err != nil {
 		return
 	}
-	var a attempt
+	a := attempt{taken: time.Now()}
 	switch rand.IntN(8) {
+	case 3:
+		a.released = q.run.level >= feature.Delays && q.queue.ReleaseAfter(ctx, job, jobDelay) == nil
+		if a.released {
+			a.due = a.taken.Add(certainDelay)
+			q.count(delayedJobs)
+		}
 	case 0:
 		sleep.For(ctx, about(2*cmp.Or(o.TTL, leaseTTL)))
 	case 1, 2:
@@ -147,10 +166,10 @@ func (q *workQueue) drain(ctx context.Context) error {
 		} else if err != nil {
 			return err
 		}
-		q.finish(ctx, job, attempt{})
+		q.finish(ctx, job, attempt{taken: time.Now()})
 	}
 	left, err := q.queue.Status(ctx, 0)
-	if err == nil && left.Waiting+left.Taken > 0 {
+	if err == nil && left.Waiting+left.Delayed+left.Taken > 0 {
 		err = fmt.Errorf("no worker gets them: %+v", left)
 	}
 	return err
@@ -187,13 +206,15 @@ func (q *workQueue) check(ctx context.Context, _ listing) error {
 // checkAttempts returns a complaint unless the workers had the job one after the other.
 func (j *jobRecord) checkAttempts() string {
 	slices.SortFunc(j.attempts, func(a, b attempt) int { return cmp.Compare(a.fence, b.fence) })
-	last := attempt{id: j.id}
+	last := attempt{id: j.id, due: j.due}
 	for _, a := range j.attempts {
 		switch {
 		case last.id != "" && a.id != last.id:
 			return "was added twice"
 		case a.fence == last.fence:
 			return "went to two workers at once"
+		case a.taken.Before(last.due):
+			return "came before the end of its delay"
 		case a.number <= last.number || a.number > jobAttempts:
 			return "has a wrong count of attempts"
 		case last.finished || a.released && a.finished:

@@ -11,6 +11,7 @@ import (
 	"path"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/testing/blackbox"
@@ -37,6 +38,7 @@ func TestJobMustEndExactlyOnce(t *testing.T) {
 		{first: attempt{finished: true}, want: "had lost it"},
 		{second: attempt{released: true, finished: true}, want: "had lost it"},
 		{second: attempt{id: "other"}, want: "added twice"},
+		{first: attempt{released: true, due: time.Unix(2, 0)}, second: attempt{taken: time.Unix(1, 0)}, want: "its delay"},
 		{second: attempt{fence: 1}, want: "two workers"},
 		{second: attempt{number: 1}, want: "count of attempts"},
 		{second: attempt{number: jobAttempts + 1}, want: "count of attempts"},
@@ -44,7 +46,7 @@ func TestJobMustEndExactlyOnce(t *testing.T) {
 		c.first.id, c.second.id = "id", cmp.Or(c.second.id, "id")
 		c.first.fence, c.second.fence = 1, cmp.Or(c.second.fence, 2)
 		c.first.number, c.second.number = 1, cmp.Or(c.second.number, 2)
-		job := jobRecord{"id", []attempt{c.second, c.first}}
+		job := jobRecord{id: "id", attempts: []attempt{c.second, c.first}}
 		got := cmp.Or(job.checkAttempts(), job.checkEnd(c.results, c.dead))
 		if !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%+v: got %q", c, got)

@@ -335,7 +335,7 @@ func (c *Client) receive(ctx context.Context, b *batch, a *response, calls []*sh
 	defer c.batcher.readers.Put(buffered)
 	buffered.Reset(a.stream.body)
 	lines := lineReader{r: buffered}
-	node := a.get(headerNode)
+	node, cluster := a.get(headerNode), a.get(headerCluster)
 	level, phase := a.get(headerLevel), a.get(headerStandby)
 	var res wire.BatchLine
 	for left := len(calls); left > 0; {
@@ -363,6 +363,7 @@ func (c *Client) receive(ctx context.Context, b *batch, a *response, calls []*sh
 		}
 		res.Headers.Set(headerNode, node)
 		res.Headers.Set(headerLevel, level)
+		res.Headers.Set(headerCluster, cluster)
 		if phase != "" {
 			res.Headers.Set(headerStandby, phase)
 		}

@@ -1,5 +1,6 @@
 // Package client is the Go client of Sett. It reads and writes keys, ranges, transactions,
 // bulk loads, watches and history, and administers the cluster, over the HTTP API of any node.
+// Client.Update and Client.ViewFunc run a function as a transaction, as Badger does.
 // A Bucket is a named map, and a Filter a named set that many processes can share.
 //
 // A Client has a fixed list of endpoints and does not discover others. It sends reads to each

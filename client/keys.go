@@ -16,7 +16,8 @@ import (
 
 // WriteOptions are the options of a write. The zero value has no conditions.
 type WriteOptions struct {
-	// IfMatch makes the write fail unless it equals the key's mod revision. 0 is no condition.
+	// IfMatch makes the write fail unless it equals the key's mod revision. 0 is no condition, so the
+	// ModRevision of a key that was absent guards nothing. Client.Update guards absent keys too.
 	IfMatch kv.Revision
 	// IfExists makes the write fail if the key is absent, and IfAbsent if it exists.
 	IfExists, IfAbsent bool
@@ -128,17 +129,24 @@ func (c *Client) Touch(ctx context.Context, key string, ttl time.Duration, o Wri
 // Get reads key. It also returns the revision at which it read, which is valid with
 // kv.ErrNotFound too. If the key has no content type, Item.ContentType is application/octet-stream.
 func (c *Client) Get(ctx context.Context, key string, o kv.ReadOptions) (kv.Item, kv.Revision, error) {
+	item, a, err := c.get(ctx, key, o, "")
+	return item, revisionOf(a), err
+}
+
+// get is Get with the response, which may be nil. cluster is as in request.
+func (c *Client) get(ctx context.Context, key string, o kv.ReadOptions, cluster string) (kv.Item, *response, error) {
 	r := keyRequest(http.MethodGet, key)
 	r.setReadOptions(o)
+	r.cluster = cluster
 	a, err := c.do(ctx, r)
 	if err != nil {
-		return kv.Item{}, revisionOf(a), err
+		return kv.Item{}, a, err
 	}
 	item, err := itemOf(key, a)
 	if err != nil {
-		return kv.Item{}, 0, r.unreadable(a, err)
+		return kv.Item{}, nil, r.unreadable(a, err)
 	}
-	return item, revisionOf(a), nil
+	return item, a, nil
 }
 
 // keyRequest returns a request for key. Proxies decode and clean paths, so a key that this could change goes into the

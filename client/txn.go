@@ -17,7 +17,7 @@ func (c *Client) Txn(ctx context.Context, t kv.Txn) (kv.TxnResult, error) {
 }
 
 // View evaluates the read-only transaction t at one revision, which the result names. Any node
-// can serve it, with the options o.
+// can serve it, with the options o. ViewFunc runs a function instead, like Badger's View.
 func (c *Client) View(ctx context.Context, t kv.Txn, o kv.ReadOptions) (kv.TxnResult, error) {
 	if !t.ReadOnly() {
 		return kv.TxnResult{}, kv.NotApplied(kv.CodeInvalidArgument, "the transaction has operations that change keys; use Txn")

@@ -418,7 +418,7 @@ var ours = map[string][]string{
 var oursInTests = map[string][]string{
 	"examples/badger": {"client", "kv", "internal/testing/testnode"},
 	"examples":        {"client", "kv", "internal/testing/blackbox"},
-	"client":          {"internal/testing/faultnet"},
+	"client":          {"internal/testing/faultnet", "internal/testing/testnode"},
 	"cmd/sett": {
 		"internal/testing/blackbox", "internal/testing/crash", "internal/testing/faultnet",
 	},

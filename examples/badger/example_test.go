@@ -19,17 +19,17 @@ func put(pairs ...string) {
 
 func Example_update() {
 	put("draft", "hello")
-	for done := false; !done; {
-		draft, _, err := c.Get(ctx, "draft", kv.ReadOptions{})
-		must(err)
-		unchanged := kv.Cond{Key: "draft", Target: kv.CondModRevision, Op: kv.CmpEqual, Number: uint64(draft.ModRevision)}
-		result, err := c.Txn(ctx, kv.Txn{If: []kv.Cond{unchanged}, Then: []kv.Op{
-			{Kind: kv.OpPut, Key: "published", Value: draft.Value},
-			{Kind: kv.OpDelete, Key: "draft"},
-		}})
-		must(err)
-		done = result.Succeeded // false is Badger's ErrConflict
-	}
+	err := c.Update(ctx, func(tx *client.Tx) error {
+		draft, err := tx.Get("draft")
+		if err != nil {
+			return err
+		}
+		if err := tx.Set("published", draft.Value); err != nil {
+			return err
+		}
+		return tx.Delete("draft")
+	})
+	must(err)
 	published, _, err := c.Get(ctx, "published", kv.ReadOptions{})
 	must(err)
 	_, _, err = c.Get(ctx, "draft", kv.ReadOptions{})
@@ -39,41 +39,50 @@ func Example_update() {
 
 func Example_view() {
 	put("width", "3", "height", "4")
-	width, revision, err := c.Get(ctx, "width", kv.ReadOptions{})
+	err := c.ViewFunc(ctx, func(tx *client.Tx) error {
+		width, err := tx.Get("width")
+		if err != nil {
+			return err
+		}
+		height, err := tx.Get("height")
+		if err != nil {
+			return err
+		}
+		fmt.Println(string(width.Value), string(height.Value))
+		return nil
+	})
 	must(err)
-	height, _, err := c.Get(ctx, "height", kv.ReadOptions{Revision: revision})
-	must(err)
-	fmt.Println(string(width.Value), string(height.Value))
 	// Output: 3 4
 }
 
 func Example_iteration() {
 	put("user/1", "Ada", "user/2", "Bo", "zone", "eu")
-	scan, err := c.Scan(ctx, kv.PrefixRange("user/"), client.ScanOptions{})
+	err := c.ViewFunc(ctx, func(tx *client.Tx) error {
+		for item, err := range tx.Scan(kv.PrefixRange("user/"), client.TxScanOptions{}) {
+			if err != nil {
+				return err
+			}
+			fmt.Println(item.Key, string(item.Value))
+		}
+		return nil
+	})
 	must(err)
-	defer scan.Close()
-	for scan.Next(ctx) {
-		fmt.Println(scan.Item().Key, string(scan.Item().Value))
-	}
-	must(scan.Err())
 	// Output:
 	// user/1 Ada
 	// user/2 Bo
 }
 
 func Example_mergeOperator() {
-	put("highest", "b")
 	merge := func(a, b []byte) []byte { return []byte(max(string(a), string(b))) }
 	operand := []byte("c")
-	for {
-		old, _, err := c.Get(ctx, "highest", kv.ReadOptions{})
-		must(err)
-		_, err = c.Put(ctx, "highest", merge(old.Value, operand), client.WriteOptions{IfMatch: old.ModRevision})
-		if !errors.Is(err, kv.ErrPreconditionFailed) {
-			must(err)
-			break
+	err := c.Update(ctx, func(tx *client.Tx) error {
+		old, err := tx.Get("highest")
+		if err != nil && !errors.Is(err, kv.ErrNotFound) {
+			return err
 		}
-	}
+		return tx.Set("highest", merge(old.Value, operand))
+	})
+	must(err)
 	highest, _, err := c.Get(ctx, "highest", kv.ReadOptions{})
 	fmt.Println(string(highest.Value), err)
 	// Output: c <nil>

@@ -120,6 +120,7 @@ func (f *feed) begin() bool {
 	h.Set("Content-Type", ndjson)
 	if f.sse {
 		h.Set("Content-Type", eventStream)
+		h.Set("Cache-Control", "no-store, no-transform") // a proxy that compresses text would hold the events back
 	}
 	h.Set("Vary", "Accept")
 	h.Set("X-Accel-Buffering", "no") // tells proxies to pass events on at once

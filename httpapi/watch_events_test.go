@@ -29,6 +29,17 @@ func TestEventsResumeFromTheFirstID(t *testing.T) {
 	watch(t, addr, "key=missed", acceptEvents, "Last-Event-ID: "+id).want(t, "event: put", "id: "+rev)
 }
 
+func TestEventsForbidCompression(t *testing.T) {
+	t.Parallel()
+	f := sharedFixture(t, quiet)
+	for _, path := range []string{"/v1/watch", "/v1/elections/e/observe"} {
+		h := f.do(t, http.MethodHead, path, "", acceptEvents).Header()
+		if h.Get("Content-Type") != eventStream || h.Get("Cache-Control") != "no-store, no-transform" {
+			t.Errorf("%s: %v", path, h)
+		}
+	}
+}
+
 func TestTemporaryFailureOfEventsIsAnEvent(t *testing.T) {
 	t.Parallel()
 	const origin = "https://app.example"

@@ -84,9 +84,9 @@ func TestImportFromEtcdSnapshot(t *testing.T) {
 		{line: first + " --replace", code: exitOther, stderr: "revision 40, but this cluster has reached revision 41"},
 		{line: "restore --keep-revisions " + saved, code: exitOther, stderr: "revision 40, but this cluster has reached revision 41"},
 		{line: from(strings.Repeat("k", 5000), 90) + " --replace", code: exitOther, stderr: "sett settings set max-key-bytes 5000; no key was imported"},
-		{line: from("/c", 90) + " --replace", out: "at revision 90"},
+		{line: from("/c", 90) + " --replace", out: "at revision 90", stderr: "idempotency keys"},
 		{line: "get b", code: exitNotFound, stderr: "no such key at revision 90"},
-		{line: "restore " + saved, out: "restored 1 keys at revision 91"},
+		{line: "restore " + saved, out: "restored 1 keys at revision 91", stderr: "idempotency keys"},
 		{line: "lease renew 7", code: exitNotFound, stderr: "restored from a backup"},
 
 		{line: first + " --from-etcd 127.0.0.1:1", code: exitUsage, stderr: "not both"},

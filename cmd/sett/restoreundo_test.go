@@ -11,7 +11,7 @@ func TestWrongRestoreIsTakenBack(t *testing.T) {
 	t.Parallel()
 	o := newOperator(t, t.TempDir())
 	o.do("put config old", "backup DIR/early", "put config new", "put order 1", "put mistake 1", "del mistake")
-	o.run("restore DIR/early", exitDone, "at revision 7\n$")
+	o.run("restore DIR/early", exitDone, "at revision 7\n[^\n]*idempotency keys of removed writes[^\n]*\n$")
 	o.do("put later 1")
 	o.run("status", exitDone, "kept for the undo of a restore")
 	o.run("changes", exitDone, "(?s)7 .*restore.*6 .*deleted mistake")

@@ -93,6 +93,7 @@ func Decide(from Description, to State, o Options) (*Plan, error) {
 	p.announceSetup()
 	p.warnIfOpen()
 	p.announceUndo()
+	p.warnOfUsedKeys()
 	return p, nil
 }
 

@@ -158,15 +158,37 @@ func TestPlan(t *testing.T) {
 		{Takeover(), "etcd", "keys users", ""},
 		{Takeover(), "etcd loaded", "users", ""},
 	} {
-		f := newFacts(c.preset)
-		for name := range strings.FieldsSeq(c.twists) {
-			twists[name](f)
-		}
-		steps, said := summarize(Decide(f.from, f.to, f.Options))
+		steps, said := summarize(decideWith(c.preset, c.twists))
 		if steps != c.steps || !strings.Contains(said, c.says) || c.says == "" && said != "" {
 			t.Errorf("%+v with %q:\n got %s, %q\nwant %s, %q", c.preset, c.twists, steps, said, c.steps, c.says)
 		}
 	}
+}
+
+func TestRestoreWarnsOfUsedIdempotencyKeys(t *testing.T) {
+	for _, c := range []struct {
+		preset Options
+		twists string
+		warns  bool
+	}{
+		{Restore(), "used", true}, {Restore(), "file own ahead", true}, {Restore(), "used prefix", true},
+		{Restore(), "loaded", true}, {Restore(), "file own loaded", false}, {Restore(), "", false},
+		{Import(), "used", false}, {NodeRestore(), "used", false},
+	} {
+		p, err := decideWith(c.preset, c.twists)
+		if err != nil || slices.Contains(p.After, Message{Text: usedKeysWarning, Warning: true}) != c.warns {
+			t.Errorf("%+v: %v, %v", c, p.After, err)
+		}
+	}
+}
+
+// decideWith decides with the facts that the named twists have changed.
+func decideWith(preset Options, names string) (*Plan, error) {
+	f := newFacts(preset)
+	for name := range strings.FieldsSeq(names) {
+		twists[name](f)
+	}
+	return Decide(f.from, f.to, f.Options)
 }
 
 func summarize(p *Plan, refusal error) (steps, said string) {
@@ -183,7 +205,7 @@ func summarize(p *Plan, refusal error) (steps, said string) {
 		steps += "users"
 	}
 	for _, m := range slices.Concat(p.Before, p.After) {
-		if m.Warning {
+		if m.Warning && m.Text != usedKeysWarning { // that has its own test
 			said += m.Text + "\n"
 		}
 	}

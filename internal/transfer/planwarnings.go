@@ -168,6 +168,20 @@ func (p *Plan) announceUndo() {
 	}
 }
 
+// usedKeysWarning follows a restore that may have removed writes. The cluster keeps their results on purpose, because a
+// late retry must not apply a write a second time.
+const usedKeysWarning = "the idempotency keys of removed writes stay used for at least 10 minutes, and a request " +
+	"with such a key changes nothing; to repeat a write, give it a new key"
+
+// warnOfUsedKeys adds usedKeysWarning, unless the cluster has no writes to lose.
+func (p *Plan) warnOfUsedKeys() {
+	h := p.From.Header
+	unchanged := h.ClusterID == p.To.Cluster.ID && h.Revision == p.To.Status.Revision
+	if p.Mode == Replace && p.To.used() && !unchanged && !p.Offline && !p.NoKeys && !p.OnlyIfEmpty {
+		p.After.warn(usedKeysWarning)
+	}
+}
+
 // undoSpaceWarning names a node whose disk may be too small for the undo of a restore, or returns "".
 func undoSpaceWarning(nodes []kv.NodeReport) string {
 	const (

@@ -132,6 +132,18 @@ func TestRestoreOfAPrefixReportsOtherWriters(t *testing.T) {
 	}
 }
 
+func TestRestoreCountsJobsThatRunAgain(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.write("p/q/_jobs/1=a p/q/_jobs/2=b p/q/_jobs/3=c p/banner=x")
+	file := s.save(0)
+	for _, mode := range []transfer.Mode{transfer.Replace, transfer.AddMissing} {
+		s.write("p/q/_jobs/1 p/q/_jobs/2 p/banner")
+		s.merges(file, transfer.Options{Mode: mode, Prefix: "p/"}, "p/banner:add p/q/_jobs/1:add p/q/_jobs/2:add",
+			"2 jobs of queues come back and will run again")
+	}
+}
+
 func TestLocksAndEndedLeasesAreNoWriters(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)

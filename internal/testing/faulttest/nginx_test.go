@@ -71,11 +71,10 @@ type nginxClient struct {
 // clientAddress is the address from which an nginxClient sends. nginx itself sends from 127.0.0.1.
 const clientAddress = "127.0.0.2"
 
-// startNginx runs a configuration of the manual, with a free port and with three URLs as the nodes.
-func startNginx(t *testing.T, bin, site string, nodes ...string) *nginxClient {
+// withAddresses returns a configuration of the manual with the URLs of nodes. changes has further texts to replace,
+// each followed by its replacement.
+func withAddresses(t *testing.T, site string, changes, nodes []string) string {
 	t.Helper()
-	addr, dir := procs.Addrs(t, 1)[0], t.TempDir()
-	changes := []string{"listen 8000", "listen " + addr}
 	for i, u := range nodes {
 		_, host, _ := strings.Cut(u, "://")
 		changes = append(changes, fmt.Sprint("127.0.0.1:", 8080+i), host)
@@ -85,11 +84,19 @@ func startNginx(t *testing.T, bin, site string, nodes ...string) *nginxClient {
 			t.Fatalf("the configuration lacks %q", old[0])
 		}
 	}
+	return strings.NewReplacer(changes...).Replace(site)
+}
+
+// startNginx runs a configuration of the manual, with a free port and with three URLs as the nodes.
+func startNginx(t *testing.T, bin, site string, nodes ...string) *nginxClient {
+	t.Helper()
+	addr, dir := procs.Addrs(t, 1)[0], t.TempDir()
+	site = withAddresses(t, site, []string{"listen 8000", "listen " + addr}, nodes)
 	conf := "daemon off; master_process off; pid pid; events {} http { access_log off;\n"
 	for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
 		conf += kind + "_temp_path " + kind + ";\n"
 	}
-	must(t, os.WriteFile(filepath.Join(dir, "conf"), []byte(conf+strings.NewReplacer(changes...).Replace(site)+"}"), 0o600))
+	must(t, os.WriteFile(filepath.Join(dir, "conf"), []byte(conf+site+"}"), 0o600))
 	procs.Spawn(t, procs.Command(bin, "-p", dir, "-c", "conf", "-g", "error_log stderr;"))
 	transport := &http.Transport{DialContext: (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(clientAddress)}}).DialContext}
 	t.Cleanup(transport.CloseIdleConnections)
@@ -161,6 +168,7 @@ func TestNginxOfTheManual(t *testing.T) {
 		{"If-Match behind gzip", checkWeakTag},
 		{"the client's address", checkClientAddress},
 		{"a write that is sent again", func(p *nginxClient, c *cluster) { checkResentWrite(p.t, bin, site, c) }},
+		{"a worker disconnects", func(p *nginxClient, c *cluster) { checkDisconnectPasses(p.t, p.url, c) }},
 		{"nodes are down", checkNodesDown},
 	} {
 		t.Run(step.name, func(t *testing.T) { step.run(&nginxClient{t, nginx.url, nginx.client}, c) })

@@ -156,7 +156,7 @@ func raiseLoopback() error {
 
 const (
 	defaultChecker = "bin/robustness"
-	// fullLevel is the feature level that the whole load needs.
+	// fullLevel is the feature level that the whole load needs, except for the delays of jobs.
 	fullLevel = max(feature.Queues, feature.Integers, feature.Standby)
 )
 
@@ -184,7 +184,8 @@ func parseOptions(args []string) (options, error) {
 	flags.StringVar(&o.binary, "binary", "bin/sett-soak", "the sett binary to test")
 	flags.StringVar(&o.checker, "checker", defaultChecker, "the program that checks etcd's model")
 	flags.BoolVar(&o.keysOnly, "keys-only", false, "leave out leases, locks, batches, backups and etcd's API, for a binary that lacks them")
-	flags.IntVar(&o.level, "level", fullLevel, "the feature level of the binary; the load leaves out newer features")
+	flags.IntVar(&o.level, "level", feature.Highest,
+		"the feature level of the binary; the load leaves out newer features")
 	listFlag(flags, "faults", "kinds of fault", &o.faults)
 	listFlag(flags, "modes", "kinds of cluster", &o.modes)
 	err := flags.Parse(args)
@@ -210,7 +211,7 @@ func (o options) arguments() []string {
 	if o.keysOnly {
 		args = append(args, "-keys-only")
 	}
-	if o.level != fullLevel {
+	if o.level != feature.Highest {
 		args = append(args, "-level", fmt.Sprint(o.level))
 	}
 	if len(o.nodeFlags) > 0 {

@@ -3,7 +3,6 @@ package node
 import (
 	"flag"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"regexp"
@@ -25,15 +24,7 @@ func TestMetricsPage(t *testing.T) {
 	// A metric with labels appears with its first value.
 	request(t, n, http.MethodPut, "v")
 	request(t, n, http.MethodGet, "")
-	resp, err := http.Get("http://" + n.HTTPAddr() + "/metrics")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	served, err := io.ReadAll(resp.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
+	served := scrapeWithAJob(t, n)
 
 	text, err := os.ReadFile(page)
 	if err != nil {

@@ -1,12 +1,36 @@
 package node
 
 import (
+	"bytes"
+	"context"
+	"errors"
 	"fmt"
+	"net/http"
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/kv"
 )
+
+// scrapeWithAJob adds a dead job to the queue mail, and returns the first metrics that have it.
+func scrapeWithAJob(t *testing.T, n *Node) (served []byte) {
+	t.Helper()
+	url := "http://" + n.HTTPAddr()
+	_, err := blackbox.Call(t.Context(), http.MethodPut, url+"/v1/kv/mail/_dead/a", "")
+	check.Must(t, err)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	check.Must(t, blackbox.Await(ctx, "the gauge of the dead job", func(ctx context.Context) (err error) {
+		served, err = blackbox.Call(ctx, http.MethodGet, url+"/metrics", "")
+		if err == nil && !bytes.Contains(served, []byte(`sett_queue_jobs{queue="mail",state="dead"} 1`)) {
+			return errors.New("it is missing")
+		}
+		return err
+	}))
+	return served
+}
 
 func TestGaugesOfQueuesAreBoundedAndLoseNoJob(t *testing.T) {
 	var queues []kv.QueueStatus

@@ -23,6 +23,13 @@ var newNames = map[string]string{
 	"replica.Config.Describe":    "the status has the findings, whose facts only node knows",
 	"replica.Config.NewFollower": "a replica gets all its parts in Open, and the follower needs its store",
 
+	"fsm.FSM.CountJobs":         "replica serves the status of a queue",
+	"fsm.FSM.Queues":            "replica serves the list of queues, and node their gauges",
+	"fsm.FSM.Shrinks":           "replica admits a worker's results on a nearly full disk",
+	"fsm.RestoreLoad.AddTake":   "replica restores the attempts that a journal has without their values",
+	"replica.Session.CountJobs": "it serves GET /v1/queues/NAME",
+	"replica.Session.Queues":    "it serves GET /v1/queues",
+
 	"replica.Config.Secure":          "a secure node requires tokens whatever its state says",
 	"cluster.Config.Secure":          "gossip tells the other members of it",
 	"cluster.Cluster.AllSecure":      "one secure node must not close a cluster that is in use",

@@ -477,6 +477,8 @@ func standbyJSON() []any {
 	watch := pair.Watch{ID: "o", Source: testSource, Since: codec.TimeOf(1), Fence: 2}
 	record.Members, record.Watches = []string{"m"}, []pair.Watch{watch}
 	record.Siblings = []pair.Sibling{{ID: "n", Endpoints: []string{"e"}}}
+	record.Standbys = record.Siblings
+	record.Enrolled, record.Unconfirmed = true, true
 	resumed := mvcc.Resumption{At: [2]uint64{1, 2}, Clock: 3, Forced: [2]uint64{4, 5}}
 	policy := command.Mirrored[kv.Policy]{Entry: kv.Policy{Name: "p"}, Own: true}
 	return []any{

@@ -147,7 +147,7 @@ func (b *batch) force(above kv.Revision) Result {
 	switch now := codec.TimeOf(b.f.state.Clock); {
 	case next.Blank || next.takesWrites():
 	case b.f.state.Level >= feature.Watches:
-		next.WatchOther(now)
+		next.NoteForce(now)
 	case next.takesRevisions():
 		next.Forced = now
 	}

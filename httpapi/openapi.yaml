@@ -2018,7 +2018,7 @@ paths:
               required: [step]
               additionalProperties: false
               properties:
-                step: {enum: [check, drain, promote, abort, force, unfence, forget]}
+                step: {enum: [check, drain, promote, abort, force, unfence, forget, confirm]}
                 back: {$ref: "#/components/schemas/StandbySource"}
                 allow_unfit: {type: boolean, description: lets check and drain pass although the standby can't replace its source}
       responses:
@@ -2158,8 +2158,9 @@ paths:
         HTTP/1.1. With the parts keys, copy and changes, it is compressed with zstd. The part changes never ends, and
         has a journal at least every second. It needs the permission auth and feature level 4. The header
         Sett-Feature-Level names the highest level that the standby knows; without it, that is 4.
-        In the header Sett-Sibling a standby names its cluster id and endpoints, and the response names the other
-        standbys. They probe each other at /readyz with an id in Sett-Expect-Cluster, which only that cluster repeats.
+        In the header Sett-Sibling a standby names its cluster id and endpoints, which the source stores from feature
+        level 5 on. The response names all standbys that it knows. They probe each other at /readyz with an id in
+        Sett-Expect-Cluster, which only that cluster repeats.
       parameters:
         - name: part
           in: query

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/internal/front/httprules"
 	"github.com/settkv/sett/internal/front/listener"
@@ -32,7 +31,6 @@ type Server struct {
 	parts         sync.Pool  // of idle *part values
 	commonHeaders http.Header
 	waiters       queues.Waiters
-	standbys      pair.Roll
 
 	// serving is locked for reading while Serve runs, so that Shutdown and Close can wait for it.
 	serving sync.RWMutex

@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"strconv"
-	"time"
 
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/internal/base/pair"
@@ -33,7 +32,7 @@ func (s *Server) getSourceData(ctx context.Context, x *exchange) error {
 	if err := feed.CheckLevel(q.Level); err != nil {
 		return err
 	}
-	s.introduce(x)
+	x.introduce(ctx, feed)
 	x.Header().Set("Content-Type", backupType)
 	x.Header().Set("X-Accel-Buffering", "no")
 	x.WriteHeader(http.StatusOK)
@@ -48,10 +47,10 @@ func (s *Server) getSourceData(ctx context.Context, x *exchange) error {
 	return nil
 }
 
-// introduce notes a standby that names itself, and names the others to it.
-func (s *Server) introduce(x *exchange) {
+// introduce notes a standby that names itself, and names all known ones to it.
+func (x *exchange) introduce(ctx context.Context, feed pair.Feed) {
 	if caller, ok := pair.ParseSibling(x.r.Header.Get(pair.SiblingHeader)); ok {
-		for _, other := range s.standbys.Call(caller, time.Now()) {
+		for _, other := range feed.Introduce(ctx, caller) {
 			x.Header().Add(pair.SiblingHeader, other.Header())
 		}
 	}

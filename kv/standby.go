@@ -137,6 +137,9 @@ const (
 	SwitchUnfence SwitchStep = "unfence"
 	// SwitchForget ends the watch for the return of an old source.
 	SwitchForget SwitchStep = "forget"
+	// SwitchConfirm says that no other standby of the old source takes writes. It ends the finding of a forced cluster
+	// that can't know that, and keeps the watch.
+	SwitchConfirm SwitchStep = "confirm"
 )
 
 // Switch asks a standby for a step of its switch.

@@ -47,7 +47,11 @@ func (c standbyCluster) Endpoints() (all []string) {
 	if c.n.clientTLS != nil {
 		scheme = "https://"
 	}
-	for _, m := range c.n.fsm.Records() {
+	members := c.n.fsm.Records()
+	if leader, ok := c.n.cluster.Leader(); ok && len(members) == 0 { // a new cluster records them a moment later
+		members = append(members, kv.MemberRecord{HTTPAddr: leader.HTTPAddr})
+	}
+	for _, m := range members {
 		switch {
 		case m.Removed || m.HTTPAddr == "":
 		case strings.Contains(m.HTTPAddr, "://"):

@@ -9,6 +9,7 @@ import (
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/finding"
+	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/kv"
 )
 
@@ -43,7 +44,8 @@ func (r *Replica) certificateCheck() []kv.Check {
 
 // sourceCheck reports a source that has returned after a forced switch. It passes, because this cluster must serve on.
 func (r *Replica) sourceCheck() []kv.Check {
-	if s := r.standbyState(); s.Phase == kv.StandbyNone && s.Warning != "" {
+	s := r.standbyState()
+	if s.Phase == kv.StandbyNone && s.Warning != "" && s.Warning != pair.Unconfirmed.Advice() {
 		return []kv.Check{{Name: "old-source", OK: true, Detail: s.Warning, Finding: finding.OldSource}}
 	}
 	return nil

@@ -25,7 +25,8 @@ func (a *app) standbyCommand() *cobra.Command {
 		Long: `A standby is a cluster that copies every change of its source, serves reads, and rejects
 writes. In all these commands but unfence, --endpoints names the standby.`,
 	}
-	cmd.AddCommand(a.followCommand(), a.standbyStatusCommand(), a.switchCommand(), a.unfenceCommand(), a.forgetCommand())
+	cmd.AddCommand(a.followCommand(), a.standbyStatusCommand(), a.switchCommand(), a.confirmCommand())
+	cmd.AddCommand(a.unfenceCommand(), a.forgetCommand())
 	return cmd
 }
 

@@ -30,6 +30,16 @@ for 30 days. This command ends that, for example because another cluster has got
 	})
 }
 
+func (a *app) confirmCommand() *cobra.Command {
+	return a.oldSiteCommand((*switchover.Operator).ConfirmWriter, &cobra.Command{
+		Use:   "confirm",
+		Short: "Confirm that a forced standby is the only one that takes writes",
+		Long: `The standbys of etcd, or of Sett below feature level 5, don't know each other. So after
+--force, the status has a grave finding until you confirm that no other one takes writes.
+The cluster goes on watching its old source.`,
+	})
+}
+
 // oldSiteCommand completes a command that asks on a terminal, and then takes one step.
 func (a *app) oldSiteCommand(
 	do func(*switchover.Operator, context.Context) (switchover.Result, error), cmd *cobra.Command,

@@ -3,6 +3,7 @@ package standby
 import (
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -17,7 +18,16 @@ const probeTimeout = 3 * time.Second
 // force makes this cluster take writes, unless the other one responds. A standby without a copy shares no data with its
 // source, so force only ends its following.
 func (f *Follower) force(ctx context.Context) error {
-	rec := f.record()
+	for {
+		rec := f.record()
+		// The follower may change the record meanwhile, for example because it has learned of a sibling.
+		if err := f.forceAt(ctx, rec); !errors.Is(err, kv.ErrConflict) || f.record().Version == rec.Version {
+			return err
+		}
+	}
+}
+
+func (f *Follower) forceAt(ctx context.Context, rec pair.Record) error {
 	if rec.Phase == kv.StandbyNone {
 		return nil
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/base/feature"
+	"github.com/settkv/sett/internal/base/finding"
 	"github.com/settkv/sett/kv"
 )
 
@@ -29,6 +30,7 @@ func TestReturnOfALostSourceIsReported(t *testing.T) {
 		}
 		w.with(func() { w.down = true })
 		w.ok(w.steps(kv.SwitchForce))
+		w.ok(w.steps(kv.SwitchConfirm))
 		warns("", func() {})
 		warns("rejects the stored", func() { w.hook = func(string) error { return kv.ErrForbidden } })
 		warns("", func() { w.hook = nil })
@@ -42,6 +44,28 @@ func TestReturnOfALostSourceIsReported(t *testing.T) {
 		warns("", func() { w.down = true })
 		w.want("the end of the watch", func() bool { return len(w.rec.Watches) == 0 && w.fence == 0 })
 	})
+}
+
+// The model's source names no standbys, like etcd and Sett 0.2.0.
+func TestForcedStandbyThatKnowsNoSiblingsNeedsAConfirmation(t *testing.T) {
+	for _, kind := range kinds {
+		following(t, kind, func(w *world) {
+			w.refused(w.steps(kv.SwitchConfirm), "nothing to confirm")
+			w.with(func() { w.down = true })
+			w.ok(w.steps(kv.SwitchForce))
+			w.stop()
+			w.start()
+			w.pass(2 * returnPause)
+			found := w.f.Findings()
+			w.want("a grave finding", func() bool {
+				return len(found) == 1 && found[0].Code == finding.Unconfirmed && isGrave(found[0])
+			})
+			w.wantText(w.f.State().Warning, "sett standby confirm")
+			w.ok(w.steps(kv.SwitchConfirm))
+			w.wantText(w.f.State().Warning, "")
+			w.want("the watch", func() bool { return len(w.rec.Watches) == 1 })
+		})
+	}
 }
 
 func TestEtcdThatReturnsAfterASwitchIsReported(t *testing.T) {

@@ -45,10 +45,14 @@ func (j *job) trackMembers(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// learnAndFollow is like follow. It learns the members before a copy, so that any of them can supply it.
+// learnAndFollow is like follow. It learns the members before a copy, so that any of them can supply it. It
+// also learns the siblings, because the standby can be forced as soon as it has the copy.
 func (j *job) learnAndFollow(ctx context.Context) error {
 	if !j.rec.Copied || j.rec.Recopy {
 		if verdict := j.learnMembers(ctx); verdict != nil {
+			return verdict
+		}
+		if verdict := j.learnSiblings(ctx); verdict != nil {
 			return verdict
 		}
 	}

@@ -545,7 +545,7 @@ func (s modelStore) Compared(ctx context.Context, version uint64, c kv.StandbyCo
 func (s modelStore) Force(ctx context.Context, version uint64) error {
 	return s.propose(ctx, "force", version, func() {
 		if s.level >= feature.Watches {
-			s.rec.WatchOther(time.Now())
+			s.rec.NoteForce(time.Now())
 		} else {
 			s.rec.Forced = time.Now()
 		}

@@ -36,7 +36,9 @@ func (j *job) drainTo(ctx context.Context, final kv.Revision) error {
 	}
 	var leases []kv.Lease
 	var keys uint64
+	var meet func(*pair.Record)
 	g, gctx := errgroup.WithContext(ctx)
+	g.Go(func() (err error) { meet, err = j.askSiblings(gctx); return err }) // a fenced source enrolls no more
 	g.Go(func() error { return j.mirrorSetup(gctx) })
 	g.Go(func() error { return j.replay(gctx, final) })
 	g.Go(func() error { return j.mirrorResults(gctx) })
@@ -67,7 +69,10 @@ func (j *job) drainTo(ctx context.Context, final kv.Revision) error {
 	if difference := differentLease(ownLeases, leases); difference != "" {
 		return j.fail("%s", difference)
 	}
-	return j.done(func(r *pair.Record) { r.Phase, r.Final = kv.StandbyDrained, final })
+	return j.done(func(r *pair.Record) {
+		meet(r)
+		r.Phase, r.Final = kv.StandbyDrained, final
+	})
 }
 
 func (j *job) limitDrain(ctx context.Context) error {

@@ -10,22 +10,56 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// trackSiblings names this cluster to its source, and records the other standbys. Like trackMembers, it has no verdict
-// during a copy.
-func (j *job) trackSiblings(ctx context.Context) error {
+// askSiblings names this cluster to its source, and returns the change of the record that the response demands.
+func (j *job) askSiblings(ctx context.Context) (meet func(*pair.Record), err error) {
+	meet = func(*pair.Record) {}
 	src, can := j.src.(pair.SiblingSource)
-	for ok := can; ok; ok = sleep.For(ctx, membersPause) {
-		self := pair.Sibling{ID: j.cfg.Cluster.ID(kv.SourceSett), Endpoints: j.cfg.Cluster.Endpoints()}
-		all := j.rec.SiblingsWith(src.Siblings(ctx, self))
+	if !can {
+		return meet, nil
+	}
+	self := pair.Sibling{ID: j.cfg.Cluster.ID(kv.SourceSett), Endpoints: j.cfg.Cluster.Endpoints()}
+	family, err := src.Siblings(ctx, self)
+	if err != nil || j.cfg.Cluster.Level() < feature.Watches {
+		return meet, err
+	}
+	return func(r *pair.Record) { r.Meet(self.ID, family) }, nil
+}
+
+// learnSiblings returns a verdict if the siblings have changed, and otherwise nil.
+func (j *job) learnSiblings(ctx context.Context) error {
+	meet, _ := j.askSiblings(ctx) // other tasks report a source that does not respond
+	next := j.rec
+	meet(&next)
+	if reflect.DeepEqual(next, j.rec) {
+		return nil
+	}
+	return j.done(meet)
+}
+
+// trackSiblings keeps the siblings current. Like trackMembers, it has no verdict during a copy. The first pauses are
+// short, because a source that has just taken the writes enrolls no standby until its switch has ended.
+func (j *job) trackSiblings(ctx context.Context) error {
+	for pause := switchPause; ctx.Err() == nil; pause = min(2*pause, membersPause) {
+		verdict := j.learnSiblings(ctx)
 		var st kv.StandbyStatus
 		j.view.fill(&st)
-		mayRecord := ctx.Err() == nil && st.Copy == nil && j.cfg.Cluster.Level() >= feature.Watches
-		if mayRecord && !reflect.DeepEqual(all, j.rec.Siblings) {
-			return j.done(func(r *pair.Record) { r.Siblings = all })
+		if verdict != nil && st.Copy == nil {
+			return verdict
 		}
+		sleep.For(ctx, pause)
 	}
-	<-ctx.Done()
 	return ctx.Err()
+}
+
+// confirm ends the situation pair.Unconfirmed.
+func (f *Follower) confirm(ctx context.Context) error {
+	return f.update(ctx, func(r *pair.Record) error {
+		if r.Phase != kv.StandbyNone {
+			return refuse("this cluster takes no writes, so it has nothing to confirm; see sett standby status")
+		}
+		r.Unconfirmed = false
+		return nil
+	})
 }
 
 // takesWrites reports whether the rival w takes writes at the endpoint.

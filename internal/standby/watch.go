@@ -139,6 +139,9 @@ func (f *Follower) situations(rec pair.Record) (all []pair.Situation) {
 			all = append(all, pair.SiblingWrites)
 		}
 	}
+	if rec.Unconfirmed {
+		all = append(all, pair.Unconfirmed)
+	}
 	slices.Sort(all)
 	slices.Reverse(all)
 	return slices.Compact(all)
@@ -178,8 +181,7 @@ func (f *Follower) fenceOld(ctx context.Context, rec pair.Record, w pair.Watch, 
 // forget ends all watches, and so drops their credentials. It also drops the siblings.
 func (f *Follower) forget(ctx context.Context) error {
 	return f.update(ctx, func(r *pair.Record) error {
-		r.Watches, r.Forced = nil, time.Time{}
-		r.Siblings = nil
+		r.Forget()
 		return nil
 	})
 }

@@ -8,6 +8,7 @@ const (
 	StandbyAtRisk kv.FindingCode = "standby-at-risk"
 	OldSource     kv.FindingCode = "old-source"
 	Fenced        kv.FindingCode = "fenced"
+	Unconfirmed   kv.FindingCode = "standby-unconfirmed"
 
 	StandbyLockedOut    kv.FindingCode = "standby-locked-out"
 	StandbyPlainBackups kv.FindingCode = "standby-plain-backups"
@@ -23,6 +24,7 @@ var standbyGravities = map[kv.FindingCode]kv.Gravity{
 	StandbyAtRisk: kv.GravityGrave,
 	OldSource:     kv.GravityGrave,
 	Fenced:        kv.GravityGrave,
+	Unconfirmed:   kv.GravityGrave,
 
 	StandbyLockedOut:    kv.GravityGrave,
 	StandbyPlainBackups: kv.GravityGrave,

@@ -64,6 +64,8 @@ type Feed interface {
 	HasSetup() bool
 	// CheckLevel returns an error if the first file would stop a standby whose version knows only this feature level.
 	CheckLevel(known uint64) error
+	// Introduce tries to enroll the standby s, and returns the source's Record.FamilyFor.
+	Introduce(ctx context.Context, s Sibling) []Sibling
 	Close()
 }
 

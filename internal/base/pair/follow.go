@@ -59,6 +59,7 @@ func (r *Record) Follow(q FollowRequest) error {
 	case r.Copied && (q.Discard || r.Comparison != nil && r.Comparison.Difference != ""):
 		r.Stopped, r.Recopy = "", true
 	}
+	r.Enrolled = r.Enrolled && !moves
 	r.Source, r.SourceID = q.Source, q.Head.ClusterID
 	return nil
 }

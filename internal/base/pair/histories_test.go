@@ -3,6 +3,7 @@ package pair
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -29,8 +30,10 @@ func TestHistoriesKeepOneWriter(t *testing.T) {
 		w.leadOut()
 	}
 	events := []string{"is promoted from sett", "is promoted from etcd", "switch --force", "unfence", "is emptied"}
-	events = append(events, "moves")
-	for _, s := range []Situation{AwaitsMerge, ThirdCluster, Returned, Unfinished, Fenced, Superseded} {
+	events = append(events, "moves", "refuses to be forced beside a sibling")
+	for _, s := range []Situation{
+		Unconfirmed, AwaitsMerge, ThirdCluster, SiblingWrites, Returned, Unfinished, Fenced, Superseded,
+	} {
 		events = append(events, fmt.Sprint("leaves situation ", s))
 	}
 	for _, event := range events {
@@ -52,7 +55,7 @@ func TestTwoFencedSitesHaveAWayOut(t *testing.T) {
 	w.want(w.writers() == 1 && w.seen["unfence"] == 1, "one site takes writes in the end")
 }
 
-// newWorld returns a source, its standby and an empty site.
+// newWorld returns a source, its standby and a site that is empty or a second standby.
 func newWorld(t *testing.T, seed uint64, seen map[string]int) *world {
 	w := &world{T: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0)), seen: seen, cut: map[string]bool{}}
 	w.sites = []*site{{address: "a"}, {address: "b"}, {address: "c"}}
@@ -63,8 +66,12 @@ func newWorld(t *testing.T, seed uint64, seen map[string]int) *world {
 	if w.seed%4 == 0 {
 		a.kind = kv.SourceEtcd
 	}
+	a.old = w.seed%8 == 2
 	a.rev, a.data = 2, 1
 	w.follow(w.sites[1], a)
+	if w.seed%5 == 0 {
+		w.follow(w.sites[2], a)
+	}
 	return w
 }
 
@@ -116,32 +123,41 @@ func (w *world) event() {
 	case n == 99:
 		w.note(s, "is emptied", "")
 		w.empty(s)
-		w.unlinked = true
 	}
 }
 
-// checkWatches lets all sites look at each other, and then looks for a second writer that nobody reports.
+// checkWatches lets all sites look at each other. Two writers that reach each other then need a grave finding at one of
+// them, whatever the third site does.
 func (w *world) checkWatches() {
 	for _, s := range w.sites {
 		w.watch(s)
 	}
-	reported, connected := false, true
+	grave := map[*site]bool{}
 	for _, s := range w.sites {
 		status, _ := w.watch(s)
-		grave := status.Finding().Gravity == kv.GravityGrave
-		reported = reported || grave
-		for _, old := range w.sites {
-			reaches := !s.down && w.look(s, old).Alive
-			connected = connected && reaches
-			if s.took[old.id] != 0 && reaches && s.active() && old.active() {
-				w.want(grave, "the site that took the writes reports an old side that takes some too")
-				_, overruled := old.took[s.id]
-				overruled = overruled || old.lifted[s.id] != 0
-				w.want(old.kind == kv.SourceEtcd || overruled, "a returning Sett is fenced at the first contact")
+		grave[s] = status.Finding().Gravity == kv.GravityGrave
+	}
+	for _, s := range w.sites {
+		for _, other := range w.sites {
+			if s == other || s.down || !w.look(s, other).Alive || !s.active() || !other.active() {
+				continue
+			}
+			excused := s.vouched || other.vouched || s.inherited(other) || other.inherited(s)
+			w.want(grave[s] || grave[other] || excused, "two writers in sight have a grave finding")
+			if s.took[other.id] != 0 {
+				w.want(grave[s], "the site that took the writes reports an old side that takes some too")
+				_, overruled := other.took[s.id]
+				overruled = overruled || other.lifted[s.id] != 0
+				w.want(other.kind == kv.SourceEtcd || overruled, "a returning Sett is fenced at the first contact")
 			}
 		}
 	}
-	w.want(w.writers() <= 1 || reported || !connected || w.unlinked, "two writers in sight have a grave finding")
+}
+
+// inherited reports whether old is an etcd whose writes s has got from a third site, by a planned switch. Only that site
+// has the credentials to watch it.
+func (s *site) inherited(old *site) bool {
+	return old.kind == kv.SourceEtcd && s.took[old.id] == 0 && s.planned
 }
 
 // leadOut follows the remedies until no status has one. Some sites stay down.
@@ -196,11 +212,21 @@ func (w *world) remedy(text string, s, other *site) {
 		return try("follow --discard", old, w.sites[0]) || try("follow --discard", old, w.sites[1]) ||
 			try("follow --discard", old, w.sites[2])
 	}
+	if strings.Contains(text, "sett standby confirm") { // the operator stops the other writers first
+		for _, other := range w.sites {
+			other.down = other.down || other != s && other.active()
+		}
+		w.run("confirm", s, nil)
+		return
+	}
 	inTouch := w.look(s, other).ID == s.rec.SourceID
 	switch {
 	case inTouch && try("switch --abort", standby, nil):
 	case strings.Contains(text, "--force"):
-		other.down = true // a refusal names the cluster that has the source's address
+		other.down = true // a refusal names the cluster that has the source's address, or a sibling that takes writes
+		for _, blocker := range w.sites {
+			blocker.down = blocker.down || blocker == w.rival(s) || slices.Contains(s.rec.Members, blocker.address)
+		}
 		try("switch --force", s, nil)
 	case !other.down && rejoin(), try("unfence", s, nil), other.data == 0 && try("forget", s, nil):
 	case strings.Contains(text, "stop all its members"):

@@ -22,6 +22,12 @@ type Record struct {
 	Watches []Watch `json:"watches,omitempty"`
 	// Siblings has the other standbys that a source has named, by id. They outlast switches, and need feature.Watches.
 	Siblings []Sibling `json:"siblings,omitempty"`
+	// Standbys has the clusters that have followed this one, by id. It is like Siblings otherwise.
+	Standbys []Sibling `json:"standbys,omitempty"`
+	// Enrolled is set while the source has this cluster in its Standbys. Unconfirmed is set from a forced switch without
+	// that until an operator confirms that no other standby takes writes. Both need feature.Watches.
+	Enrolled    bool `json:"enrolled,omitzero"`
+	Unconfirmed bool `json:"unconfirmed,omitzero"`
 	// Copied is set while the data is the source's at the store's revision.
 	Copied bool `json:"copied,omitzero"`
 	// Fence is that of the current or the last switch.

@@ -3,27 +3,28 @@ package pair
 // The standbys of one Sett learn of each other through their source, so that only one replaces it. For example, east
 // is lost and west is forced. North then refuses a forced switch. If it can't reach west at that time, both report the
 // other one later. Neither fences the other, because neither has the better claim.
+//
+// The source stores its standbys in its record, so of any two the later one knows the earlier one. etcd and older
+// versions of Sett store none. A forced standby of those has a grave finding until an operator confirms that it is the
+// only writer.
 
 import (
 	"context"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/settkv/sett/kv"
 )
 
 const (
-	// SiblingHeader has the Sibling that requests DataPath. The response has one such header for each of the others.
+	// SiblingHeader has the Sibling that requests DataPath. The response has one such header for each known standby.
 	SiblingHeader = "Sett-Sibling"
 	// ExpectHeader has a cluster's id in a probe. Only that cluster repeats it, so the probe needs no token.
 	ExpectHeader = "Sett-Expect-Cluster"
 
 	maxSiblings     = 16
 	maxSiblingBytes = 2 << 10
-	// rollTime is how long a source names a standby after its last request.
-	rollTime = time.Minute
 )
 
 // Sibling is a cluster that has copied the same source.
@@ -34,8 +35,8 @@ type Sibling struct {
 
 // SiblingSource is a Source that introduces its standbys to each other.
 type SiblingSource interface {
-	// Siblings names self to each node that responds, and returns the other standbys that those know.
-	Siblings(ctx context.Context, self Sibling) []Sibling
+	// Siblings names self to the source, and returns the result of its Record.FamilyFor.
+	Siblings(ctx context.Context, self Sibling) ([]Sibling, error)
 	// TakesWrites reports whether the cluster id takes writes at the first endpoint.
 	TakesWrites(ctx context.Context, id string) bool
 }
@@ -64,41 +65,73 @@ func ParseSibling(text string) (s Sibling, ok bool) {
 	return Sibling{ID: words[0], Endpoints: words[1:min(len(words), 1+maxEndpoints)]}, true
 }
 
-// Roll has the standbys that a node has heard from lately. Its zero value is ready, and safe for concurrent use.
-type Roll struct {
-	mu    sync.Mutex
-	calls []rollCall
-}
-
-type rollCall struct {
-	Sibling
-	at time.Time
-}
-
-// Call notes s if there is room, and returns the others.
-func (r *Roll) Call(s Sibling, now time.Time) (others []Sibling) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.calls = slices.DeleteFunc(r.calls, func(c rollCall) bool { return c.ID == s.ID || now.Sub(c.at) > rollTime })
-	for _, c := range r.calls {
-		others = append(others, c.Sibling)
+// Enroll stores the standby s at its source, and reports whether that has changed r. Only a source that takes
+// writes stores standbys, and at most maxSiblings.
+func (r *Record) Enroll(s Sibling) bool {
+	i, known := slices.BinarySearchFunc(r.Standbys, s, byID)
+	same := known && slices.Equal(r.Standbys[i].Endpoints, s.Endpoints)
+	if r.Phase != kv.StandbyNone || same || !known && len(r.Standbys) >= maxSiblings {
+		return false
 	}
-	if len(r.calls) < maxSiblings {
-		r.calls = append(r.calls, rollCall{s, now})
-	}
-	return others
+	r.Standbys = united([]Sibling{s}, r.Standbys)
+	return true
 }
 
-// SiblingsWith returns the Siblings after the source has named some. The others stay while there is room, because
-// a source names no standby that is cut off or forced.
-func (r Record) SiblingsWith(named []Sibling) (all []Sibling) {
-	byID := func(a, b Sibling) int { return strings.Compare(a.ID, b.ID) }
-	for _, s := range append(slices.SortedStableFunc(slices.Values(named), byID), r.Siblings...) {
+// Family returns the cluster's standbys and its siblings.
+func (r Record) Family() []Sibling { return united(r.Standbys, r.Siblings) }
+
+// FamilyFor returns the clusters that a source names to the standby id: its Family and its old sides. They include id
+// only if the source knows all other possible writers, and names id to later standbys. A source that is a standby
+// itself can't promise that, because others may follow its writer.
+func (r Record) FamilyFor(id string) []Sibling {
+	isCaller := func(s Sibling) bool { return s.ID == id }
+	all, complete := r.Family(), !r.IsStandby() && !r.Unconfirmed && slices.ContainsFunc(r.Standbys, isCaller)
+	for _, w := range r.Watches {
+		if w.Source.Kind == kv.SourceSett {
+			all = united(all, []Sibling{{ID: w.ID, Endpoints: w.Source.Endpoints}})
+		} else {
+			complete = false // the probe of a sibling does not work with etcd
+		}
+	}
+	if !complete {
+		return slices.DeleteFunc(all, isCaller)
+	}
+	return all
+}
+
+// Meet applies the FamilyFor of its source at the standby self. Other siblings stay while there is room, because an
+// earlier source has named them.
+func (r *Record) Meet(self string, family []Sibling) {
+	others := slices.DeleteFunc(slices.Clone(family), func(s Sibling) bool { return s.ID == self })
+	r.Siblings = united(others, r.Siblings)
+	r.Enrolled = len(others) < len(family)
+}
+
+// united returns up to maxSiblings clusters, sorted by id. Those of first take precedence.
+func united(first, second []Sibling) (all []Sibling) {
+	for _, s := range slices.Concat(first, second) {
 		if i, has := slices.BinarySearchFunc(all, s, byID); !has && len(all) < maxSiblings {
 			all = slices.Insert(all, i, s)
 		}
 	}
 	return all
+}
+
+func byID(a, b Sibling) int { return strings.Compare(a.ID, b.ID) }
+
+// NoteForce prepares r for a forced switch, before the cluster leaves its phase.
+//
+// Invariant (one writer): a standby that may have unknown siblings does not look healthy as a writer.
+func (r *Record) NoteForce(now time.Time) {
+	r.Unconfirmed = r.IsStandby() && r.Copied && !r.Enrolled
+	r.WatchOther(now)
+}
+
+// Forget drops all knowledge of other clusters, except for the current source.
+func (r *Record) Forget() {
+	r.Watches, r.Forced = nil, time.Time{}
+	r.Siblings, r.Standbys = nil, nil
+	r.Unconfirmed = false
 }
 
 // Rivals returns the siblings that must not take writes if this cluster does. They get the source's certificates, and
@@ -111,7 +144,7 @@ func (r Record) Rivals() (all []Watch) {
 		}
 		way = r.Watches[len(r.Watches)-1].Source
 	}
-	for _, s := range r.Siblings {
+	for _, s := range r.Family() {
 		if !writes || !r.watches(s.ID) {
 			src := kv.StandbySource{Kind: kv.SourceSett, Endpoints: s.Endpoints, CA: way.CA, Cert: way.Cert, Key: way.Key}
 			all = append(all, Watch{ID: s.ID, Source: src})

@@ -1,25 +1,26 @@
 package pair
 
 import (
-	"reflect"
 	"strconv"
 	"testing"
 	"time"
+
+	"github.com/settkv/sett/kv"
 )
 
-func TestSiblingsAreBoundedAndOutlastTheRoll(t *testing.T) {
-	var roll Roll
-	var r Record
-	now := time.Unix(1, 0)
+func TestStandbyBeyondTheLimitNeedsAConfirmation(t *testing.T) {
+	var source Record
 	for i := range 2 * maxSiblings {
 		s := Sibling{ID: strconv.Itoa(i)}
-		r.Siblings = r.SiblingsWith(append(roll.Call(s, now), s))
+		source.Enroll(s)
+		r := Record{Phase: kv.StandbyFollowing, Copied: true}
+		r.Meet(s.ID, source.FamilyFor(s.ID))
+		r.NoteForce(time.Unix(1, 0))
+		if r.Unconfirmed != (i >= maxSiblings) || len(r.Siblings) != min(i, maxSiblings) {
+			t.Errorf("standby %d has %d siblings; unconfirmed: %t", i, len(r.Siblings), r.Unconfirmed)
+		}
 	}
-	if len(roll.calls) != maxSiblings || len(r.Siblings) != maxSiblings {
-		t.Errorf("the roll has %d standbys, and the record %d", len(roll.calls), len(r.Siblings))
-	}
-	named := roll.Call(Sibling{ID: "late"}, now.Add(2*rollTime))
-	if kept := r.unpaired().SiblingsWith(named); named != nil || !reflect.DeepEqual(kept, r.Siblings) {
-		t.Errorf("later the roll has %v, and the record %v", named, kept)
+	if source.Enroll(Sibling{ID: "0"}) || !source.Enroll(Sibling{ID: "0", Endpoints: []string{"new"}}) {
+		t.Error("a full source must store the new address of a standby, and nothing else")
 	}
 }

@@ -157,5 +157,5 @@ func (r Record) MayRejoin(id string) bool {
 
 // unpaired returns the parts of r that outlast a pair.
 func (r Record) unpaired() Record {
-	return Record{Version: r.Version, Fences: r.Fences, Watches: r.Watches, Siblings: r.Siblings}
+	return Record{Version: r.Version, Fences: r.Fences, Watches: r.Watches, Siblings: r.Siblings, Standbys: r.Standbys}
 }

@@ -20,8 +20,10 @@ type site struct {
 	address, id string
 	kind        kv.SourceKind
 	down        bool
-	rec         Record
-	rev         kv.Revision
+	// old is set for a source of Sett that stores no standbys.
+	old bool
+	rec Record
+	rev kv.Revision
 	// data names the last write, and is 0 in an empty cluster.
 	data      int
 	promotion Promotion
@@ -32,6 +34,10 @@ type site struct {
 	// the writes of a cluster, and lifted the attempt of a cluster whose fence its operator has lifted.
 	attempt, fencedIn int
 	took, lifted      map[string]int
+	// vouched is set once the operator has told the site to forget the others, or that it is the only writer.
+	vouched bool
+	// planned is set if the site has last taken the writes by a planned switch from Sett, or has lifted a fence since.
+	planned bool
 }
 
 func (s *site) way() kv.StandbySource {
@@ -56,9 +62,8 @@ type world struct {
 	late  []func()
 	lossy bool
 	clock int
-	// overruled is set once an operator has forced a site, or has lifted a fence. unlinked is set once a site has
-	// dropped its knowledge of the others.
-	overruled, unlinked bool
+	// overruled is set once an operator has forced a site, or has lifted a fence.
+	overruled bool
 }
 
 func (w *world) note(s *site, event, detail string) {
@@ -90,7 +95,9 @@ func (w *world) empty(s *site) {
 
 func line(a, b *site) string { return min(a.address, b.address) + max(a.address, b.address) }
 
-func (w *world) at(way kv.StandbySource) *site { return w.sites[way.Endpoints[0][0]-'a'] }
+func (w *world) of(address string) *site { return w.sites[address[0]-'a'] }
+
+func (w *world) at(way kv.StandbySource) *site { return w.of(way.Endpoints[0]) }
 
 func (w *world) look(from, to *site) Sight {
 	if to.down || w.cut[line(from, to)] {
@@ -186,11 +193,13 @@ func (w *world) work(s *site) {
 		if w.look(s, source).ID == r.SourceID && source.rev >= s.rev {
 			s.rev, s.data = source.rev, source.data
 			s.rec.Recopy = false
+			w.meet(s, source)
 		}
 	case kv.StandbyDraining:
 		err = order(kv.SwitchDrain, 0)
 		if err == nil {
 			s.rev, s.data = source.rev, source.data
+			w.meet(s, source)
 			w.change(s, func(r *Record) { r.Phase, r.Final = kv.StandbyDrained, s.rev })
 		}
 	case kv.StandbyAborting:
@@ -209,6 +218,7 @@ func (w *world) work(s *site) {
 			w.want(s.data == source.data, "a switch loses no write")
 			w.note(s, "is promoted from "+string(source.kind), "")
 			w.change(s, func(r *Record) { r.Phase = kv.StandbyNone })
+			s.planned = !isEtcd
 			if isEtcd {
 				s.took[source.id] = s.attempt
 			}
@@ -217,6 +227,52 @@ func (w *world) work(s *site) {
 	if errors.Is(err, ErrUnfenced) {
 		w.change(s, func(next *Record) { next.Fail(r, "unfenced") })
 	}
+}
+
+// meet lets a standby learn its siblings, and the addresses of its source's source.
+func (w *world) meet(s, source *site) {
+	if source.kind == kv.SourceEtcd {
+		return
+	}
+	if next := source.rec; !source.old && next.Enroll(Sibling{ID: s.id, Endpoints: []string{s.address}}) {
+		w.change(source, func(r *Record) { *r = next })
+	}
+	var members []string
+	if r := source.rec; r.Phase != kv.StandbyNone && r.Source.Kind == kv.SourceSett {
+		for _, address := range r.Way().Endpoints {
+			known := slices.Contains(s.rec.Members, address)
+			if address != s.address && address != source.address && (known || w.look(s, w.of(address)).ID == r.SourceID) {
+				members = append(members, address)
+			}
+		}
+	}
+	s.rec.Members = members
+	if !source.old {
+		s.rec.Meet(s.id, source.rec.FamilyFor(s.id))
+	}
+}
+
+// rival returns a sibling that s sees taking writes, or nil.
+func (w *world) rival(s *site) *site {
+	for _, rival := range s.rec.Rivals() {
+		if other := w.at(rival.Source); w.look(s, other).ID == rival.ID && other.active() {
+			return other
+		}
+	}
+	return nil
+}
+
+// mayForce is the check before a forced switch.
+func (w *world) mayForce(s *site) bool {
+	blocks := func(address string) bool { return !s.rec.MayForce(s.id, w.look(s, w.of(address))) }
+	if s.rec.Phase == kv.StandbyNone || slices.ContainsFunc(s.rec.Way().Endpoints, blocks) {
+		return false
+	}
+	rival := w.rival(s)
+	if rival != nil {
+		w.note(s, "refuses to be forced beside a sibling", rival.id)
+	}
+	return rival == nil
 }
 
 // guard models the view that a drained standby has of etcd.
@@ -241,19 +297,35 @@ func (w *world) watch(s *site) (status Situation, about *site) {
 	if s.down {
 		return Quiet, nil
 	}
+	report := func(now Situation, other *site) {
+		if now > status {
+			status, about = now, other
+		}
+	}
 	for _, watch := range s.rec.Watched() {
-		old := w.at(watch.Source)
-		if s.rec.ShouldFence(s.rev, watch, w.look(s, old)) {
-			w.want(old.kind == kv.SourceSett, "a returning etcd is not fenced")
-			fence := Fence{Standby: s.id, Number: watch.Fence, Back: new(s.way())}
-			w.order(s, old, int(watch.Since.Unix()), Order{Source: watch.ID, Step: kv.SwitchDrain, Fence: fence})
+		worst, at := Quiet, s
+		for _, address := range watch.Source.Endpoints {
+			old := w.of(address)
+			if s.rec.ShouldFence(s.rev, watch, w.look(s, old)) {
+				w.want(old.kind == kv.SourceSett, "a returning etcd is not fenced")
+				fence := Fence{Standby: s.id, Number: watch.Fence, Back: new(s.way())}
+				w.order(s, old, int(watch.Since.Unix()), Order{Source: watch.ID, Step: kv.SwitchDrain, Fence: fence})
+			}
+			if now := s.rec.Judge(s.id, watch, w.look(s, old)); now > worst {
+				worst, at = now, old
+			}
 		}
-		switch now := s.rec.Judge(s.id, watch, w.look(s, old)); {
-		case now == Rejoined:
+		if worst == Rejoined {
 			w.change(s, func(r *Record) { r.EndWatch(watch.ID) })
-		case now > status:
-			status, about = now, old
+		} else {
+			report(worst, at)
 		}
+	}
+	if rival := w.rival(s); rival != nil && s.rec.Phase == kv.StandbyNone {
+		report(SiblingWrites, rival)
+	}
+	if s.rec.Unconfirmed {
+		report(Unconfirmed, s)
 	}
 	if s.rec.Switching() || s.rec.Phase == kv.StandbyAborting {
 		return Unfinished, w.at(s.rec.Source)
@@ -275,15 +347,17 @@ func (w *world) run(command string, s, other *site) (ok bool) {
 		ok = r.IsStandby()
 		w.change(s, func(r *Record) { r.AskAbort(s.id) })
 	case "switch --force", "unfence":
-		ok = command == "unfence" && r.Phase == kv.StandbyFenced ||
-			command != "unfence" && r.Phase != kv.StandbyNone && r.MayForce(s.id, w.look(s, w.at(r.Source)))
+		ok = command == "unfence" && r.Phase == kv.StandbyFenced || command != "unfence" && w.mayForce(s)
 		if ok {
 			w.force(s)
 		}
 	case "forget":
-		w.change(s, func(r *Record) { r.Watches = nil })
+		w.change(s, (*Record).Forget)
 		clear(s.took)
-		ok, w.unlinked = true, true
+		ok, s.vouched = true, true
+	case "confirm":
+		w.change(s, func(r *Record) { r.Unconfirmed = false })
+		ok, s.vouched = true, true
 	}
 	if ok {
 		w.note(s, command, "")
@@ -305,7 +379,6 @@ func (w *world) follow(s, source *site) bool {
 		}
 		if s.rec.IsStandby() {
 			w.note(s, "moves", sight.ID)
-			w.unlinked = true
 		}
 		next.Copied = true
 		w.change(s, func(r *Record) { *r = next })
@@ -313,11 +386,9 @@ func (w *world) follow(s, source *site) bool {
 		return true
 	}
 	way.Discard = true
-	partner := s.rec.SourceID
 	for next := s.rec; source.kind == kv.SourceSett && next.Rejoin(s.id, s.rev, way, sight) == nil; next = s.rec {
 		w.change(s, func(r *Record) { *r = next })
 		if s.rec.IsStandby() {
-			w.unlinked = w.unlinked || partner != source.id
 			delete(s.took, source.id)
 			return true
 		}
@@ -353,13 +424,13 @@ func (w *world) force(s *site) {
 	if r.IsStandby() {
 		other := w.at(r.Source)
 		w.want(!w.look(s, other).Alive || !other.active(), "no standby is forced beside a writer that it reaches")
-		s.took[r.SourceID] = s.attempt
+		s.took[r.SourceID], s.planned = s.attempt, false
 	}
 	if slices.Contains([]kv.StandbyPhase{kv.StandbyFollowing, kv.StandbyDraining, kv.StandbyAborting}, r.Phase) {
 		w.clock++
 		s.rev = kv.Revision(1000 * w.clock)
 	}
-	r.WatchOther(time.Unix(int64(s.attempt), 0)) // the time tells the checks the attempt
+	r.NoteForce(time.Unix(int64(s.attempt), 0)) // the time tells the checks the attempt
 	r.Phase, w.overruled = kv.StandbyNone, true
 	r.Version++
 }

@@ -3,6 +3,7 @@ package switchover
 import (
 	"context"
 
+	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/kv"
 )
 
@@ -33,4 +34,24 @@ func (o *Operator) Forget(ctx context.Context) (Result, error) {
 	}
 	st, err := o.step(ctx, kv.Switch{Step: kv.SwitchForget})
 	return Result{Status: st, Sentence: "this cluster watches no old source"}, err
+}
+
+// ConfirmWriter ends the finding of a forced cluster that can't know the other standbys of its old source.
+func (o *Operator) ConfirmWriter(ctx context.Context) (Result, error) {
+	o.say("If another standby of the old source takes writes too, nothing may report that any more.")
+	if err := o.Confirm(ctx); err != nil {
+		return Result{}, err
+	}
+	st, err := o.step(ctx, kv.Switch{Step: kv.SwitchConfirm})
+	return Result{Status: st, Sentence: "confirmed: no other standby of the old source takes writes"}, err
+}
+
+// afterSwitch is like Trouble for a cluster that takes writes. It only prints the need for a confirmation, because the
+// switch has succeeded.
+func (o *Operator) afterSwitch(st kv.StandbyStatus) error {
+	if st.Problem != pair.Unconfirmed.Advice() {
+		return Trouble(st)
+	}
+	o.say("%s", st.Problem)
+	return nil
 }

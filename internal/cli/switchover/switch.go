@@ -78,7 +78,7 @@ func (o *Operator) done(ctx context.Context) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if err := Trouble(st); err != nil {
+	if err := o.afterSwitch(st); err != nil {
 		return Result{}, fmt.Errorf("this cluster takes writes already, but %w", err)
 	}
 	text := "nothing to do: the switch from " + other(st) + " is done, and this cluster takes writes"
@@ -250,7 +250,7 @@ func (o *Operator) Force(ctx context.Context) (Result, error) {
 	case st.SourceID == "":
 		return o.done(ctx)
 	case st.Phase == kv.StandbyNone:
-		return Result{Status: st, Sentence: "nothing to do: this cluster takes writes"}, Trouble(st)
+		return Result{Status: st, Sentence: "nothing to do: this cluster takes writes"}, o.afterSwitch(st)
 	case !st.Copied && st.Phase != kv.StandbyFenced:
 		outcome = "it has NONE of the keys of " + other(st)
 		o.say("This cluster stops following before its first copy, so %s.", outcome)
@@ -273,6 +273,9 @@ func (o *Operator) Force(ctx context.Context) (Result, error) {
 		return Result{}, err
 	}
 	now, err := o.step(ctx, kv.Switch{Step: kv.SwitchForce})
+	if err == nil && now.Problem != "" {
+		o.say("%s", now.Problem)
+	}
 	text := fmt.Sprintf("forced: this cluster takes writes at revision %d; %s", now.Revision, outcome)
 	return Result{Status: now, Sentence: text}, err
 }

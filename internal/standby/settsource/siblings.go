@@ -7,9 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
-	"sync"
 
 	"github.com/settkv/sett/internal/base/pair"
 )
@@ -17,23 +15,13 @@ import (
 var _ pair.SiblingSource = (*Source)(nil)
 
 // Siblings implements pair.SiblingSource. A node of version 0.2.0 names none.
-func (s *Source) Siblings(ctx context.Context, self pair.Sibling) []pair.Sibling {
-	named := make([][]pair.Sibling, len(s.link.endpoints))
-	var calls sync.WaitGroup
-	for i := range named {
-		calls.Go(func() { named[i] = s.link.siblings(ctx, int64(i), self) })
-	}
-	calls.Wait()
-	return slices.Concat(named...)
-}
-
-func (l *link) siblings(ctx context.Context, at int64, self pair.Sibling) (named []pair.Sibling) {
-	res, e, _ := l.tryWithLogin(ctx, at, request{
+func (s *Source) Siblings(ctx context.Context, self pair.Sibling) (named []pair.Sibling, err error) {
+	res, err := s.link.send(ctx, request{
 		method: http.MethodGet, path: pair.DataPath, query: url.Values{"part": {string(pair.PartHead)}},
-		sibling: self.Header(), patience: reachTimeout, pause: reachTimeout,
+		sibling: self.Header(), patience: s.link.silence, pause: s.link.silence,
 	})
-	if e != nil {
-		return nil
+	if err != nil {
+		return nil, err
 	}
 	defer res.Close()
 	_, _ = io.CopyN(io.Discard, res, maxFormBytes) // this only keeps the connection
@@ -42,7 +30,7 @@ func (l *link) siblings(ctx context.Context, at int64, self pair.Sibling) (named
 			named = append(named, s)
 		}
 	}
-	return named
+	return named, nil
 }
 
 // TakesWrites implements pair.SiblingSource. A sibling may have an authority that this cluster does not know. It is

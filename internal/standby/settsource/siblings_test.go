@@ -41,6 +41,47 @@ func TestOnlyOneStandbyReplacesTheSource(t *testing.T) {
 	b.awaitProblem("")
 }
 
+func TestLaterStandbyKnowsOneThatIsCutOff(t *testing.T) {
+	a, b := startTwo(t)
+	c := start(t)
+	a.put("k", "v")
+	var cut, down atomic.Bool
+	b.follow(a, a.breakable(&cut))
+	cut.Store(true)
+	c.follow(a, a.breakable(&down))
+	if got := a.record().Standbys; len(got) != 2 {
+		t.Errorf("the source has stored the standbys %v, want both", got)
+	}
+	down.Store(true)
+	c.steps(kv.SwitchForce)
+	if problem := must(c.Standby(t.Context()))(t).Problem; problem != "" {
+		t.Errorf("the only writer has the problem %q", problem)
+	}
+	b.steps(kv.SwitchForce)
+	c.awaitProblem(pair.SiblingWrites.Advice())
+}
+
+func TestForcedStandbyOfAnOlderSourceIsUnconfirmed(t *testing.T) {
+	a, b := startTwo(t)
+	a.put("k", "v")
+	var down atomic.Bool
+	b.follow(a, a.proxy(func(w http.ResponseWriter, r *http.Request) bool {
+		r.Header.Del(pair.SiblingHeader) // version 0.2.0 ignores it
+		if down.Load() {
+			w.WriteHeader(http.StatusBadGateway)
+		}
+		return !down.Load()
+	}, nil))
+	down.Store(true)
+	b.steps(kv.SwitchForce)
+	b.awaitProblem(pair.Unconfirmed.Advice())
+	wantErr(t, "the check for the source's return", b.CheckOldSource(t.Context()), nil)
+	b.steps(kv.SwitchConfirm)
+	b.awaitProblem("")
+	down.Store(false)
+	b.awaitProblem("has returned and is fenced")
+}
+
 func TestSiblingWithAnotherAuthorityGetsNoToken(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

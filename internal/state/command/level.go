@@ -96,7 +96,8 @@ func standbyLevel(body []byte) uint64 {
 	d := codec.Decoder{Buf: body}
 	step := DecodeStandby(&d).Step
 	if step == StandbyChange {
-		if r := codec.FromJSON[pair.Record](&d); len(r.Members)+len(r.Watches)+len(r.Siblings) > 0 || r.Traits != nil {
+		r := codec.FromJSON[pair.Record](&d)
+		if len(r.Members)+len(r.Watches)+len(r.Family()) > 0 || r.Traits != nil || r.Enrolled || r.Unconfirmed {
 			return max(feature.Watches, feature.SourceSurveys)
 		}
 	}

@@ -58,7 +58,7 @@ func maySelect(q *kv.Selection) func(*Session) error {
 
 // selecting prepares a linearizable read of a selection. It returns the caller's session as of then.
 func (s *Session) selecting(ctx context.Context, q *kv.Selection, w *kv.Trace) (*Session, error) {
-	if err := s.prepareKeys(ctx, maySelect(q), kv.ReadOptions{}, w); err != nil {
+	if err := s.prepare(ctx, maySelect(q), kv.ReadOptions{}, w); err != nil {
 		return nil, err
 	}
 	return s.allow(ctx, maySelect(q))

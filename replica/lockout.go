@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"context"
 	"slices"
 
 	"github.com/settkv/sett/kv"
@@ -10,8 +9,8 @@ import (
 // A standby that its source rejects can't copy the tokens any more. A rotation after a leak has just that effect, so
 // each copied token may be revoked. Such a token keeps only the commands that end the lockout, and the status.
 //
-// A fenced source whose standby takes the writes misses revocations too. Its administrators get keys only as
-// a backup, because they must save its last writes.
+// A fenced source whose standby takes the writes misses revocations too. Its last writes are saved with a token of
+// its own, which the cluster secret makes.
 
 // withheld returns an error if the caller may read no data during a lockout.
 func (s *Session) withheld() error {
@@ -28,32 +27,12 @@ func (s *Session) distrusted() error {
 		return nil
 	}
 	if s.r.fsm.StandbyPhase() == kv.StandbyFenced {
-		if s.policy.Has(kv.PermissionAuth) {
-			return nil
-		}
-		return s.keysWithheld()
+		return kv.NotApplied(kv.CodeForbidden, "this cluster is fenced, and can't know whether the token %s is still "+
+			"valid; use the cluster that takes the writes, or get a token of this one with sett auth recover", s.name)
 	}
 	return kv.NotApplied(kv.CodeForbidden, "the source rejects this standby, which can't know whether the token %s is "+
 		"still valid; run sett standby follow with the same endpoints and new credentials, or get a token of the "+
 		"standby with sett auth recover", s.name)
-}
-
-// keysWithheld returns an error if a fenced source distrusts the caller, even an administrator. Call it after
-// withheld, which has the error of a standby.
-func (s *Session) keysWithheld() error {
-	if s.own || !s.r.fsm.Distrusts(s.hash) {
-		return nil
-	}
-	return kv.NotApplied(kv.CodeForbidden, "this cluster is fenced, and can't know whether the token %s is still "+
-		"valid; use the cluster that takes the writes", s.name)
-}
-
-// prepareKeys is prepare for a read of keys that is no backup.
-func (s *Session) prepareKeys(ctx context.Context, allowed func(*Session) error, o kv.ReadOptions, w *kv.Trace) error {
-	if err := s.prepare(ctx, allowed, o, w); err != nil {
-		return err
-	}
-	return s.keysWithheld()
 }
 
 // hasInLockout is like has, and also accepts a distrusted token.
@@ -66,11 +45,13 @@ func hasInLockout(permission kv.Permission) func(*Session) error {
 	}
 }
 
-// allows accepts a caller who may send q. A distrusted token must not name a server that would confirm it.
+// allows accepts a caller who may send q. A distrusted token must not name a server that would confirm it, nor
+// lift a fence beside a running writer.
 func (q standbyRequest) allows(s *Session) error {
 	record, _, _ := s.r.fsm.Standby()
 	isNew := func(endpoint string) bool { return !slices.Contains(record.Source.Endpoints, endpoint) }
-	if q.Follow != nil && slices.ContainsFunc(q.Follow.Endpoints, isNew) {
+	unfences := q.Switch != nil && q.Switch.Step == kv.SwitchUnfence
+	if unfences || q.Follow != nil && slices.ContainsFunc(q.Follow.Endpoints, isNew) {
 		return has(kv.PermissionAuth)(s)
 	}
 	return hasInLockout(kv.PermissionAuth)(s)

@@ -13,7 +13,7 @@ import (
 // the value is read.
 func (s *Session) Get(ctx context.Context, key string, o kv.ReadOptions, admit kv.Admit, w *kv.Trace) (kv.Item, kv.Revision, error) {
 	allowed := func(s *Session) error { return s.on(kv.PermissionRead, key) }
-	if err := s.prepareKeys(ctx, allowed, o, w); err != nil {
+	if err := s.prepare(ctx, allowed, o, w); err != nil {
 		return kv.Item{}, 0, err
 	}
 	defer record(&w.Read, time.Now())
@@ -28,7 +28,7 @@ func (s *Session) Get(ctx context.Context, key string, o kv.ReadOptions, admit k
 // Scan reads a range at one revision. ctx bounds only the start of the scan. The caller must close the scanner.
 func (s *Session) Scan(ctx context.Context, q kv.Scan, o kv.ReadOptions, w *kv.Trace) (kv.Scanner, error) {
 	allowed := func(s *Session) error { return s.in(kv.PermissionRead, q.Range) }
-	if err := s.prepareKeys(ctx, allowed, o, w); err != nil {
+	if err := s.prepare(ctx, allowed, o, w); err != nil {
 		return nil, err
 	}
 	scan, err := s.r.fsm.Scan(q, o.Revision)
@@ -50,7 +50,7 @@ func (s *Session) List(ctx context.Context, q kv.Scan, o kv.ReadOptions, w *kv.T
 		_ = s.prepare(brief, allowed, kv.ReadOptions{}, w) // after a failure, the revision is reported as a future one
 		cancel()
 	}
-	if err := s.prepareKeys(ctx, allowed, o, w); err != nil {
+	if err := s.prepare(ctx, allowed, o, w); err != nil {
 		return nil, err
 	}
 	l, err := s.r.fsm.List(q, rev)
@@ -89,7 +89,7 @@ func (r *Replica) openBackup(q kv.BackupQuery, call backend.Call) (kv.Backup, er
 // View evaluates the read-only transaction t at one revision. admit is called before each item is read.
 func (s *Session) View(ctx context.Context, t kv.Txn, o kv.ReadOptions, admit kv.Admit, w *kv.Trace) (kv.TxnResult, error) {
 	allowed := func(s *Session) error { return s.txn(&t) }
-	if err := s.prepareKeys(ctx, allowed, o, w); err != nil {
+	if err := s.prepare(ctx, allowed, o, w); err != nil {
 		return kv.TxnResult{}, err
 	}
 	defer record(&w.Read, time.Now())
@@ -104,7 +104,7 @@ func (s *Session) View(ctx context.Context, t kv.Txn, o kv.ReadOptions, admit kv
 // History returns a page of the changes of a key. admit is called before each change is read.
 func (s *Session) History(ctx context.Context, q kv.HistoryQuery, admit kv.Admit, w *kv.Trace) (kv.History, error) {
 	allowed := func(s *Session) error { return s.on(kv.PermissionRead, q.Key) }
-	if err := s.prepareKeys(ctx, allowed, q.ReadOptions, w); err != nil {
+	if err := s.prepare(ctx, allowed, q.ReadOptions, w); err != nil {
 		return kv.History{}, err
 	}
 	defer record(&w.Read, time.Now())
@@ -134,7 +134,7 @@ func (s *Session) Pins(ctx context.Context, o kv.ReadOptions, w *kv.Trace) ([]kv
 // Usage returns what directories hold. next and rev are those of fsm.FSM.Usage.
 func (s *Session) Usage(ctx context.Context, q kv.UsageQuery, w *kv.Trace) (list []kv.Usage, next string, rev kv.Revision, err error) {
 	allowed := func(s *Session) error { return s.in(kv.PermissionRead, kv.PrefixRange(q.Directory)) }
-	if err := s.prepareKeys(ctx, allowed, q.ReadOptions, w); err != nil {
+	if err := s.prepare(ctx, allowed, q.ReadOptions, w); err != nil {
 		return nil, "", 0, err
 	}
 	list, next, rev, err = s.r.fsm.Usage(q)

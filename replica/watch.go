@@ -34,7 +34,7 @@ func (s *Session) Watch(ctx context.Context, w kv.Watch) (kv.Watcher, error) {
 // WatchDozing is Watch for the front ends of this module, which can wait without a goroutine.
 func (s *Session) WatchDozing(ctx context.Context, w kv.Watch) (backend.Dozer, error) {
 	r := s.r
-	allowed := func(s *Session) error { return cmp.Or(s.withheld(), s.keysWithheld(), s.watch(&w)) }
+	allowed := func(s *Session) error { return cmp.Or(s.withheld(), s.watch(&w)) }
 	begin := r.catchUp
 	if w.MinRevision != 0 {
 		begin = func(ctx context.Context) error { return r.fsm.WaitRevision(ctx, w.MinRevision) }
@@ -98,14 +98,6 @@ func (g *guardedWatcher) renew(ctx, life context.Context) {
 	stop := context.AfterFunc(life, func() { cancel(context.Cause(life)) })
 	g.done, g.life, g.wait = ctx.Done(), life, wait
 	g.cancel = func(cause error) { stop(); cancel(cause) }
-}
-
-// holds is guard.holds, and also ends an administrator's watch at a fenced source.
-func (g *guardedWatcher) holds() bool {
-	if g.guard.holds() {
-		g.denied = g.session.keysWithheld()
-	}
-	return g.denied == nil
 }
 
 // Close implements kv.Watcher.

@@ -37,7 +37,11 @@ func TestWayHomeRevertsNoWritesOfTheOtherSite(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	dir, files := t.TempDir(), t.TempDir()
-	east, west := newSavingOperator(t, dir).closed(), newSavingOperator(t, dir)
+	secret := "--cluster-secret-file=" + files + "/secret"
+	operator{t, "", nil}.do("secret new --file " + files + "/secret")
+	east := newOperator(t, dir, secret, "--backup-target", dir, "--backup-changes-interval", "250ms")
+	east.await("snapshot list DIR", "backup +full")
+	east, west := east.closed(), newSavingOperator(t, dir)
 	says := func(o operator, line string, want int, pattern string) {
 		t.Helper()
 		if code, _, err := o.try(line, pattern); err != nil || code != want {
@@ -66,12 +70,17 @@ func TestWayHomeRevertsNoWritesOfTheOtherSite(t *testing.T) {
 	cut.Store(false)
 	east.await("standby status", "was forced")
 	t.Run("lockout", func(t *testing.T) { operator{t, dir, app.env}.await("get k", "is fenced, and can't know") })
-	for _, read := range []string{"get k", "ls", "history k", "changes"} {
-		if code, _, err := east.try(read, "is fenced, and can't know"); err != nil || code == exitDone {
-			t.Errorf("an administrator's read: exit code %d: %v", code, err)
+	for _, line := range []string{
+		"get k", "ls", "history k", "changes", "export", "backup " + files + "/all", "backup --since 2 " + files + "/some",
+		"standby unfence --yes", "standby follow --discard --from http://127.0.0.1:1",
+	} {
+		if code, _, err := east.try(line, "is fenced, and can't know.*sett auth recover"); err != nil || code == exitDone {
+			t.Errorf("%s with a copied administrator's token: exit code %d: %v", line, code, err)
 		}
 	}
-	east.do("backup --since 2 "+files+"/last", "standby unfence --yes")
+	recovered := operator{t, dir, slices.Clone(east.env)}
+	recovered.env[2] = "SETT_TOKEN=" + east.run("auth recover "+secret, exitDone, `sett_\S+`)[0]
+	recovered.do("backup --since 2 "+files+"/last", "standby unfence --yes")
 	app.do("get k")
 	says(east, "import --dry-run "+files+"/west", exitPrecondition, "no common revision")
 

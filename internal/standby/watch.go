@@ -83,7 +83,7 @@ func (f *Follower) watch(ctx context.Context, rec pair.Record, w pair.Watch, end
 		now := f.noteSight(rec, w, endpoint, s)
 		allSeen := time.Since(began) > 2*probeTimeout // each endpoint of w has had the time to respond
 		expired := allSeen && time.Since(w.Since) > returnTime && !slices.Contains(f.situations(rec), pair.SiblingWrites)
-		f.conclude(ctx, rec, w, s, now == pair.Rejoined || now == pair.Quiet && expired)
+		f.conclude(ctx, rec, w, now == pair.Rejoined || now == pair.Quiet && expired)
 		pause = returnPause
 		if w.Fence != 0 && s.ID == "" && !s.Rejects {
 			pause = fencePause
@@ -91,18 +91,31 @@ func (f *Follower) watch(ctx context.Context, rec pair.Record, w pair.Watch, end
 	}
 }
 
-// conclude ends w if it is over, and otherwise applies the sight s. After a failure, the next round tries again.
-func (f *Follower) conclude(ctx context.Context, rec pair.Record, w pair.Watch, s pair.Sight, over bool) {
+// conclude ends w if it is over, and otherwise applies its sights. After a failure, the next round tries again.
+func (f *Follower) conclude(ctx context.Context, rec pair.Record, w pair.Watch, over bool) {
+	all := f.sightsOf(w)
 	_ = f.update(ctx, func(r *pair.Record) error {
 		switch {
 		case r.Version != rec.Version:
 		case over:
 			r.EndWatch(w.ID)
-		case r.MissesRevocations(f.cfg.Cluster.ID(kv.SourceSett), w, s) && f.cfg.Cluster.Level() >= feature.Watches:
+		case r.MissesRevocations(f.cfg.Cluster.ID(kv.SourceSett), w, all) && f.cfg.Cluster.Level() >= feature.Watches:
 			r.LockedOut = true
 		}
 		return nil
 	})
+}
+
+// sightsOf returns the last sight of each endpoint of w that has one.
+func (f *Follower) sightsOf(w pair.Watch) (all []pair.Sight) {
+	f.sights.mu.Lock()
+	defer f.sights.mu.Unlock()
+	for _, endpoint := range w.Source.Endpoints {
+		if s, seen := f.sights.at[placeOf(w, endpoint)]; seen {
+			all = append(all, s)
+		}
+	}
+	return all
 }
 
 // noteSight stores s, and returns the situation of w. It logs a new one.

@@ -154,8 +154,8 @@ func (w *world) checkWatches() {
 	}
 }
 
-// inherited reports whether old is an etcd whose writes s has got from a third site, by a planned switch. Only that site
-// has the credentials to watch it.
+// inherited reports whether old is an etcd whose writes s has got from a third site, by a planned switch. Only that
+// site has the credentials to watch it.
 func (s *site) inherited(old *site) bool {
 	return old.kind == kv.SourceEtcd && s.took[old.id] == 0 && s.planned
 }

@@ -116,9 +116,15 @@ func (r Record) ShouldFence(rev kv.Revision, w Watch, s Sight) bool {
 	return w.Fence != 0 && s.ID == w.ID && s.Phase == kv.StandbyNone && (r.Phase == kv.StandbyNone || s.Revision < rev)
 }
 
-// MissesRevocations reports whether the sight s shows a fenced cluster that its tokens may be revoked elsewhere.
-func (r Record) MissesRevocations(self string, w Watch, s Sight) bool {
-	return r.FencedBy(w.ID) && (s.Rejects || judgeFence(self, w, s) == Superseded)
+// MissesRevocations reports whether a fenced cluster's tokens may be revoked elsewhere, by the sights of all endpoints
+// of w. That locks its standby out too, so a rejection does not count while the standby is seen to be switching.
+func (r Record) MissesRevocations(self string, w Watch, all []Sight) bool {
+	superseded := func(s Sight) bool { return judgeFence(self, w, s) == Superseded }
+	rejects := func(s Sight) bool { return s.Rejects }
+	waits := func(s Sight) bool { return s.ID == w.ID || s.ID == "" && s.Phase != kv.StandbyNone }
+	complete := len(all) == len(w.Source.Endpoints)
+	rejected := complete && slices.ContainsFunc(all, rejects) && !slices.ContainsFunc(all, waits)
+	return r.FencedBy(w.ID) && (rejected || slices.ContainsFunc(all, superseded))
 }
 
 // Judge returns the situation of the cluster self, which sees s at an endpoint of w.

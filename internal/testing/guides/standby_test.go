@@ -83,7 +83,7 @@ func TestSecretLetsTheOperatorIntoAFencedSite(t *testing.T) {
 		fence := func() {
 			s.loseEast()
 			s.at("east", "systemctl start sett")
-			s.sh(s.blocks(standbyPage, "The way home")[0])
+			s.await(`[ "$(sett standby status --context east -o raw)" = fenced ]`)
 		}
 		fence()
 		s.sh("sett context delete east; rm -rf .config/sett/east")

@@ -87,6 +87,7 @@ func (b *batch) storeAccess(d draft) {
 	if d.Enabled && !b.f.metadata.access.Enabled && b.f.state.Level >= feature.KeyAliases {
 		d.EnabledAt = b.f.state.Clock
 	}
+	b.noteRevoked(d)
 	b.set(metaAccess, codec.EncodeJSON(d.accessJSON))
 	for name, v := range d.writes {
 		b.set(name, v)

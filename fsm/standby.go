@@ -32,6 +32,8 @@ type role struct {
 	// Recovered is set if the quorum was lost since the last switch began. The lost nodes may have completed it.
 	Recovered bool            `json:"recovered,omitzero"`
 	Resumed   mvcc.Resumption `json:"resumed,omitzero"`
+	// Revoked has the first bytes of the hashes that a source has last revoked or replaced. It needs feature.Watches.
+	Revoked []uint64 `json:"revoked,omitempty"`
 }
 
 func (r *role) takesWrites() bool { return r.Phase == kv.StandbyNone }

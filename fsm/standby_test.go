@@ -483,7 +483,10 @@ func standbyJSON() []any {
 	policy := command.Mirrored[kv.Policy]{Entry: kv.Policy{Name: "p"}, Own: true}
 	return []any{
 		source, fence, comparison, record, watch, resumed, policy, features, traits, record.Siblings[0],
-		role{Record: pair.Record{Version: 1}, Blank: true, Recopied: 2, Recovered: true, Resumed: resumed},
+		role{
+			Record: pair.Record{Version: 1}, Blank: true, Recopied: 2, Recovered: true, Resumed: resumed,
+			Revoked: []uint64{6},
+		},
 		command.Mirror{
 			Revision: 1, DropTokens: []string{"t"}, DropPolicies: []string{"p"}, Closed: true,
 			Policies: []command.Mirrored[kv.Policy]{policy}, Tokens: []command.Mirrored[kv.Token]{{}},

@@ -1,7 +1,11 @@
 package fsm
 
 import (
+	"crypto/sha256"
+	"encoding/binary"
 	"maps"
+	"slices"
+	"strings"
 
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/command"
@@ -123,4 +127,39 @@ func (f *FSM) StandbyAccess() (all command.Mirror, ownClosed bool) {
 		all.Tokens = append(all.Tokens, command.Mirrored[kv.Token]{Entry: e, Own: p.own[metaTokens+e.Name]})
 	}
 	return all, p.own[metaAccess]
+}
+
+// maxRevoked bounds role.Revoked.
+const maxRevoked = 1000
+
+func shortHash(hash [sha256.Size]byte) uint64 { return binary.BigEndian.Uint64(hash[:]) }
+
+// noteRevoked remembers the secrets that d ends at a cluster that has standbys. One of those may be cut off and forced,
+// and would bring the secrets back when this cluster follows it. No cluster has Standbys below feature.Watches.
+func (b *batch) noteRevoked(d draft) {
+	m := b.f.metadata
+	if !m.role.takesWrites() || len(m.role.Standbys) == 0 {
+		return
+	}
+	var ended []uint64
+	for entry := range d.writes {
+		name, isToken := strings.CutPrefix(entry, metaTokens)
+		if old, had := m.access.tokens[name]; isToken && had && d.names[old.Hash] == "" {
+			ended = append(ended, shortHash(old.Hash))
+		}
+	}
+	if len(ended) == 0 {
+		return
+	}
+	slices.Sort(ended)
+	next, all := *m.role, slices.Concat(m.role.Revoked, ended)
+	next.Revoked = all[max(0, len(all)-maxRevoked):]
+	b.setRole(next)
+}
+
+// HasRevoked reports whether the token with the hash has ended here while the cluster had a standby. It is for this
+// module.
+func (f *FSM) HasRevoked(hash [sha256.Size]byte) bool {
+	p := f.pub.Load()
+	return p.access.names[hash] == "" && slices.Contains(p.role.Revoked, shortHash(hash))
 }

@@ -103,6 +103,9 @@ func (b *batch) enterRole(next role) {
 	if next.Phase != m.role.Phase && m.restore != nil {
 		b.endRestore()
 	}
+	if next.IsStandby() {
+		next.Revoked = nil
+	}
 	if next.takesWrites() {
 		next.Blank, next.Recovered = false, false
 		next.NeedsCertificate, next.LockedOut = false, false

@@ -94,6 +94,8 @@ func (s standbyStore) Age() time.Duration {
 	return 0
 }
 
+func (s standbyStore) HasRevoked(t kv.Token) bool { return s.r.fsm.HasRevoked(t.Hash) }
+
 func (s standbyStore) KeptCopy() kv.Revision { return s.r.fsm.LastReplaced() }
 
 // Erase ignores an erasure from before the current copy, because it must not destroy the kept one.

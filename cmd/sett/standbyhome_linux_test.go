@@ -51,6 +51,7 @@ func TestWayHomeRevertsNoWritesOfTheOtherSite(t *testing.T) {
 	from := "SETT_FROM_TOKEN=" + strings.TrimPrefix(east.env[2], "SETT_TOKEN=")
 	east.env, west.env = append(east.env, from), append(west.env, east.env[2], from)
 	east.do("put k old", "policy put app --allow k=read", "token create leaked --policy app")
+	east.do("token create turned --policy app")
 	token := east.run("token create app --policy app", exitDone, `^\S+`)[0]
 	app := operator{t, dir, append(slices.Clone(east.env[:2]), "SETT_TOKEN="+token)}
 	var cut atomic.Bool
@@ -61,7 +62,7 @@ func TestWayHomeRevertsNoWritesOfTheOtherSite(t *testing.T) {
 	cut.Store(true)
 	line.CloseClientConnections()
 	west.do("standby switch --force --yes", "put k west", "backup "+files+"/west")
-	east.do("put last 1", "token revoke leaked")
+	east.do("put last 1", "token revoke leaked", "token rotate turned")
 	app.do("get k")
 	east.await("snapshot verify DIR --from-cluster "+id, "up to revision 3,")
 	outage := time.Now().Format(time.RFC3339Nano)
@@ -85,7 +86,9 @@ func TestWayHomeRevertsNoWritesOfTheOtherSite(t *testing.T) {
 	says(east, "import --dry-run "+files+"/west", exitPrecondition, "no common revision")
 
 	home := "standby follow --discard --from " + strings.TrimPrefix(west.env[0], "SETT_ENDPOINTS=")
-	says(east, home, exitDone, `"leaked" is valid`)
+	says(east, home, exitOther, `nothing was discarded.*valid at the source: "leaked", "turned"`)
+	west.do("token revoke leaked", "token rotate turned", "token create new --policy app")
+	says(east, home, exitDone, `"new" is valid`)
 	east.do("standby switch --yes", "backup --replaced 3 "+files+"/kept")
 	says(east, "restore DIR --dry-run --at "+outage, exitOther, "other site had reached.*--from-cluster")
 	own := t.TempDir()

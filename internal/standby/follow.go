@@ -118,6 +118,11 @@ func (f *Follower) trySetup(ctx context.Context, src kv.StandbySource, clusterID
 	if err != nil {
 		return refuse("the source's users and permissions can't be copied: %s", cause(err))
 	}
+	if f.record().MayRejoin(clusterID) {
+		if err := f.checkRevoked(setup); err != nil {
+			return err
+		}
+	}
 	survey, found, err := f.assess(ctx, s)
 	if err != nil {
 		return refuse("the source's settings can't be read: %s", cause(err))

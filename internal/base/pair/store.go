@@ -36,6 +36,8 @@ type Store interface {
 	// Erase discards the history up to rev, as sett compact now did at the source. It does nothing if the store has yet
 	// to reach rev, or while a pin holds that history. It needs feature.SourceSurveys.
 	Erase(ctx context.Context, version uint64, rev kv.Revision) error
+	// HasRevoked reports whether this cluster has revoked or replaced the secret of t while it had a standby.
+	HasRevoked(t kv.Token) bool
 	// KeptCopy returns the revision of the newest data that a copy has replaced, or 0 if none is kept.
 	KeptCopy() kv.Revision
 	// Age returns the time since the newest revision was made, or 0 if that is unknown.

@@ -60,6 +60,7 @@ var newNames = map[string]string{
 	"fsm.FSM.BackupOfReplaced": "replica serves the backup of a standby's old copy",
 	"fsm.FSM.LastReplaced":     "a standby's status names its old copy",
 	"fsm.FSM.Distrusts":        "replica rejects copied tokens during a lockout",
+	"fsm.FSM.HasRevoked":       "an old site does not copy a token that it has revoked",
 	"fsm.FSM.Erased":           "a standby repeats the erasures of its source",
 
 	"fsm.FSM.LevelNeeded":                     "the level of an edit depends on the stored roles",

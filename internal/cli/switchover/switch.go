@@ -226,6 +226,7 @@ func (o *Operator) Abort(ctx context.Context) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+	began := st.Phase != kv.StandbyFollowing
 	if st.Phase != kv.StandbyNone {
 		st, err = o.step(ctx, kv.Switch{Step: kv.SwitchAbort})
 		if err != nil {
@@ -236,6 +237,10 @@ func (o *Operator) Abort(ctx context.Context) (Result, error) {
 		return Result{}, errors.New("this cluster takes writes, so it has no switch that could be aborted")
 	}
 	text := other(st) + " is not fenced, and this cluster follows it; lead back any clients that were moved here"
+	if !began {
+		text = "this cluster has not fenced " + other(st) + ", and follows it; lead back any clients that were moved " +
+			"here. If the source takes no writes, abort at the standby that has fenced it"
+	}
 	return Result{Status: st, Sentence: text}, nil
 }
 

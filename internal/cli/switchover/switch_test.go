@@ -68,6 +68,7 @@ func TestCommandsContinueFromThePhase(t *testing.T) {
 		{turn, "following", failing{"run": no}, "check ask drain run", "--run failed: no; " + fenced},
 		{turn, "following", failing{"run": context.Canceled}, "check ask drain run", "interrupted; " + fenced},
 		{abort, "drained", nil, "abort", "is not fenced"},
+		{abort, "following", nil, "abort", "this cluster has not fenced"},
 		{abort, "", nil, "", "error: this cluster takes writes"},
 		{force, "following", nil, "ask force", "after revision 7 are missing: 3 revisions"},
 		{force, "following", nil, "ask force", "warning: no backups: set a target"},

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"testing"
 
 	"github.com/settkv/sett/internal/base/feature"
@@ -16,6 +17,8 @@ import (
 // forcedStandby describes a directory of a golden archive, whose cluster still watches its lost source.
 type forcedStandby struct {
 	Kept uint64 // the last revision of the copy that a later one has replaced
+	// Sibling is the URL of another standby of the source.
+	Sibling string
 }
 
 func writeForcedStandby(t *testing.T, bin, dir string) *forcedStandby {
@@ -25,13 +28,15 @@ func writeForcedStandby(t *testing.T, bin, dir string) *forcedStandby {
 	source := fmt.Sprint("127.0.0.4:", procs.Port(e.HTTPAddr)) // so that the member has another address to learn
 	cut := east.serveAt(source)
 	defer cut()
+	north, n := east.startStandby(bin, "http://"+source)
+	north.stop(n)
 	west, w := east.startStandby(bin, "http://"+source)
 	east.sett("put", "data/kept", "v")
 	west.awaitKey("data/kept")
 	east.sett("compact", "now")
 	west.awaitText("/v1/status", `"erased_revision":`)
 	west.awaitText("/v1/standby", `"members":`)
-	o := &forcedStandby{Kept: west.status(w).Revision}
+	o := &forcedStandby{Kept: west.status(w).Revision, Sibling: n.URL}
 	east.causeNewCopy(west, source)
 	east.stop(e)
 	cut()
@@ -54,6 +59,12 @@ func (o *forcedStandby) open(t *testing.T, bin, dir string) {
 		t.Errorf("the kept copy has %+v", got)
 	}
 	c.sett("del", "data/copied")
+	c.sett("standby", "status") // it fails unless the source had enrolled this cluster
+	c.stop(c.Nodes...)
+	sibling := regexp.MustCompile(`"siblings":\[\{"id":"[^"]+","endpoints":\["` + regexp.QuoteMeta(o.Sibling) + `"\]`)
+	if out := c.sett("node", "inspect", "--data-dir", c.Nodes[0].Dir, "--keys"); !sibling.MatchString(out) {
+		t.Errorf("the record lacks the sibling at %q:\n%s", o.Sibling, out)
+	}
 }
 
 // causeNewCopy restores the cluster's own backup, and lets its standby copy the result from source.

@@ -116,7 +116,9 @@ func (s backupStore) Backup(ctx context.Context) (kv.Backup, error) {
 }
 
 func (s backupStore) Manifest(b kv.Backup) (manifest.Manifest, error) {
-	return s.n.fsm.Backups().Manifest(b)
+	m, err := s.n.fsm.Backups().Manifest(b)
+	m.Standby = s.isStandby()
+	return m, err
 }
 
 func (s backupStore) Leads() (kv.Revision, bool) {
@@ -135,5 +137,6 @@ func (s backupStore) Journal(since kv.Revision) (b manifest.Backup, more bool, e
 		return b, false, err
 	}
 	j, err := s.n.fsm.Backups().Open(backupstream.Options{Node: s.n.cfg.ID, Since: since, Journal: true})
+	j.Manifest.Standby = s.isStandby()
 	return j.WithManifest(), j.More, err
 }

@@ -8,6 +8,11 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
+func (s backupStore) isStandby() bool {
+	record, _, _ := s.n.fsm.Standby()
+	return record.IsStandby()
+}
+
 // sourceTime bounds the time up to which a standby's backups restore the cluster that takes writes. A backup of 12:00
 // by a standby that was cut off at 09:00 restores 09:00, also after the standby has caught up.
 type sourceTime struct {

@@ -157,6 +157,21 @@ func TestRestoreOfAMomentAtWhichTheStandbyLagged(t *testing.T) {
 	west.await("get k", "^new")
 	west.do("standby switch --yes", "put k mistake")
 	west.await("snapshot verify DIR", "up to revision 4,")
-	west.do("restore DIR --yes --at " + pause)
+	other := newOperator(t, west.dir)
+	const warning = "backups of a standby"
+	other.run("restore DIR --dry-run --at "+pause, exitDone, warning+", which had received revision 2 ")
+	west.do("put k later")
+	west.await("snapshot verify DIR", "up to revision 5,")
+	switched := time.Now().Format(time.RFC3339Nano)
+	west.do("put k last")
+	west.await("snapshot verify DIR", "up to revision 6,")
+	for _, right := range []struct {
+		into operator
+		line string
+	}{{other, "restore DIR --dry-run --at " + switched}, {west, "restore DIR --yes --at " + pause}} {
+		if out := right.into.run(right.line, exitDone, "(?s).*")[0]; strings.Contains(out, warning) {
+			t.Errorf("%s warns of a standby: %s", right.line, out)
+		}
+	}
 	west.run("get k", exitDone, "^new")
 }

@@ -43,6 +43,8 @@ type Manifest struct {
 	Applied  uint64
 	// Corrections were made by Time. The expiry times of the backup have their Skew.
 	Corrections daytime.Corrections
+	// Standby is set if a standby has saved the backup. Its times are then those at which the changes arrived there.
+	Standby bool
 }
 
 // Backup is a backup with its manifest.
@@ -115,7 +117,10 @@ func (m *Manifest) Write(w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	return m.Authors.write(w)
+	if err := m.Authors.write(w); err != nil {
+		return err
+	}
+	return m.writeStandby(w)
 }
 
 // frameSize reads the head of a skippable frame, and returns the size of its content.

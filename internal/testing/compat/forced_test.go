@@ -59,9 +59,8 @@ func (o *forcedStandby) open(t *testing.T, bin, dir string) {
 		t.Errorf("the kept copy has %+v", got)
 	}
 	c.sett("del", "data/copied")
-	c.sett("standby", "status") // it fails unless the source had enrolled this cluster
 	c.stop(c.Nodes...)
-	sibling := regexp.MustCompile(`"siblings":\[\{"id":"[^"]+","endpoints":\["` + regexp.QuoteMeta(o.Sibling) + `"\]`)
+	sibling := regexp.MustCompile(`siblings \(\(id "[^"]+", endpoints \("` + regexp.QuoteMeta(o.Sibling) + `"\).*enrolled`)
 	if out := c.sett("node", "inspect", "--data-dir", c.Nodes[0].Dir, "--keys"); !sibling.MatchString(out) {
 		t.Errorf("the record lacks the sibling at %q:\n%s", o.Sibling, out)
 	}

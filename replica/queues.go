@@ -17,7 +17,7 @@ func (s *Session) mayCount(queue string) error {
 // CountJobs returns the status of a queue without holders and dead jobs, for this module.
 func (s *Session) CountJobs(ctx context.Context, queue string, w *kv.Trace) (kv.QueueStatus, kv.Revision, error) {
 	allowed := func(s *Session) error { return s.mayCount(queue) }
-	if err := s.prepareKeys(ctx, allowed, kv.ReadOptions{}, w); err != nil {
+	if err := s.prepare(ctx, allowed, kv.ReadOptions{}, w); err != nil {
 		return kv.QueueStatus{}, 0, err
 	}
 	status, rev, err := s.r.fsm.CountJobs(ctx, queue)
@@ -29,7 +29,7 @@ func (s *Session) CountJobs(ctx context.Context, queue string, w *kv.Trace) (kv.
 
 // Queues returns a page of the queues whose status the caller may read, for this module.
 func (s *Session) Queues(ctx context.Context, q kv.QueuesQuery, w *kv.Trace) (kv.QueueList, kv.Revision, error) {
-	if err := s.prepareKeys(ctx, anyCaller, kv.ReadOptions{}, w); err != nil {
+	if err := s.prepare(ctx, anyCaller, kv.ReadOptions{}, w); err != nil {
 		return kv.QueueList{}, 0, err
 	}
 	now, err := s.now()

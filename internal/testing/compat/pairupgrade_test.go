@@ -2,6 +2,7 @@ package compat
 
 import (
 	"fmt"
+	"path/filepath"
 	"testing"
 
 	"github.com/settkv/sett/internal/base/feature"
@@ -33,7 +34,10 @@ func upgradePair(t *testing.T, from release, first int) {
 		c.awaitLevel(c.Nodes[0], feature.Highest)
 		for i, source := range sites {
 			standby, key := sites[1-i], fmt.Sprint("k", round, i)
+			source.sett("put", "q/_jobs/a", key) // an old standby or client rejects a backup with a put version
 			source.sett("put", key, "v")
+			_, err := output(command(old, "backup", filepath.Join(t.TempDir(), "b"), "--endpoints", source.Nodes[0].URL))
+			must(t, err)
 			standby.awaitKey(key)
 			standby.sett("standby", "switch", "--yes")
 			standby.mustPost(standby.Nodes[0], "/v1/leases/7/renew", "")

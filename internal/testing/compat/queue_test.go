@@ -1,7 +1,10 @@
 package compat
 
 import (
+	"encoding/json"
+	"fmt"
 	"net/http"
+	"strings"
 
 	"github.com/settkv/sett/internal/testing/blackbox"
 )
@@ -28,4 +31,63 @@ func (c *cluster) takes(m *member, queue, value string) {
 	if r.Status != http.StatusOK || !r.Has(`"value":"`+value+`"`) {
 		c.t.Errorf("take a job at %s: %+v", m.ID, r)
 	}
+}
+
+// failingQueue lies too deep for the counters of directories.
+const failingQueue = "golden/deep/failing"
+
+// attempt takes the first job of a queue, checks the number of the attempt, and releases the job with the parameters.
+func (c *cluster) attempt(m *member, queue string, want uint64, params string) {
+	c.t.Helper()
+	var job struct {
+		ID             string
+		Fence, Attempt uint64
+	}
+	r := c.post(m, "/v1/queues/"+queue+"/take?ttl=1h&timeout=60s", "")
+	if err := json.Unmarshal(r.Body, &job); err != nil || job.Attempt != want {
+		c.t.Fatalf("take at %s: %+v, want attempt %d: %v", m.ID, r, want, err)
+	}
+	release := fmt.Sprintf("/v1/queues/%s/release?timeout=60s&id=%s&fence=%d%s", queue, job.ID, job.Fence, params)
+	if r := c.post(m, release, ""); !r.OK() {
+		c.t.Fatalf("%s at %s: %+v", release, m.ID, r)
+	}
+}
+
+// refusesDelays checks that the node m delays no job while the member old runs, and that both count a put as an
+// attempt.
+func (c *cluster) refusesDelays(m, old *member, from release) {
+	c.t.Helper()
+	const add = "/v1/queues/q/add?delay=1h&timeout=300ms"
+	c.awaitRefusal(5, old, from, func() blackbox.Response { return c.post(m, add, "") })
+	c.sett("del", "--prefix", "mixed/", "--yes")
+	c.sett("put", "mixed/_jobs/a", "1")
+	c.sett("put", "mixed/_jobs/a", "2")
+	c.attempt(m, "mixed", 2, "")
+	c.attempt(old, "mixed", 3, "")
+}
+
+// addFailingJobs leaves a dead job, a delayed one, and a long one that was put again and then taken once.
+func (c *cluster) addFailingJobs(m *member) {
+	c.t.Helper()
+	c.sett("queue", "add", failingQueue, "dead")
+	c.attempt(m, failingQueue, 1, "&dead=true&reason=golden")
+	c.sett("queue", "add", failingQueue, "delayed", "--delay", "800000h")
+	for _, letter := range []string{"a", "b", "c"} {
+		c.sett("put", failingQueue+"/_jobs/own", strings.Repeat(letter, 1000))
+	}
+	c.attempt(m, failingQueue, 1, "")
+}
+
+// hasFailingJobs checks the result of addFailingJobs.
+func (c *cluster) hasFailingJobs(m *member) {
+	c.t.Helper()
+	for path, want := range map[string]string{
+		"/v1/queues":                 `"name":"` + failingQueue + `","waiting":1,"delayed":1,"taken":0,"dead":1`,
+		"/v1/queues/" + failingQueue: `"reason":"golden"`,
+	} {
+		if r := c.request(http.MethodGet, m.URL+path+"?timeout=60s", ""); !r.Has(want) {
+			c.t.Errorf("GET %s: %+v, want %s", path, r, want)
+		}
+	}
+	c.attempt(m, failingQueue, 2, "")
 }

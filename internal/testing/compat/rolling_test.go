@@ -181,6 +181,7 @@ func upgradeFrom(t *testing.T, from release) {
 			c.useIntegers(n3)
 			c.useQueue(upgraded, n3)
 			c.useQueue(n3, upgraded)
+			c.refusesDelays(upgraded, n3, from)
 		}
 		if from.level < 2 {
 			c.refusesLevel2(upgraded, n3, from)
@@ -221,6 +222,9 @@ func upgradeFrom(t *testing.T, from release) {
 		c.useLevel3(m)
 		c.useIntegers(m)
 		c.useQueue(m, m)
+	}
+	if from.level > 3 {
+		c.attempt(n1, "mixed", 4, "&delay=1h") // a stored job keeps its attempts
 	}
 	hasUsersAndMembers := c.useUsersAndMembers(n1)
 	c.makeRole(n1, bigGrants)

@@ -38,7 +38,7 @@ type goldenContent struct {
 	Settings              string
 	AdminToken, ShopToken string
 	Unfinished            *unfinished // nil before version 0.2.0
-	BigRole               bool
+	BigRole, FailingJobs  bool
 	PreferredLeaders      string         // only in the directory
 	SwitchToken           string         // came with the switch of a restore
 	Forced                *forcedStandby // nil below level 5
@@ -121,6 +121,11 @@ func writeClusterGolden(t *testing.T, path, bin string, level int) {
 		c.mustPost(m, "/v1/queues/golden/add", "free")
 		c.takes(m, "golden", "taken")
 	}
+	if level >= 5 {
+		c.awaitSaved(m, target) // so that the jobs are in a journal
+		c.addFailingJobs(m)
+		want.FailingJobs = true
+	}
 	c.awaitSaved(m, target)
 	c.sett("del", "data/typed")
 	c.sett("undo", fmt.Sprint(c.status(m).Revision), "--yes")
@@ -166,6 +171,9 @@ func (c *cluster) hasSetup(m *member, want goldenContent) {
 	}
 	if want.BigRole {
 		c.hasBigRole(m)
+	}
+	if want.FailingJobs {
+		c.hasFailingJobs(m)
 	}
 	if r := c.callEtcd(m, "auth/authenticate", `{"name":"ann","password":"secret"}`, "60S"); !r.OK() {
 		c.t.Errorf("log in: %+v", r)

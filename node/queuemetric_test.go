@@ -3,13 +3,13 @@ package node
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/kv"
 )
@@ -17,19 +17,22 @@ import (
 // scrapeWithAJob adds a dead job to the queue mail, and returns the first metrics that have it.
 func scrapeWithAJob(t *testing.T, n *Node) (served []byte) {
 	t.Helper()
-	url := "http://" + n.HTTPAddr()
-	_, err := blackbox.Call(t.Context(), http.MethodPut, url+"/v1/kv/mail/_dead/a", "")
+	dead := kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: "mail/_dead/a"}}}
+	_, err := n.Replica().Own().Txn(t.Context(), dead, &kv.Trace{})
 	check.Must(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	check.Must(t, blackbox.Await(ctx, "the gauge of the dead job", func(ctx context.Context) (err error) {
-		served, err = blackbox.Call(ctx, http.MethodGet, url+"/metrics", "")
-		if err == nil && !bytes.Contains(served, []byte(`sett_queue_jobs{queue="mail",state="dead"} 1`)) {
-			return errors.New("it is missing")
+	for sleep.For(ctx, 10*time.Millisecond) {
+		resp, err := http.Get("http://" + n.HTTPAddr() + "/metrics")
+		check.Must(t, err)
+		served, err = io.ReadAll(resp.Body)
+		check.Must(t, err, resp.Body.Close())
+		if bytes.Contains(served, []byte(`sett_queue_jobs{queue="mail",state="dead"} 1`)) {
+			return served
 		}
-		return err
-	}))
-	return served
+	}
+	t.Fatalf("the metrics lack the dead job:\n%s", served)
+	return nil
 }
 
 func TestGaugesOfQueuesAreBoundedAndLoseNoJob(t *testing.T) {

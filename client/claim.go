@@ -248,11 +248,6 @@ func (c *claimant) remove(ctx context.Context, fence kv.Revision) error {
 	return c.explain(c.s.c.call(ctx, r, nil))
 }
 
-// undecided reports whether a claim may still exist after remove has returned err.
-func undecided(err error) bool {
-	return err != nil && (kv.AsError(err).Outcome == kv.OutcomeUnknown || !final(kv.AsError(err)))
-}
-
 // interrupt ends a waiting request by removing its claim. A removal can overtake the request, so interrupt repeats it
 // until the request has ended.
 func (c *claimant) interrupt(responded <-chan struct{}) {
@@ -274,7 +269,7 @@ func (c *claimant) interrupt(responded <-chan struct{}) {
 // stays reserved until the claim is gone. Otherwise the next request would take over the claim, and with it the fence.
 func (c *claimant) leave(fence kv.Revision) {
 	defer c.s.unreserve(c.name)
-	for c.s.Err() == nil && undecided(c.remove(c.s.ctx, fence)) {
+	for c.s.Err() == nil && transient(c.remove(c.s.ctx, fence)) {
 		sleep.For(c.s.ctx, 4*firstPause)
 	}
 }
@@ -286,7 +281,7 @@ func (c *claimant) release(ctx context.Context) error {
 	}
 	h.end(ErrNotHeld)
 	err := c.remove(ctx, h.claim.Fence)
-	if undecided(err) {
+	if transient(err) {
 		go c.leave(h.claim.Fence)
 	} else {
 		c.s.unreserve(c.name)

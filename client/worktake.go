@@ -1,0 +1,69 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"strconv"
+	"sync"
+
+	"github.com/settkv/sett/internal/base/feature"
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
+)
+
+// take sends one request that waits for a job. It returns the zero job if there was none.
+//
+// The end of stop does not simply cancel the request: a job might be on its way, and would stay claimed and lose an
+// attempt. So take first uses up the request's idempotency key, after which the request can claim nothing. If the
+// request has used the key already, take returns its job.
+func (w *worker) take(stop context.Context) (kv.Job, error) {
+	c := w.q.c
+	key := c.counter.Next()
+	r := w.q.post("/take", key.String())
+	r.untimed = true
+	r.query.Set("timeout", takeRound.String())
+	r.query.Set("ttl", w.TTL.String())
+	setParam(r.query, "attempts", w.Attempts, strconv.Itoa)
+	setText(r.query, "worker", w.Worker)
+
+	// An attempt gets half of the time until the deadline, which must not cut the wait short.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(stop), 2*takeRound+c.timeout)
+	var recall sync.WaitGroup
+	recall.Go(func() {
+		select {
+		case <-ctx.Done():
+		case <-stop.Done():
+			if !w.hasClaimed(ctx, key.String()) {
+				cancel()
+			}
+		}
+	})
+	a, err := c.do(ctx, r)
+	cancel()
+	recall.Wait()
+	if err != nil {
+		c.counter.Abandon(key)
+		return kv.Job{}, matchNotHeld(err)
+	}
+	c.counter.Finish(key)
+	if a.status == http.StatusNoContent {
+		return kv.Job{}, nil
+	}
+	level, err := strconv.Atoi(a.get(headerLevel))
+	w.lacksDelays.Store(err == nil && level < feature.Delays)
+	job, err := wire.ParseJob(a.body)
+	if err != nil {
+		return kv.Job{}, r.unreadable(a, err)
+	}
+	return job, nil
+}
+
+// hasClaimed reports whether a take has used its idempotency key. If not, it uses the key up with a write that changes
+// nothing. It returns false if the cluster does not respond.
+func (w *worker) hasClaimed(ctx context.Context, key string) bool {
+	ctx, cancel := context.WithTimeout(ctx, min(w.q.c.timeout, w.TTL))
+	defer cancel()
+	err := w.q.onJob(ctx, w.q.post("/release", key), kv.Job{ID: "none", Fence: 1}) // no key has revision 1
+	return errors.Is(err, kv.ErrConflict) && !errors.Is(err, ErrNotHeld)
+}

@@ -31,7 +31,7 @@ The group is also killed if sett itself is killed or stopped.
 The exit code is that of COMMAND; or 4 if --wait has passed, 6 if the claim was lost,
 127 if COMMAND can't be started.`
 
-// holder has the flags and the state of sett lock and sett elect.
+// holder has the flags and the state of sett lock and sett elect. sett queue work uses its name and its command.
 type holder struct {
 	*connection
 	ttl, wait string
@@ -81,6 +81,20 @@ func (h *holder) patience() (time.Duration, error) {
 	return d, nil
 }
 
+// supervised returns the command for a claim with this time to live. It fails if the program does not exist.
+func (h *holder) supervised(ttl time.Duration) (*supervise.Command, error) {
+	if h.command != nil {
+		if _, err := exec.LookPath(h.command[0]); err != nil {
+			return nil, cannotStart(err)
+		}
+	}
+	a := h.app
+	return &supervise.Command{
+		Args: h.command, Environ: a.environ, Stdin: a.in, Stdout: verbatim(a.out), Stderr: verbatim(a.err),
+		Grace: min(ttl/8, 2*time.Second),
+	}, nil
+}
+
 // hold acquires a claim, and keeps it while the command runs or until a signal arrives.
 func (h *holder) hold(acquire acquirer) error {
 	ttl, err := positiveDuration("--ttl", h.ttl)
@@ -91,18 +105,13 @@ func (h *holder) hold(acquire acquirer) error {
 	if err != nil {
 		return err
 	}
-	if h.command != nil {
-		if _, err := exec.LookPath(h.command[0]); err != nil {
-			return cannotStart(err)
-		}
-	}
-	a, grace := h.app, min(ttl/8, 2*time.Second)
-	cmd := &supervise.Command{
-		Args: h.command, Environ: a.environ, Stdin: a.in, Stdout: verbatim(a.out), Stderr: verbatim(a.err), Grace: grace,
+	cmd, err := h.supervised(ttl)
+	if err != nil {
+		return err
 	}
 	defer cmd.PassInterrupt() // after the release
 	return h.stream(func(ctx context.Context, cl *client.Client) error {
-		s, err := cl.NewSession(ctx, client.SessionOptions{TTL: ttl, Margin: 2 * grace})
+		s, err := cl.NewSession(ctx, client.SessionOptions{TTL: ttl, Margin: 2 * cmd.Grace})
 		if err != nil {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"strconv"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -28,6 +29,9 @@ type processGroup struct {
 	// reports has a byte for each signal that has stopped the group.
 	reports io.Reader
 	resumer sync.WaitGroup
+	// failure has the error of a starter that could not become the command.
+	failure  *os.File
+	starting sync.Locker // held while a process starts
 
 	terminal     *os.File // nil if this process has none
 	tookTerminal bool
@@ -35,7 +39,7 @@ type processGroup struct {
 	unstopped chan os.Signal
 }
 
-func newGroup(environ []string) (*processGroup, error) {
+func newGroup(environ []string, starting sync.Locker) (*processGroup, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
@@ -45,10 +49,12 @@ func newGroup(environ []string) (*processGroup, error) {
 		return nil, err
 	}
 	defer in.Close()
-	g := &processGroup{orders: orders, unstopped: make(chan os.Signal, 1)}
+	g := &processGroup{orders: orders, starting: starting, unstopped: make(chan os.Signal, 1)}
 	g.guard = &exec.Cmd{Path: self, Args: []string{guardName}, Env: environ, Stdin: in, SysProcAttr: &syscall.SysProcAttr{Setpgid: true}}
 	if g.reports, err = g.guard.StdoutPipe(); err == nil {
+		starting.Lock()
 		err = g.guard.Start()
+		starting.Unlock()
 	}
 	if err != nil {
 		return nil, errors.Join(err, orders.Close())
@@ -66,12 +72,25 @@ func newGroup(environ []string) (*processGroup, error) {
 
 // start starts cmd through a starter. cmd gets the terminal at once only outside of a pipeline, whose other commands may need it.
 func (g *processGroup) start(cmd *exec.Cmd) error {
-	orders, err := syscall.Dup(int(g.orders.Fd())) // ExtraFiles would replace a descriptor 3 that the command is to inherit
+	failure, failed, err := os.Pipe()
 	if err != nil {
 		return err
 	}
-	defer os.NewFile(uintptr(orders), "orders").Close()
-	cmd.Path, cmd.Args = g.guard.Path, append([]string{starterName, strconv.Itoa(orders), cmd.Path}, cmd.Args...)
+	defer failed.Close()
+	g.failure = failure
+	g.starting.Lock()
+	defer g.starting.Unlock()
+	var inherited []string
+	for _, f := range []*os.File{g.orders, failed} {
+		fd, err := syscall.Dup(int(f.Fd())) // ExtraFiles would replace a descriptor 3 that the command is to inherit
+		if err != nil {
+			return err
+		}
+		defer os.NewFile(uintptr(fd), f.Name()).Close()
+		inherited = append(inherited, strconv.Itoa(fd))
+	}
+	cmd.Args = append([]string{starterName, strings.Join(inherited, ","), cmd.Path}, cmd.Args...)
+	cmd.Path = g.guard.Path
 	in, _ := cmd.Stdin.(*os.File)
 	out, _ := cmd.Stdout.(*os.File)
 	g.tookTerminal = inForeground(in) && inForeground(out)
@@ -81,6 +100,17 @@ func (g *processGroup) start(cmd *exec.Cmd) error {
 	}
 	g.id = cmd.Process.Pid
 	g.resumer.Go(g.resume)
+	return nil
+}
+
+// startError returns an error if the starter could not become the command. The process must have ended.
+func (g *processGroup) startError() error {
+	fd, text := int(g.failure.Fd()), make([]byte, 4096)
+	if syscall.SetNonblock(fd, true) == nil { // an unrelated child of this process may have inherited the other end
+		if n, _ := syscall.Read(fd, text); n > 0 {
+			return errors.New(string(text[:n]))
+		}
+	}
 	return nil
 }
 
@@ -133,6 +163,7 @@ func (g *processGroup) close() {
 	}
 	signal.Stop(g.unstopped)
 	_, _ = g.orders.Close(), g.terminal.Close() // nothing is buffered
+	_ = g.failure.Close()                       // it may be nil
 }
 
 // passInterrupt follows close if SIGINT has ended the command. At a terminal it ends this process in the same way, because only
@@ -172,13 +203,32 @@ func RunHelper() error {
 	case os.Args[0] == guardName && syscall.Getpgrp() == os.Getpid():
 		runGuard()
 	case os.Args[0] == starterName && len(os.Args) > 3:
-		return fmt.Errorf("%s: %w", os.Args[2], runStarter(os.Args[1], os.Args[2], os.Args[3:]))
+		return runStarter(os.Args[1], os.Args[2], os.Args[3:])
 	}
 	return nil
 }
 
-// runStarter orders the guard into its group, and then becomes the command. So the command never runs without a guard.
-func runStarter(orders, path string, args []string) error {
+// runStarter becomes the command. If that fails, it sends the error to the supervisor and exits. inherited has the
+// descriptors for the guard's orders and for that error. A supervisor of 0.2.0, whose binary was replaced while it
+// waited, passes only the first; then runStarter returns the error.
+func runStarter(inherited, path string, args []string) error {
+	orders, failure, _ := strings.Cut(inherited, ",")
+	fd, noFailure := strconv.Atoi(failure)
+	if noFailure == nil {
+		syscall.CloseOnExec(fd)
+	}
+	err := fmt.Errorf("%s: %w", path, execGuarded(orders, path, args))
+	if noFailure == nil {
+		if _, unsent := syscall.Write(fd, []byte(err.Error())); unsent == nil {
+			os.Exit(1)
+		}
+	}
+	return err
+}
+
+// execGuarded orders the guard into this process group, and then becomes the command. So the command never runs
+// without a guard.
+func execGuarded(orders, path string, args []string) error {
 	fd, err := strconv.Atoi(orders)
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"strconv"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -13,7 +14,7 @@ var forwardedSignals = []os.Signal{os.Interrupt, syscall.SIGTERM}
 // processGroup is a command under a lock, with its descendants. It has no guard, so it outlives this process if that is killed.
 type processGroup struct{ cmd *exec.Cmd }
 
-func newGroup([]string) (*processGroup, error) { return &processGroup{}, nil }
+func newGroup([]string, sync.Locker) (*processGroup, error) { return &processGroup{}, nil }
 
 func (g *processGroup) start(cmd *exec.Cmd) error {
 	g.cmd = cmd
@@ -31,6 +32,7 @@ func (g *processGroup) signal(sig os.Signal) {
 }
 
 func (*processGroup) allow(time.Duration) {}
+func (*processGroup) startError() error   { return nil }
 func (*processGroup) close()              {}
 func (*processGroup) passInterrupt(bool)  {}
 

@@ -10,6 +10,7 @@ import (
 	"os/signal"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -32,13 +33,24 @@ type Grant interface {
 // Command is a program that may run only while a claim is held.
 type Command struct {
 	Args           []string // the program and its arguments
-	Environ        []string // Run replaces the variables SETT_LOCK_* by those of the claim
+	Environ        []string // the variables SETT_LOCK_* or SETT_JOB_* are replaced by those of the claim
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
-	// Grace is the time between SIGTERM and SIGKILL. The margin of the session must be two graces.
+	// Grace is the time between SIGTERM and SIGKILL. The margin of the session or the worker must be two graces.
 	Grace time.Duration
 
 	passInterrupt func() // nil unless SIGINT has ended the command
+	// starting keeps a process from inheriting the descriptors that another run passes to its own command.
+	starting sync.Mutex
+}
+
+// claim is the right to run a command.
+type claim struct {
+	held     context.Context  // ends when the claim is lost
+	deadline func() time.Time // before which the claim does not expire
+	signals  <-chan os.Signal // for the command
+	// mustSucceed kills the children of a command that has failed.
+	mustSucceed bool
 }
 
 // Run runs the command until it ends, and returns its state. If the claim is lost first, Run kills the command and
@@ -52,23 +64,45 @@ func (c *Command) Run(ctx context.Context, s *client.Session, g Grant) (*os.Proc
 		}
 	}
 	defer signal.Stop(signals)
-	claim, held := g.Claim(), g.Context()
+	lock := g.Claim()
+	cmd := c.prepare("SETT_LOCK_", "KEY="+lock.Key, fmt.Sprint("FENCE=", lock.Fence), "LEASE="+lock.Lease.String())
+	state, err := c.run(ctx, cmd, claim{held: g.Context(), deadline: s.Deadline, signals: signals})
+	if errors.Is(err, ErrLost) {
+		_ = s.Err() // after a pause of this process, it gives the grant's context its cause
+	}
+	return state, err
+}
+
+// prepare returns the command with variables, which get the prefix. Those of an outer supervisor are removed, and so
+// are those with a NUL byte, which no environment can hold.
+func (c *Command) prepare(prefix string, variables ...string) *exec.Cmd {
 	cmd := exec.Command(c.Args[0], c.Args[1:]...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = c.Stdin, c.Stdout, c.Stderr, c.Grace
-	outer := func(v string) bool { return strings.HasPrefix(v, "SETT_LOCK_") }
-	cmd.Env = append(slices.DeleteFunc(slices.Clone(c.Environ), outer),
-		"SETT_LOCK_KEY="+claim.Key, fmt.Sprintf("SETT_LOCK_FENCE=%d", claim.Fence), "SETT_LOCK_LEASE="+claim.Lease.String())
-	group, err := newGroup(c.Environ)
+	cmd.Stdout, cmd.Stderr = c.Stdout, c.Stderr
+	cmd.Stdin, cmd.WaitDelay = c.Stdin, c.Grace
+	cmd.Env = slices.DeleteFunc(slices.Clone(c.Environ), func(v string) bool { return strings.HasPrefix(v, prefix) })
+	for _, v := range variables {
+		if !strings.Contains(v, "\x00") {
+			cmd.Env = append(cmd.Env, prefix+v)
+		}
+	}
+	return cmd
+}
+
+// run is Run for any kind of claim.
+func (c *Command) run(ctx context.Context, cmd *exec.Cmd, cl claim) (*os.ProcessState, error) {
+	group, err := newGroup(c.Environ, &c.starting)
 	if err != nil {
 		return nil, err
 	}
 	defer group.close()
-	allow := func() { group.allow(time.Until(s.Deadline()) - c.Grace/2) }
+	allow := func() { group.allow(time.Until(cl.deadline()) - c.Grace/2) }
+	// After a pause of this process, the timer that ends held may not have fired yet.
+	lost := func() bool { return cl.held.Err() != nil || time.Until(cl.deadline()) <= 2*c.Grace }
 	allow()
 	switch {
 	case ctx.Err() != nil:
 		return nil, ErrInterrupted
-	case s.Err() != nil:
+	case lost():
 		return nil, ErrLost
 	}
 	if err := group.start(cmd); err != nil {
@@ -85,10 +119,10 @@ func (c *Command) Run(ctx context.Context, s *client.Session, g Grant) (*os.Proc
 		select {
 		case <-tick.C:
 			allow()
-		case sig := <-signals:
+		case sig := <-cl.signals:
 			interrupted = interrupted || sig == os.Interrupt || sig == syscall.SIGTERM
 			group.signal(sig)
-		case <-held.Done():
+		case <-cl.held.Done():
 			group.signal(syscall.SIGTERM)
 			select {
 			case <-exited:
@@ -98,14 +132,18 @@ func (c *Command) Run(ctx context.Context, s *client.Session, g Grant) (*os.Proc
 			<-exited
 			return nil, ErrLost
 		case <-exited:
-			if s.Err() != nil || held.Err() != nil {
+			if lost() {
 				group.signal(os.Kill)
 				return nil, ErrLost
 			}
-			if interrupted || !cmd.ProcessState.Exited() { // its children must not go on without the claim
-				group.signal(os.Kill)
+			if err := group.startError(); err != nil {
+				return nil, err
 			}
-			if status, ok := cmd.ProcessState.Sys().(syscall.WaitStatus); ok && status.Signal() == syscall.SIGINT {
+			if interrupted || !cmd.ProcessState.Exited() || cl.mustSucceed && !cmd.ProcessState.Success() {
+				group.signal(os.Kill) // its children must not go on without the claim
+			}
+			status, ok := cmd.ProcessState.Sys().(syscall.WaitStatus)
+			if ok && status.Signal() == syscall.SIGINT && cl.signals != nil {
 				c.passInterrupt = func() { group.passInterrupt(interrupted) }
 			}
 			return cmd.ProcessState, nil

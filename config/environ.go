@@ -22,11 +22,12 @@ var ClientVariables = []string{
 	"SETT_PASSWORD", "SETT_ADMIN_SECRET_FILE",
 }
 
-// foreignVariable matches the NAME=value of variables that are no settings. `sett watch --exec` and `sett lock` set SETT_EVENT_…
-// and SETT_LOCK_… for their commands, which may start a node. Kubernetes sets the others for each service whose name is sett
-// or begins with sett-. SETT_HTTP_PORT=8080 does not match: it is a mistaken setting.
+// foreignVariable matches the NAME=value of variables that are no settings. `sett watch --exec`, `sett lock` and
+// `sett queue work` set SETT_EVENT_…, SETT_LOCK_… and SETT_JOB_… for their commands, which may start a node.
+// Kubernetes sets the others for each service whose name is sett or begins with sett-. SETT_HTTP_PORT=8080 does not
+// match: it is a mistaken setting.
 // A bucket reads SETT_S3_SSE… itself, as it reads the variables of AWS.
-var foreignVariable = regexp.MustCompile(`^SETT_(EVENT_|LOCK_|S3_SSE(_KMS_KEY_ID)?=|PORT|SERVICE_|` +
+var foreignVariable = regexp.MustCompile(`^SETT_(EVENT_|LOCK_|JOB_|S3_SSE(_KMS_KEY_ID)?=|PORT|SERVICE_|` +
 	`\w+_(SERVICE_HOST=|SERVICE_PORT[=_]|PORT=(tcp|udp|sctp)://|PORT_\d+_(TCP|UDP|SCTP)[=_]))`)
 
 // ignoredVariable reports whether a variable, as NAME=value, is for another purpose than a setting.

@@ -31,7 +31,7 @@ func (a *app) queueCommand() *cobra.Command {
 	finish := func(ctx context.Context, q client.Queue, job kv.Job) error { return q.Finish(ctx, job) }
 	cmd.AddCommand(a.queueAddCommand(), a.queueTakeCommand(),
 		a.heldJobCommand("finish", new("finished"), "Delete a job that is done", finish),
-		a.queueReleaseCommand(),
+		a.queueReleaseCommand(), a.queueWorkCommand(),
 		a.queueExtendCommand(), a.queueRetryCommand(), a.queueStatusCommand(), a.queueListCommand())
 	return cmd
 }

@@ -1,0 +1,199 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"sync"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/cli/advice"
+	"github.com/settkv/sett/internal/cli/supervise"
+	"github.com/settkv/sett/kv"
+)
+
+const queueWorkHelp = `Take jobs, and run COMMAND for each, with the job's value as its standard input.
+The claim is extended while COMMAND runs. Exit code 0 finishes the job. Any other
+releases it with a delay that doubles with each attempt. After the last attempt the
+job is dead, and its reason has the exit code and the end of the standard error.
+
+COMMAND runs without a shell, and gets these variables:
+
+  SETT_JOB_QUEUE         the name of the queue
+  SETT_JOB_ID            the id of the job; unset if it contains a NUL byte
+  SETT_JOB_ID_BASE64     the id in base64
+  SETT_JOB_ATTEMPT       the number of the attempt, from 1
+  SETT_JOB_FENCE         a number that is higher than that of every earlier attempt
+  SETT_JOB_CONTENT_TYPE  the content type of the value, if it has one
+
+If the job is lost or its claim can't be extended, the process group of COMMAND gets
+SIGTERM, and SIGKILL after an eighth of --ttl (2s at most), before the claim can expire.
+The group is also killed if sett itself is killed or stopped, except on Windows.
+
+After SIGTERM or SIGINT, sett takes no further job, and waits for the running commands.
+A second signal stops them, and releases their jobs.
+
+The exit code is 0 after one signal, 1 if a second one has stopped a command, and 127 if
+COMMAND can't be started. An outage of the cluster does not end the worker.`
+
+// errStopped is the error of a command that a second signal has stopped.
+var errStopped = errors.New("a second signal has stopped the command")
+
+// queueWorker has the flags and the state of sett queue work.
+type queueWorker struct {
+	holder
+	options         client.WorkOptions
+	delay, maxDelay string
+	giveUpCode      int
+	program         *supervise.Command
+}
+
+func (a *app) queueWorkCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "work NAME -- COMMAND [ARG...]", Short: "Run a command for each job, and retry the jobs that fail",
+		Long:    queueWorkHelp,
+		Example: "  sett queue work mail -- ./send.sh\n  sett queue work mail --concurrency 8 --give-up-code 65 -- ./send.sh",
+	}
+	w := &queueWorker{holder: holder{connection: a.connectionFlags(cmd)}}
+	fs := cmd.Flags()
+	fs.IntVar(&w.options.Concurrency, "concurrency", 1, "number of jobs at the same time")
+	fs.StringVar(&w.ttl, "ttl", kv.FormatDuration(client.DefaultWorkTTL), "how long a job stays taken if sett dies")
+	fs.IntVar(&w.options.Attempts, "attempts", client.DefaultWorkAttempts,
+		"give a job up after so many attempts; 0 for no limit")
+	fs.StringVar(&w.delay, "delay", kv.FormatDuration(client.DefaultFirstDelay), "delay after the first failure of a job")
+	fs.StringVar(&w.maxDelay, "max-delay", kv.FormatDuration(client.DefaultMaxDelay), "longest delay")
+	fs.IntVar(&w.giveUpCode, "give-up-code", 0, "exit code with which COMMAND gives its job up at once (default none)")
+	fs.StringVar(&w.options.Worker, "worker", "", "name of this worker in sett queue status (default its address)")
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		if err := w.parse(args); err != nil {
+			return err
+		}
+		return w.work()
+	}
+	return cmd
+}
+
+// parse checks the command line, and sets w.options and w.program.
+func (w *queueWorker) parse(args []string) error {
+	o := &w.options
+	switch rest, err := w.split(args); {
+	case err != nil:
+		return err
+	case len(rest) > 0 || w.command == nil:
+		return usagef("put -- and a command after NAME: sett queue work NAME -- COMMAND")
+	case o.Concurrency < 1:
+		return usagef("bad value %d for --concurrency: want 1 or more", o.Concurrency)
+	case o.Attempts < 0:
+		return usagef("bad value %d for --attempts: want 1 or more, or 0 for no limit", o.Attempts)
+	case w.cmd.Flags().Changed("give-up-code") && (w.giveUpCode < 1 || w.giveUpCode > 255):
+		return usagef("bad value %d for --give-up-code: want 1 to 255", w.giveUpCode)
+	}
+	o.Attempts = cmp.Or(o.Attempts, -1)
+	var badTTL, badDelay, badMaxDelay error
+	o.TTL, badTTL = positiveDuration("--ttl", w.ttl)
+	if w.cmd.Flags().Changed("delay") { // otherwise each default adapts to the other flag
+		o.FirstDelay, badDelay = positiveDuration("--delay", w.delay)
+	}
+	if w.cmd.Flags().Changed("max-delay") {
+		o.MaxDelay, badMaxDelay = positiveDuration("--max-delay", w.maxDelay)
+	}
+	err := cmp.Or(badTTL, badDelay, badMaxDelay)
+	if err != nil {
+		return err
+	}
+	w.program, err = w.supervised(o.TTL)
+	if err != nil {
+		return err
+	}
+	o.Margin, o.Report = 2*w.program.Grace, w.report
+	return nil
+}
+
+// work runs until a signal arrives, or no retry can help.
+func (w *queueWorker) work() error {
+	signals := make(chan os.Signal, 2)
+	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
+	defer signal.Stop(signals)
+	return w.stream(func(ctx context.Context, cl *client.Client) error {
+		var listener sync.WaitGroup
+		defer listener.Wait()
+		taking, drain := context.WithCancel(ctx)
+		defer drain()
+		running, stop := context.WithCancel(context.WithoutCancel(ctx))
+		defer stop()
+		listener.Go(func() {
+			if awaitSignal(running, signals) {
+				drain()
+				w.app.tell("waiting for the running jobs; a second signal stops them")
+			}
+			if awaitSignal(running, signals) {
+				stop()
+			}
+		})
+		return cl.Queue(w.name).Work(taking, w.options, func(held context.Context, job kv.Job) ([]kv.Op, error) {
+			return nil, w.runJob(held, running, job)
+		})
+	})
+}
+
+// awaitSignal reports whether a signal arrives before ctx ends.
+func awaitSignal(ctx context.Context, signals <-chan os.Signal) bool {
+	select {
+	case <-signals:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// runJob runs the command until it ends. It stops the command when the job is lost, or when running ends.
+func (w *queueWorker) runJob(held, running context.Context, job kv.Job) error {
+	ctx, cancel := context.WithCancel(held)
+	defer cancel()
+	defer context.AfterFunc(running, cancel)()
+	failure := &commandError{}
+	state, err := w.program.RunJob(ctx, job, &failure.stderr)
+	switch {
+	case errors.Is(err, supervise.ErrLost) && running.Err() != nil:
+		return client.StopWork(errStopped)
+	case errors.Is(err, supervise.ErrLost):
+		return client.ErrJobLost
+	case err != nil:
+		return client.StopWork(cannotStart(err))
+	case state.Success():
+		return nil
+	}
+	failure.state = state
+	if state.ExitCode() == w.giveUpCode {
+		return client.Permanent(failure)
+	}
+	return failure
+}
+
+// report prints all events but successes. Standard output belongs to the command.
+func (w *queueWorker) report(r client.WorkReport) {
+	if r.Event == client.WorkFinished {
+		return
+	}
+	cause := advice.Line(r.Err)
+	if failure, ok := errors.AsType[*commandError](r.Err); ok { // the command has printed the rest itself
+		cause = failure.status()
+	}
+	job := fmt.Sprintf("job %s, attempt %d", shownName(r.Job.ID), r.Job.Attempt)
+	switch r.Event {
+	case client.WorkFailed:
+		w.app.tell("%s: %s; the job returns in %s", job, cause, kv.FormatDuration(r.Delay))
+	case client.WorkGaveUp:
+		w.app.tell("%s: %s; the job is dead", job, cause)
+	case client.WorkLost:
+		w.app.tell("%s: %s", job, cause)
+	default:
+		w.app.warnOf("the cluster is unavailable, and the worker keeps trying: " + cause)
+	}
+}

@@ -1,7 +1,7 @@
 //go:build linux && !race
 
-// Package examples tests what the READMEs of the examples and the recipes of the manual promise. They run as processes,
-// so the race detector would see nothing.
+// Package examples tests what the READMEs of the examples and the manual's page of recipes promise. They run as
+// processes, so the race detector would see nothing.
 package examples
 
 import (

@@ -23,7 +23,7 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// recipes runs the programs of docs/use/recipes.md.
+// recipes runs the programs of the directory recipes.
 type recipes struct {
 	*cluster
 	dir          string
@@ -37,12 +37,15 @@ func (c *cluster) testRecipes(t *testing.T) {
 	python, err := procs.Run(t.Context(), needProgram(t, "python3"), "-c", "import sys; print(sys.executable)")
 	must(t, err)
 	interpreters := map[string]string{"sh": needProgram(t, "bash"), "py": python, "mjs": needProgram(t, "node")}
-	r := &recipes{c, saveRecipes(t), interpreters}
+	r := &recipes{c, copyRecipes(t), interpreters}
 	for language := range interpreters {
 		t.Run("limit."+language, func(t *testing.T) { r.limits(t, language) })
 		t.Run("lock."+language, func(t *testing.T) { r.locks(t, language) })
 		t.Run("worker."+language, func(t *testing.T) { r.works(t, language) })
 		t.Run("loser."+language, func(t *testing.T) { r.losesJobs(t, language) })
+		t.Run("failure."+language, func(t *testing.T) { r.failsJobs(t, language) })
+		t.Run("outage."+language, func(t *testing.T) { r.outlastsOutage(t, language) })
+		t.Run("standby."+language, func(t *testing.T) { r.avoidsStandby(t, language) })
 	}
 	t.Run("elect", r.elects)
 	t.Run("config", r.follows) // last, because it kills the nodes
@@ -50,9 +53,14 @@ func (c *cluster) testRecipes(t *testing.T) {
 
 // start runs a recipe until the test ends, at the latest.
 func (r *recipes) start(t *testing.T, endpoints, name string, args ...string) *process {
+	return r.startWith(t, []string{"SETT_ENDPOINTS=" + endpoints}, name, args...)
+}
+
+// startWith is start with variables for the environment.
+func (r *recipes) startWith(t *testing.T, environ []string, name string, args ...string) *process {
 	_, language, _ := strings.Cut(name, ".")
-	line := []string{"-C", r.dir, "SETT_ENDPOINTS=" + endpoints, "NAME=" + language, r.interpreters[language], name}
-	return r.run(t, "/usr/bin/env", append(line, args...)...)
+	settings := []string{"-C", r.dir, "NAME=" + language, "TMPDIR=" + t.TempDir()}
+	return r.run(t, "/usr/bin/env", slices.Concat(settings, environ, []string{r.interpreters[language], name}, args)...)
 }
 
 // lossyProxy returns the URL of a proxy that loses the first response to each request, after a node has applied it.
@@ -167,60 +175,6 @@ func (r *recipes) locks(t *testing.T, language string) {
 	r.start(t, thief, "lock."+language).wantFailure(t, "lost the lock")
 	if got := string(r.items(t, "balance")[0].Value); got != "4" {
 		t.Errorf("the balance is %s after two holders and one that lost the lock, want 4", got)
-	}
-}
-
-func (r *recipes) works(t *testing.T, language string) {
-	r.commit(t, remove("results/"))
-	rival := r.lossyProxy(t, func(path, body string) {
-		if path == "/v1/txn" && strings.Contains(body, "SLOW") { // another worker finishes this job first
-			r.post(t, path, body)
-		}
-	})
-	a, b := r.start(t, rival, "worker."+language), r.start(t, rival, "worker."+language)
-	for _, text := range []string{`"a" $b`, "slow", "@c", ""} {
-		r.post(t, "/v1/queues/words/add", text)
-	}
-	both := output(func() string { return a.stdout() + b.stdout() })
-	both.await(t, "finished", 3)
-	both.await(t, "lost", 1)
-	var got []string
-	for _, it := range slices.Concat(r.items(t, "results/"), r.items(t, "words/_jobs/"), r.items(t, "words/_held/")) {
-		got = append(got, fmt.Sprintf("%d %s", it.Version, it.Value))
-	}
-	slices.Sort(got)
-	if want := []string{"1 ", `1 "A" $B`, "1 @C", "1 SLOW"}; !slices.Equal(got, want) {
-		t.Errorf("the versions and values of results and jobs are %q, want %q", got, want)
-	}
-}
-
-// losesJobs takes the claim of one job from a worker, and puts another job again, just before it finishes each.
-func (r *recipes) losesJobs(t *testing.T, language string) {
-	r.commit(t, remove("results/"))
-	defer r.commit(t, remove("words/"))
-	var once sync.Once
-	p := r.start(t, r.lossyProxy(t, func(_, body string) {
-		switch {
-		case strings.Contains(body, "LATE"):
-			once.Do(func() { r.commit(t, remove("words/_held/")) })
-		case strings.Contains(body, "OLD"):
-			r.commit(t, put("words/_jobs/b", "new"))
-		}
-	}), "worker."+language)
-	r.commit(t, put("words/_jobs/a", "late"), put("words/_jobs/b", "old"))
-	want := ""
-	for i, line := range []string{"lost\n", "finished\n", "lost\n", "finished\n"} {
-		if i == 3 {
-			r.commit(t, remove("words/_held/")) // as its expiry does
-		}
-		p.stdout.await(t, "\n", i+1)
-		want += line
-		if !strings.HasPrefix(p.stdout(), want) {
-			t.Fatalf("the worker printed %q, want %q", p.stdout(), want)
-		}
-	}
-	if got := r.items(t, "results/b"); len(got) != 1 || string(got[0].Value) != "NEW" || got[0].Version != 1 {
-		t.Errorf("the result of the job that was put again is %+v", got)
 	}
 }
 

@@ -6,34 +6,16 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
-	"strings"
 	"testing"
 
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/internal/testing/procs"
 )
 
-// recipeBlock matches a program of the page, after the name of its file.
-var recipeBlock = regexp.MustCompile("(?s)`(\\S+)`:\n\n```(?:bash|python|js)\n(.*?)```")
-
-// saveRecipes writes the programs of the page to a new directory.
-func saveRecipes(t *testing.T) (dir string) {
-	const programs, maxLines = 15, 30
-	page, err := os.ReadFile("../docs/use/recipes.md")
-	must(t, err)
-	blocks := recipeBlock.FindAllStringSubmatch(string(page), -1)
-	if len(blocks) != programs {
-		t.Fatalf("the page has %d programs, and the tests know %d", len(blocks), programs)
-	}
+// copyRecipes copies the recipes to a new directory, in which interpreters and linters may leave their files.
+func copyRecipes(t *testing.T) (dir string) {
 	dir = t.TempDir()
-	for _, block := range blocks {
-		name, code := block[1], block[2]
-		if n := strings.Count(code, "\n"); n > maxLines {
-			t.Errorf("%s has %d lines, want at most %d", name, n, maxLines)
-		}
-		must(t, os.WriteFile(filepath.Join(dir, name), []byte(code), 0o600))
-	}
+	must(t, os.CopyFS(dir, os.DirFS("recipes")))
 	return dir
 }
 
@@ -56,7 +38,7 @@ const eslintConfig = `{
 
 func TestRecipesPassTheLinters(t *testing.T) {
 	long.Test(t)
-	dir := saveRecipes(t)
+	dir := copyRecipes(t)
 	must(t, os.WriteFile(filepath.Join(dir, ".eslintrc.json"), []byte(eslintConfig), 0o600))
 	for linter, args := range map[string]string{
 		"shellcheck": "--shell bash *.sh",

@@ -355,7 +355,7 @@ var ours = map[string][]string{
 	"internal/testing/blackbox": {"internal/base/sleep"},
 	"internal/testing/compat":   {"client", "kv", "internal/base/sleep", "internal/testing/blackbox"},
 	"internal/testing/faulttest": {
-		"client", "internal/base/sleep", "internal/testing/blackbox", "internal/testing/histories",
+		"client", "kv", "internal/base/sleep", "internal/testing/blackbox", "internal/testing/histories",
 	},
 	"internal/testing/guides":    {"internal/base/sleep", "internal/testing/blackbox"},
 	"internal/testing/faultdisk": {"internal/base/sleep"},

@@ -34,7 +34,8 @@ COMMAND runs without a shell, and gets these variables:
 
 If the job is lost or its claim can't be extended, the process group of COMMAND gets
 SIGTERM, and SIGKILL after an eighth of --ttl (2s at most), before the claim can expire.
-The group is also killed if sett itself is killed or stopped, except on Windows.
+Except on Windows, the group is also killed if sett itself is killed or stopped, and when
+COMMAND exits.
 
 After SIGTERM or SIGINT, sett takes no further job, and waits for the running commands.
 A second signal stops them, and releases their jobs.
@@ -117,6 +118,7 @@ func (w *queueWorker) parse(args []string) error {
 
 // work runs until a signal arrives, or no retry can help.
 func (w *queueWorker) work() error {
+	defer w.program.Close()
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
 	defer signal.Stop(signals)

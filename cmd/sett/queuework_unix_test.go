@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -29,7 +30,7 @@ func TestQueueWork(t *testing.T) {
 	for name, test := range map[string]func(*testing.T){
 		"input": c.testJobInput, "failures": c.testJobFailures, "drain": c.testDrain, "second signal": c.testSecondSignal,
 		"lost": c.testLostJob, "killed": c.testKilledWorker, "cannot start": c.testCommandCannotStart,
-		"stops": c.testStopsWasteNoAttempt,
+		"stops": c.testStopsWasteNoAttempt, "leftovers": c.testLeftovers, "own group": c.testOwnGroup,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -193,6 +194,34 @@ func (c *coordinator) testKilledWorker(t *testing.T) {
 	must(t, err)
 	must(t, r.Process.Kill())
 	r.end(t, -1)
+}
+
+// testOwnGroup kills a worker whose command has made itself the leader of a process group, as timeout does.
+func (c *coordinator) testOwnGroup(t *testing.T) {
+	_, err := exec.LookPath("timeout")
+	long.Need(t, "timeout", err, exec.ErrNotFound)
+	c.putJobs(t, "group", "a")
+	// cat waits for the value, which the command gets only after its guard knows of it.
+	r := c.start(t, "queue", "work", "group", "--ttl", "4m", "--",
+		"timeout", "100", "sh", "-c", "cat >/dev/null; echo started; sleep 60; echo survived")
+	must(t, r.Process.Kill())
+	r.end(t, -1)
+}
+
+// testLeftovers runs two jobs under one guard. The first leaves a process, which has the only writer of a pipe.
+func (c *coordinator) testLeftovers(t *testing.T) {
+	c.putJobs(t, "leftovers", "a", "b")
+	pipe := filepath.Join(t.TempDir(), "pipe")
+	must(t, syscall.Mkfifo(pipe, 0o600))
+	p := c.spawnWorker(t, "leftovers", "--", "sh", "-c", `
+		[ $SETT_JOB_ID = a ] || exit 0
+		exec >"$0" 2>&1
+		(sleep 60; echo survived) &`, pipe)
+	if said, err := os.ReadFile(pipe); err != nil || len(said) > 0 {
+		t.Errorf("the process in the background said %q, %v", said, err)
+	}
+	c.awaitJobs(t, "leftovers", [4]uint64{})
+	must(t, p.Stop())
 }
 
 func (c *coordinator) testCommandCannotStart(t *testing.T) {

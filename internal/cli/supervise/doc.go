@@ -7,7 +7,8 @@
 // This process may itself be killed or stopped, and then renews no lease. So on Unix two helpers take part, which are
 // this program under other names. The guard is a member of the group. It kills the group when this process dies or
 // stops extending its time. The starter orders the guard into the group, and then becomes the command. Windows has
-// neither, so there the command outlives a killed supervisor.
+// neither, so there the command outlives a killed supervisor. The command of a job needs no starter: it begins in the
+// group of a guard, which serves one job after the other.
 //
 // Invariants:
 //   - The holder knows first: the claim counts as lost two graces before it can expire, and SIGKILL follows one grace

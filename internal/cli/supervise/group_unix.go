@@ -10,8 +10,8 @@ import (
 	"os/exec"
 	"os/signal"
 	"strconv"
-	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -22,24 +22,25 @@ var forwardedSignals = []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGH
 
 // processGroup is the process group of a command under a lock. The command leads it, so that programs such as timeout, which make
 // themselves a leader, stay in it. A guard joins it, and kills it if this process dies or stops.
+// The group of a job differs: see startInGuardsGroup.
 type processGroup struct {
 	id     int
 	guard  *exec.Cmd
 	orders *os.File
-	// reports has a byte for each signal that has stopped the group.
+	// reports has a byte for each signal that has stopped the group, and a 0 for each sweep.
 	reports io.Reader
 	resumer sync.WaitGroup
-	// failure has the error of a starter that could not become the command.
-	failure  *os.File
-	starting sync.Locker // held while a process starts
+	swept   chan struct{} // closed when the guard has ended
+	// job is the process id of the command of a job, or 0. Such a command may make itself the leader of another group.
+	job atomic.Int64
 
 	terminal     *os.File // nil if this process has none
-	tookTerminal bool
+	tookTerminal atomic.Bool
 	// unstopped takes the signals that would stop this process, and with it the renewals.
 	unstopped chan os.Signal
 }
 
-func newGroup(environ []string, starting sync.Locker) (*processGroup, error) {
+func newGroup(environ []string) (*processGroup, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
@@ -49,12 +50,10 @@ func newGroup(environ []string, starting sync.Locker) (*processGroup, error) {
 		return nil, err
 	}
 	defer in.Close()
-	g := &processGroup{orders: orders, starting: starting, unstopped: make(chan os.Signal, 1)}
+	g := &processGroup{orders: orders, swept: make(chan struct{}, 1), unstopped: make(chan os.Signal, 1)}
 	g.guard = &exec.Cmd{Path: self, Args: []string{guardName}, Env: environ, Stdin: in, SysProcAttr: &syscall.SysProcAttr{Setpgid: true}}
 	if g.reports, err = g.guard.StdoutPipe(); err == nil {
-		starting.Lock()
 		err = g.guard.Start()
-		starting.Unlock()
 	}
 	if err != nil {
 		return nil, errors.Join(err, orders.Close())
@@ -72,29 +71,16 @@ func newGroup(environ []string, starting sync.Locker) (*processGroup, error) {
 
 // start starts cmd through a starter. cmd gets the terminal at once only outside of a pipeline, whose other commands may need it.
 func (g *processGroup) start(cmd *exec.Cmd) error {
-	failure, failed, err := os.Pipe()
+	orders, err := syscall.Dup(int(g.orders.Fd())) // ExtraFiles would replace a descriptor 3 that the command is to inherit
 	if err != nil {
 		return err
 	}
-	defer failed.Close()
-	g.failure = failure
-	g.starting.Lock()
-	defer g.starting.Unlock()
-	var inherited []string
-	for _, f := range []*os.File{g.orders, failed} {
-		fd, err := syscall.Dup(int(f.Fd())) // ExtraFiles would replace a descriptor 3 that the command is to inherit
-		if err != nil {
-			return err
-		}
-		defer os.NewFile(uintptr(fd), f.Name()).Close()
-		inherited = append(inherited, strconv.Itoa(fd))
-	}
-	cmd.Args = append([]string{starterName, strings.Join(inherited, ","), cmd.Path}, cmd.Args...)
-	cmd.Path = g.guard.Path
+	defer os.NewFile(uintptr(orders), "orders").Close()
+	cmd.Path, cmd.Args = g.guard.Path, append([]string{starterName, strconv.Itoa(orders), cmd.Path}, cmd.Args...)
 	in, _ := cmd.Stdin.(*os.File)
 	out, _ := cmd.Stdout.(*os.File)
-	g.tookTerminal = inForeground(in) && inForeground(out)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Foreground: g.tookTerminal, Ctty: int(in.Fd())}
+	g.tookTerminal.Store(inForeground(in) && inForeground(out))
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Foreground: g.tookTerminal.Load(), Ctty: int(in.Fd())}
 	if err := cmd.Start(); err != nil {
 		return err
 	}
@@ -103,15 +89,31 @@ func (g *processGroup) start(cmd *exec.Cmd) error {
 	return nil
 }
 
-// startError returns an error if the starter could not become the command. The process must have ended.
-func (g *processGroup) startError() error {
-	fd, text := int(g.failure.Fd()), make([]byte, 4096)
-	if syscall.SetNonblock(fd, true) == nil { // an unrelated child of this process may have inherited the other end
-		if n, _ := syscall.Read(fd, text); n > 0 {
-			return errors.New(string(text[:n]))
-		}
+// startInGuardsGroup starts the command of a job in the group that the guard leads. That needs no starter, and the
+// guard can serve the next job too. The start of a helper takes far longer than that of a small command.
+func (g *processGroup) startInGuardsGroup(cmd *exec.Cmd) error {
+	if g.id == 0 {
+		g.id = g.guard.Process.Pid
+		g.resumer.Go(g.resume)
 	}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pgid: g.id}
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	g.job.Store(int64(cmd.Process.Pid))
+	_, _ = fmt.Fprintln(g.orders, orderJob, cmd.Process.Pid) // it fails only if the guard is dead
 	return nil
+}
+
+// sweep kills the processes that the command of a job has left, and reports whether the guard can serve another job.
+func (g *processGroup) sweep() bool {
+	if g.id == 0 {
+		return false
+	}
+	g.job.Store(0)
+	_, _ = fmt.Fprintln(g.orders, orderSweep, syscall.Getpgrp()) // it fails only if the guard is dead
+	_, alive := <-g.swept
+	return alive && !g.tookTerminal.Load()
 }
 
 // inForeground reports whether f, which may be nil, is the terminal of this process, and this process may read it.
@@ -123,12 +125,17 @@ func inForeground(f *os.File) bool {
 // resume continues the group after each stop, because it would keep the lock for ever. A group that was stopped for using the
 // terminal gets it, or tries again until this process is in the foreground.
 func (g *processGroup) resume() {
+	defer close(g.swept)
 	for sig := make([]byte, 1); ; {
 		if _, err := g.reports.Read(sig); err != nil {
 			return
 		}
+		if sig[0] == 0 {
+			g.swept <- struct{}{}
+			continue
+		}
 		if syscall.Signal(sig[0]) != syscall.SIGTSTP && inForeground(g.terminal) {
-			g.tookTerminal = true
+			g.tookTerminal.Store(true)
 			g.giveTerminal(g.id)
 		}
 		g.signal(syscall.SIGCONT)
@@ -147,8 +154,16 @@ func (g *processGroup) allow(d time.Duration) {
 // signal signals the group, which must have been started.
 func (g *processGroup) signal(sig os.Signal) {
 	if s, ok := sig.(syscall.Signal); ok {
-		_ = syscall.Kill(-g.id, s)               // it fails only if the group is empty
-		_ = syscall.Kill(-g.id, syscall.SIGCONT) // a stopped process handles no signal
+		signalGroup(int(g.job.Load()), s)
+		signalGroup(g.id, s)
+	}
+}
+
+// signalGroup signals the process group with this id, unless that is 0.
+func signalGroup(id int, s syscall.Signal) {
+	if id != 0 {
+		_ = syscall.Kill(-id, s)               // it fails only if the group is empty
+		_ = syscall.Kill(-id, syscall.SIGCONT) // a stopped process handles no signal
 	}
 }
 
@@ -157,13 +172,12 @@ func (g *processGroup) close() {
 	_ = g.guard.Process.Kill() // it may be dead already
 	g.resumer.Wait()
 	_ = g.guard.Wait() // it reports the kill
-	if g.tookTerminal {
+	if g.tookTerminal.Load() {
 		signal.Ignore(syscall.SIGTTOU)
 		g.giveTerminal(syscall.Getpgrp())
 	}
 	signal.Stop(g.unstopped)
 	_, _ = g.orders.Close(), g.terminal.Close() // nothing is buffered
-	_ = g.failure.Close()                       // it may be nil
 }
 
 // passInterrupt follows close if SIGINT has ended the command. At a terminal it ends this process in the same way, because only
@@ -171,7 +185,7 @@ func (g *processGroup) close() {
 func (g *processGroup) passInterrupt(received bool) {
 	target := os.Getpid()
 	switch {
-	case g.terminal == nil, !received && !g.tookTerminal:
+	case g.terminal == nil, !received && !g.tookTerminal.Load():
 		return
 	case !received:
 		target = 0
@@ -191,6 +205,8 @@ const (
 const (
 	orderJoin  = "join"  // the process group with that id
 	orderAllow = "allow" // the group to live for so many nanoseconds
+	orderJob   = "job"   // has that process id, and a group with that id is killed too
+	orderSweep = "sweep" // the guard's own group, and wait in the group with that id meanwhile
 )
 
 // resumeDelay is the time from a stop of the group to its report. Some programs handle the signal first, and then stop themselves.
@@ -203,32 +219,13 @@ func RunHelper() error {
 	case os.Args[0] == guardName && syscall.Getpgrp() == os.Getpid():
 		runGuard()
 	case os.Args[0] == starterName && len(os.Args) > 3:
-		return runStarter(os.Args[1], os.Args[2], os.Args[3:])
+		return fmt.Errorf("%s: %w", os.Args[2], runStarter(os.Args[1], os.Args[2], os.Args[3:]))
 	}
 	return nil
 }
 
-// runStarter becomes the command. If that fails, it sends the error to the supervisor and exits. inherited has the
-// descriptors for the guard's orders and for that error. A supervisor of 0.2.0, whose binary was replaced while it
-// waited, passes only the first; then runStarter returns the error.
-func runStarter(inherited, path string, args []string) error {
-	orders, failure, _ := strings.Cut(inherited, ",")
-	fd, noFailure := strconv.Atoi(failure)
-	if noFailure == nil {
-		syscall.CloseOnExec(fd)
-	}
-	err := fmt.Errorf("%s: %w", path, execGuarded(orders, path, args))
-	if noFailure == nil {
-		if _, unsent := syscall.Write(fd, []byte(err.Error())); unsent == nil {
-			os.Exit(1)
-		}
-	}
-	return err
-}
-
-// execGuarded orders the guard into this process group, and then becomes the command. So the command never runs
-// without a guard.
-func execGuarded(orders, path string, args []string) error {
+// runStarter orders the guard into its group, and then becomes the command. So the command never runs without a guard.
+func runStarter(orders, path string, args []string) error {
 	fd, err := strconv.Atoi(orders)
 	if err != nil {
 		return err
@@ -252,7 +249,14 @@ func runGuard() {
 			fmt.Printf("%c", sig)
 		}
 	}()
-	kill := func() { _ = syscall.Kill(0, syscall.SIGKILL) }
+	var job atomic.Int64
+	var killing sync.Mutex // keeps kill from hitting the group in which the guard waits during a sweep
+	kill := func() {
+		killing.Lock()
+		defer killing.Unlock()
+		signalGroup(int(job.Load()), syscall.SIGKILL)
+		_ = syscall.Kill(0, syscall.SIGKILL)
+	}
 	timer := time.AfterFunc(time.Hour, kill)
 	fmt.Println()
 	for {
@@ -263,6 +267,19 @@ func runGuard() {
 			kill()
 		case order == orderAllow:
 			timer.Reset(time.Duration(n))
+		case order == orderJob:
+			job.Store(n)
+		case order == orderSweep:
+			killing.Lock()
+			timer.Stop()
+			signalGroup(int(job.Swap(0)), syscall.SIGKILL)
+			_ = syscall.Setpgid(0, int(n)) // if it fails, the guard dies too, and is replaced
+			signalGroup(os.Getpid(), syscall.SIGKILL)
+			if syscall.Setpgid(0, 0) != nil {
+				os.Exit(1)
+			}
+			killing.Unlock()
+			fmt.Print("\x00")
 		default:
 			_ = syscall.Setpgid(0, int(n))       // it fails only if the command has ended
 			_ = syscall.Kill(0, syscall.SIGCONT) // the guard has missed an earlier stop

@@ -4,7 +4,6 @@ import (
 	"os"
 	"os/exec"
 	"strconv"
-	"sync"
 	"syscall"
 	"time"
 )
@@ -14,12 +13,16 @@ var forwardedSignals = []os.Signal{os.Interrupt, syscall.SIGTERM}
 // processGroup is a command under a lock, with its descendants. It has no guard, so it outlives this process if that is killed.
 type processGroup struct{ cmd *exec.Cmd }
 
-func newGroup([]string, sync.Locker) (*processGroup, error) { return &processGroup{}, nil }
+func newGroup([]string) (*processGroup, error) { return &processGroup{}, nil }
 
 func (g *processGroup) start(cmd *exec.Cmd) error {
 	g.cmd = cmd
 	return cmd.Start()
 }
+
+func (g *processGroup) startInGuardsGroup(cmd *exec.Cmd) error { return g.start(cmd) }
+
+func (*processGroup) sweep() bool { return false }
 
 // signal kills the processes, except for an interrupt, which the console has sent to them too.
 func (g *processGroup) signal(sig os.Signal) {
@@ -32,7 +35,6 @@ func (g *processGroup) signal(sig os.Signal) {
 }
 
 func (*processGroup) allow(time.Duration) {}
-func (*processGroup) startError() error   { return nil }
 func (*processGroup) close()              {}
 func (*processGroup) passInterrupt(bool)  {}
 

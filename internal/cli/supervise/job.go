@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"time"
 
 	"github.com/settkv/sett/client"
@@ -17,7 +18,8 @@ import (
 // standard error to stderr. ctx is the context of a [client.WorkFunc], or derived from it. If it ends first, RunJob
 // kills the command and returns [ErrLost]. Any other error means that the command could not be started.
 //
-// The command gets no signals of this process. RunJob is safe for concurrent use if c.Stdout and c.Stderr are.
+// The command gets no signals of this process. On Unix, the processes that it leaves in its group are killed.
+// RunJob is safe for concurrent use if c.Stdout and c.Stderr are. The caller must call [Command.Close] at the end.
 func (c *Command) RunJob(ctx context.Context, job kv.Job, stderr io.Writer) (*os.ProcessState, error) {
 	cmd := c.prepare("SETT_JOB_",
 		"QUEUE="+job.Queue,
@@ -26,7 +28,69 @@ func (c *Command) RunJob(ctx context.Context, job kv.Job, stderr io.Writer) (*os
 		fmt.Sprint("ATTEMPT=", job.Attempt),
 		fmt.Sprint("FENCE=", job.Fence),
 		"CONTENT_TYPE="+job.ContentType)
-	cmd.Stdin, cmd.Stderr = bytes.NewReader(job.Value), io.MultiWriter(stderr, c.Stderr)
+	input := afterStart{Reader: bytes.NewReader(job.Value), started: make(chan struct{})}
+	cmd.Stdin, cmd.Stderr = input, io.MultiWriter(stderr, c.Stderr)
 	deadline := func() time.Time { return client.JobDeadline(ctx) }
-	return c.run(context.WithoutCancel(ctx), cmd, claim{held: ctx, deadline: deadline, mustSucceed: true})
+	group, err := c.takeGroup()
+	if err != nil {
+		return nil, err
+	}
+	defer c.returnGroup(group)
+	start := func(cmd *exec.Cmd) error {
+		defer close(input.started)
+		return group.startInGuardsGroup(cmd)
+	}
+	return c.run(context.WithoutCancel(ctx), cmd, group, claim{held: ctx, deadline: deadline, start: start})
+}
+
+// afterStart holds the value of a job back until the guard knows of the command. So a command that leaves the guard's
+// group at once does not get the job without a guard.
+type afterStart struct {
+	io.Reader
+	started chan struct{}
+}
+
+func (r afterStart) Read(p []byte) (int, error) {
+	<-r.started
+	return r.Reader.Read(p)
+}
+
+// takeGroup returns a group with a running guard, and no other process.
+func (c *Command) takeGroup() (*processGroup, error) {
+	for group := c.popIdle(); group != nil; group = c.popIdle() {
+		if group.sweep() { // somebody may have killed the guard meanwhile
+			return group, nil
+		}
+		group.close()
+	}
+	return newGroup(c.Environ)
+}
+
+func (c *Command) returnGroup(group *processGroup) {
+	if !group.sweep() {
+		group.close()
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.idle = append(c.idle, group)
+}
+
+// popIdle returns nil if no group is idle.
+func (c *Command) popIdle() *processGroup {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.idle) == 0 {
+		return nil
+	}
+	group := c.idle[0]
+	c.idle = c.idle[1:]
+	return group
+}
+
+// Close ends the guards that RunJob has kept.
+func (c *Command) Close() {
+	for group := c.popIdle(); group != nil; group = c.popIdle() {
+		group.close()
+	}
 }

@@ -40,17 +40,17 @@ type Command struct {
 	Grace time.Duration
 
 	passInterrupt func() // nil unless SIGINT has ended the command
-	// starting keeps a process from inheriting the descriptors that another run passes to its own command.
-	starting sync.Mutex
+
+	mu   sync.Mutex
+	idle []*processGroup // their guards wait for the next job
 }
 
-// claim is the right to run a command.
+// claim is the right to run a command, and the way to start it.
 type claim struct {
 	held     context.Context  // ends when the claim is lost
 	deadline func() time.Time // before which the claim does not expire
-	signals  <-chan os.Signal // for the command
-	// mustSucceed kills the children of a command that has failed.
-	mustSucceed bool
+	signals  <-chan os.Signal // for the command; nil for a job
+	start    func(*exec.Cmd) error
 }
 
 // Run runs the command until it ends, and returns its state. If the claim is lost first, Run kills the command and
@@ -66,7 +66,13 @@ func (c *Command) Run(ctx context.Context, s *client.Session, g Grant) (*os.Proc
 	defer signal.Stop(signals)
 	lock := g.Claim()
 	cmd := c.prepare("SETT_LOCK_", "KEY="+lock.Key, fmt.Sprint("FENCE=", lock.Fence), "LEASE="+lock.Lease.String())
-	state, err := c.run(ctx, cmd, claim{held: g.Context(), deadline: s.Deadline, signals: signals})
+	group, err := newGroup(c.Environ)
+	if err != nil {
+		return nil, err
+	}
+	defer group.close()
+	cl := claim{held: g.Context(), deadline: s.Deadline, signals: signals, start: group.start}
+	state, err := c.run(ctx, cmd, group, cl)
 	if errors.Is(err, ErrLost) {
 		_ = s.Err() // after a pause of this process, it gives the grant's context its cause
 	}
@@ -89,12 +95,7 @@ func (c *Command) prepare(prefix string, variables ...string) *exec.Cmd {
 }
 
 // run is Run for any kind of claim.
-func (c *Command) run(ctx context.Context, cmd *exec.Cmd, cl claim) (*os.ProcessState, error) {
-	group, err := newGroup(c.Environ, &c.starting)
-	if err != nil {
-		return nil, err
-	}
-	defer group.close()
+func (c *Command) run(ctx context.Context, cmd *exec.Cmd, group *processGroup, cl claim) (*os.ProcessState, error) {
 	allow := func() { group.allow(time.Until(cl.deadline()) - c.Grace/2) }
 	// After a pause of this process, the timer that ends held may not have fired yet.
 	lost := func() bool { return cl.held.Err() != nil || time.Until(cl.deadline()) <= 2*c.Grace }
@@ -105,7 +106,7 @@ func (c *Command) run(ctx context.Context, cmd *exec.Cmd, cl claim) (*os.Process
 	case lost():
 		return nil, ErrLost
 	}
-	if err := group.start(cmd); err != nil {
+	if err := cl.start(cmd); err != nil {
 		return nil, err
 	}
 	exited := make(chan struct{})
@@ -136,11 +137,8 @@ func (c *Command) run(ctx context.Context, cmd *exec.Cmd, cl claim) (*os.Process
 				group.signal(os.Kill)
 				return nil, ErrLost
 			}
-			if err := group.startError(); err != nil {
-				return nil, err
-			}
-			if interrupted || !cmd.ProcessState.Exited() || cl.mustSucceed && !cmd.ProcessState.Success() {
-				group.signal(os.Kill) // its children must not go on without the claim
+			if interrupted || !cmd.ProcessState.Exited() { // its children must not go on without the claim
+				group.signal(os.Kill)
 			}
 			status, ok := cmd.ProcessState.Sys().(syscall.WaitStatus)
 			if ok && status.Signal() == syscall.SIGINT && cl.signals != nil {

@@ -92,7 +92,9 @@ func (r *recipes) failsJobs(t *testing.T, language string) {
 	})
 	r.commit(t, put("words/_jobs/"+bad, "\xff\x00"), put("words/_jobs/"+good, "text"))
 	p := r.start(t, proxy, "worker."+language)
-	p.stdout.await(t, "finished", 1)
+	for n := range 11 { // each attempt has its own patience
+		p.stdout.await(t, "\n", n+1)
+	}
 	if got, want := p.stdout(), strings.Repeat("failed\n", 9)+"gave up\nfinished\n"; got != want {
 		t.Errorf("the worker printed %q, want %q", got, want)
 	}

@@ -35,9 +35,9 @@ func TestWorkerRecipesOf020StillRun(t *testing.T) {
 			must(t, os.WriteFile(file, code, 0o600))
 			c, m := startSingle(t, pathOf(t, thisVersion.binary))
 			c.mustPost(m, "/v1/queues/words/add", "second attempt")
-			c.mustPost(m, "/v1/queues/words/take?ttl=1s", "")
+			c.sett("queue", "take", "words", "--ttl", "1s")
 			c.mustPost(m, "/v1/queues/words/add", "first attempt")
-			c.mustPost(m, "/v1/queues/words/add?delay=1s", "delayed")
+			c.sett("queue", "add", "words", "delayed", "--delay", "1s")
 			worker := procs.Spawn(t, c.Command(programs[0], file))
 			must(t, blackbox.Await(c.ctx, "an empty queue", func(context.Context) error {
 				if !worker.Running() {

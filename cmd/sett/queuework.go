@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/internal/cli/supervise"
 	"github.com/settkv/sett/kv"
@@ -70,6 +71,7 @@ func (a *app) queueWorkCommand() *cobra.Command {
 	fs.StringVar(&w.delay, "delay", kv.FormatDuration(client.DefaultFirstDelay), "delay after the first failure of a job")
 	fs.StringVar(&w.maxDelay, "max-delay", kv.FormatDuration(client.DefaultMaxDelay), "longest delay")
 	fs.IntVar(&w.giveUpCode, "give-up-code", 0, "exit code with which COMMAND gives its job up at once (default none)")
+	config.DeclareDefault(fs, "give-up-code", "none")
 	fs.StringVar(&w.options.Worker, "worker", "", "name of this worker in sett queue status (default its address)")
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		if err := w.parse(args); err != nil {

@@ -44,7 +44,7 @@ func (a *app) queueAddCommand() *cobra.Command {
 	}
 	onceFlag(cmd, &o.IdempotencyKey)
 	delayFlag(cmd, &o.Delay)
-	ttlFlag(cmd, &o.TTL, "delete the job after this time, which includes the delay (default never)")
+	keyTTLFlag(cmd, &o.TTL, "delete the job after this time, which includes the delay (default never)")
 	cmd.Flags().StringVar(&o.ContentType, "content-type", "", "content type of the job")
 	value := a.valueFlag(cmd)
 	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {

@@ -45,6 +45,10 @@ func Duration(s string) (time.Duration, error) {
 			return d, nil
 		}
 	}
+	// Go programs send this form, such as 1m0s.
+	if d, err := time.ParseDuration(s); err == nil && d >= 0 && d.String() == s {
+		return d, nil
+	}
 	s, negative := cutSign(s)
 	sum, err := nanoseconds(s)
 	if err != nil {

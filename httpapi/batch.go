@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net/http"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -21,8 +22,8 @@ const (
 	partBytes = 4 << 10
 )
 
-// envelope is a batch: a request that carries requests for single keys. Each of those passes through exchange.serve as if it had come alone,
-// so it has its own gate call, and the same hash for its idempotency key.
+// envelope is a batch: a request that carries requests for single keys and jobs. Each of those passes through
+// exchange.serve as if it had come alone, so it has its own gate call, and the same hash for its idempotency key.
 type envelope struct {
 	x *exchange
 	// shared is what the calls have in common with the batch's request.
@@ -36,24 +37,16 @@ type envelope struct {
 	ended bool        // the response is complete
 }
 
-// postBatch returns the handler of POST /v1/batch. byPath and byQuery are the routes of its calls.
-func (s *Server) postBatch(byPath, byQuery route) handler {
-	byPath.listParams()
-	byQuery.listParams()
+// postBatch returns the handler of POST /v1/batch.
+func (s *Server) postBatch(routes *callRoutes) handler {
 	return func(_ context.Context, x *exchange) error {
 		if err := cmp.Or(x.rejectHeaders(headerIdempotencyKey), x.rejectEncoding()); err != nil {
 			return err
 		}
 		b := &envelope{x: x}
-		lines, err := b.read()
+		lines, err := b.read(routes)
 		if err != nil {
 			return err
-		}
-		for i := range lines {
-			lines[i].route = &byPath
-			if lines[i].url.Path == rangePath {
-				lines[i].route = &byQuery
-			}
 		}
 		b.run(lines)
 		return nil
@@ -61,7 +54,7 @@ func (s *Server) postBatch(byPath, byQuery route) handler {
 }
 
 // read reads and parses all calls. After an error none of them is executed.
-func (b *envelope) read() ([]line, error) {
+func (b *envelope) read(routes *callRoutes) ([]line, error) {
 	x := b.x
 	body, err := x.readBody("batch", wire.MaxBatchBytes, 0)
 	if errors.Is(err, kv.ErrTooLarge) {
@@ -84,7 +77,7 @@ func (b *envelope) read() ([]line, error) {
 	for text := range bytes.SplitSeq(body, []byte{'\n'}) {
 		lines = append(lines, line{})
 		l := &lines[len(lines)-1]
-		if err := l.parse(text); err != nil {
+		if err := l.parse(text, routes); err != nil {
 			return nil, kv.Errorf(kv.CodeInvalidArgument, "line %d of the batch: %s", len(lines), kv.AsError(err).Msg)
 		}
 		l.Call, values = len(lines)-1, values+len(l.Body)
@@ -106,9 +99,12 @@ func (b *envelope) run(lines []line) {
 	x.Header().Set("X-Accel-Buffering", "no")
 	var reads, writes []*line
 	for i := range lines {
-		if l := &lines[i]; l.Method == http.MethodGet {
+		switch l := &lines[i]; {
+		case strings.HasPrefix(l.Path, queuePrefix): // its handler blocks until the write is committed
+			go b.begin(l, false)
+		case l.Method == http.MethodGet:
 			reads = append(reads, l)
-		} else {
+		default:
 			writes = append(writes, l)
 		}
 	}

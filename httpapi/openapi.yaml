@@ -432,10 +432,11 @@ paths:
     post:
       tags: [keys]
       operationId: batch
-      summary: Send many independent calls for single keys
+      summary: Send many independent calls for single keys and jobs
       description: |
-        Each line is a request for one key, and is served as if it had come alone: in any order, with its own revision, outcome,
-        idempotency key, timeout and permission check. A batch has at most 256 lines and 1 MiB. Results are sent as calls end.
+        Each line is a request for one key or job, and is served as if it had come alone: in any order, with its own
+        revision, outcome, idempotency key, timeout and permission check. A take needs timeout=0.
+        A batch has at most 256 lines and 1 MiB. Results are sent as calls end.
         A call without a result has an unknown outcome. If the batch is rejected, no call was executed.
       requestBody:
         required: true
@@ -2625,7 +2626,11 @@ components:
       additionalProperties: false
       properties:
         method: {type: string, enum: [GET, PUT, POST, DELETE]}
-        path: {type: string, description: "/v1/kv/KEY or /v1/kv?key=KEY, percent-encoded, with any query parameters"}
+        path:
+          type: string
+          description: |
+            /v1/kv/KEY, /v1/kv?key=KEY, or /v1/queues/NAME/ with add, take, finish, release or extend;
+            percent-encoded, with any query parameters
         headers:
           description: any of Content-Type, If-Match, If-None-Match, Idempotency-Key, Sett-Request-Id, traceparent and tracestate
           type: object

@@ -26,13 +26,17 @@ type line struct {
 	route *route
 }
 
-func (l *line) parse(text []byte) (err error) {
+func (l *line) parse(text []byte, routes *callRoutes) (err error) {
 	if err := l.ParseCall(text); err != nil {
 		return err
 	}
 	l.url, err = url.ParseRequestURI(l.Path)
-	if err != nil || !strings.HasPrefix(l.Path, keyPrefix) && !strings.HasPrefix(l.Path, rangePath+"?") {
-		return kv.Errorf(kv.CodeInvalidArgument, "the path %s is neither /v1/kv/KEY nor /v1/kv?key=KEY with a percent-encoded key", quote(l.Path))
+	if err == nil {
+		l.route = routes.find(l)
+	}
+	if l.route == nil {
+		return kv.Errorf(kv.CodeInvalidArgument, "the path %s is neither /v1/kv/KEY nor /v1/kv?key=KEY with a "+
+			"percent-encoded key, nor /v1/queues/NAME/ with add, take, finish, release or extend", quote(l.Path))
 	}
 	for _, h := range l.Headers {
 		if !slices.Contains(partHeaders[:], h.Name) {

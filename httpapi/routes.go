@@ -85,12 +85,10 @@ func (s *Server) routeTable() []route {
 	const member = memberPrefix + "{id:[^/]+}"
 	const lease, election = leasePrefix + "{id:[^/]+}", electionPrefix + "{name:.+}"
 	release := endpoint{handle: s.release, params: []string{"lease", "fence"}, leader: true}
-	return []route{
+	table := []route{
 		{name: routeKey, path: keyPrefix, prefix: true, methods: key()},
 		{name: routeKeyQuery, path: "/v1/kv", methods: many},
 		{name: "txn", path: "/v1/txn", methods: only(http.MethodPost, s.postTxn, read...)},
-		{name: "batch", path: wire.BatchPath, methods: only(http.MethodPost, s.postBatch(route{name: routeKey, path: keyPrefix, methods: key()},
-			route{name: routeKeyQuery, path: rangePath, methods: key("key")}))},
 		{name: "watch", path: "/v1/watch", methods: follow(s.getWatch,
 			rangeParams("key", "from", "since", "previous", "attributed", "initial")...)},
 		{name: "history", path: "/v1/history", methods: only(http.MethodGet, s.getHistory, append(readParams(), "key", "limit", "after")...)},
@@ -187,6 +185,10 @@ func (s *Server) routeTable() []route {
 		{name: "badger_stats", path: "/badger/stats", permission: kv.PermissionDebug, reserved: true, methods: only(http.MethodGet, s.getStorageStats)},
 		{name: "metrics", path: "/metrics", permission: kv.PermissionDebug, reserved: true, methods: only(http.MethodGet, s.metricsHandler(), "name[]")},
 	}
+	calls := newCallRoutes(route{name: routeKey, path: keyPrefix, methods: key()},
+		route{name: routeKeyQuery, path: rangePath, methods: key("key")}, table)
+	batch := route{name: "batch", path: wire.BatchPath, methods: only(http.MethodPost, s.postBatch(calls))}
+	return slices.Insert(table, 3, batch) // mux tries the routes in order, and this one is used often
 }
 
 // routes returns the handler of all routes. mux matches the path as it was sent (UseEncodedPath) and neither cleans nor

@@ -51,10 +51,9 @@ type batcher struct {
 	readers sync.Pool
 
 	mu sync.Mutex
-	// reads and writes have separate batches, because writes take longer.
-	reads, writes lane
-	// resume has the time from which each endpoint gets batches again.
-	resume []time.Time
+	// reads and writes have separate batches, because writes take longer. So have the calls of queues, because nodes of
+	// version 0.2.0 reject a whole batch that has one.
+	reads, writes, jobs lane
 }
 
 type lane struct {
@@ -62,10 +61,13 @@ type lane struct {
 	open []*batch
 	// last is closed when the batch that was sent last has ended. It is nil before the first one.
 	last <-chan struct{}
+	// resume has the time from which each endpoint gets batches again. reads and writes share it.
+	resume []time.Time
 }
 
 // batch is one request that carries calls. batcher.mu guards calls and bytes while it is open.
 type batch struct {
+	lane     *lane
 	endpoint int
 	calls    []*sharedCall
 	bytes    int
@@ -109,7 +111,25 @@ func newBatcher(cfg *Config) *batcher {
 		return nil
 	}
 	n := len(cfg.Endpoints)
-	return &batcher{reads: lane{open: make([]*batch, n)}, writes: lane{open: make([]*batch, n)}, resume: make([]time.Time, n)}
+	resume := make([]time.Time, n)
+	return &batcher{
+		reads:  lane{open: make([]*batch, n), resume: resume},
+		writes: lane{open: make([]*batch, n), resume: resume},
+		jobs:   lane{open: make([]*batch, n), resume: make([]time.Time, n)},
+	}
+}
+
+// busy reports whether a further call would go in a batch. q may be nil.
+func (q *batcher) busy() bool { return q != nil && q.calls.Load() >= loneCalls }
+
+func (q *batcher) laneOf(r *request) *lane {
+	switch {
+	case r.ofQueue:
+		return &q.jobs
+	case r.write:
+		return &q.writes
+	}
+	return &q.reads
 }
 
 // gathering returns the index of the endpoint at which reads are gathering, or -1. q may be nil.
@@ -120,9 +140,12 @@ func (q *batcher) gathering() int {
 	return int(q.reading.Load()) - 1
 }
 
-// small reports whether r, a request for one key, fits a line of a batch.
+// small reports whether r, a request for one key or job, fits a line of a batch.
 func (r *request) small() bool {
-	size := len(r.path) + len(r.query.Get("key")) + len(r.once) + len(r.body)
+	size := len(r.path) + len(r.once) + len(r.body)
+	for _, v := range r.query {
+		size += len(v[0])
+	}
 	unusual := func(c rune) bool { return c < ' ' || c > '~' }
 	for _, v := range r.header {
 		size += len(v[0])
@@ -141,13 +164,13 @@ func (c *Client) share(ctx context.Context, i int, r *request, end time.Time) (a
 	if !first || c.batcher.calls.Load() <= loneCalls || ctx.Err() != nil || httptrace.ContextClientTrace(ctx) != nil || !r.small() || !c.responsive(i) {
 		return nil, v, false
 	}
-	path := r.path + "?" + r.encodeQuery(end)
+	path := cmp.Or(r.rawPath, r.path) + "?" + r.encodeQuery(end)
 	l := wire.BatchLine{Method: r.method, Path: path, Headers: make(wire.BatchHeaders, 0, 4).Append(r.header), Body: r.body}
 	if r.once != "" {
 		l.Headers = append(l.Headers, wire.BatchHeader{Name: headerIdempotencyKey, Value: r.once})
 	}
 	call := &sharedCall{line: l.AppendCall(make([]byte, 0, 48+96*len(l.Headers)+len(path)+len(r.body)*4/3)), done: make(chan *sharedResult, 1)}
-	b := c.join(i, r.write, call)
+	b := c.join(i, c.batcher.laneOf(r), call)
 	if b == nil {
 		return nil, v, false
 	}
@@ -167,6 +190,9 @@ func (c *Client) share(ctx context.Context, i int, r *request, end time.Time) (a
 	}
 	switch {
 	case res.lost != nil:
+		if r.stranded != nil {
+			*r.stranded = true
+		}
 		return nil, verdict{err: transportError(c.endpoints[i].String(), r, true, res.lost), sent: true, resent: res.resent}, true
 	case res.status == 0:
 		return nil, v, false
@@ -204,21 +230,20 @@ func (c *Client) responsive(i int) bool {
 }
 
 // join adds call to the open batch for endpoint i, and opens one if necessary. It returns nil if the endpoint gets no batches.
-func (c *Client) join(i int, write bool, call *sharedCall) *batch {
+func (c *Client) join(i int, l *lane, call *sharedCall) *batch {
 	q := c.batcher
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	l := &q.reads
-	if write {
-		l = &q.writes
-	}
-	b := l.open[i]
+	b, write := l.open[i], l != &q.reads
 	if b == nil {
-		if time.Now().Before(q.resume[i]) {
+		if time.Now().Before(l.resume[i]) {
 			return nil
 		}
 		ctx, cancel := context.WithCancel(context.Background())
-		b = &batch{endpoint: i, full: make(chan struct{}), ended: make(chan struct{}), slow: make(chan struct{}), slowAt: time.Now().Add(slowBatch), cancel: cancel}
+		b = &batch{
+			lane: l, endpoint: i, full: make(chan struct{}), ended: make(chan struct{}), slow: make(chan struct{}),
+			slowAt: time.Now().Add(slowBatch), cancel: cancel,
+		}
 		l.open[i] = b
 		if !write {
 			q.reading.Store(int32(i) + 1)
@@ -305,7 +330,8 @@ func (c *Client) sendBatch(ctx context.Context, l *lane, b *batch) {
 		return
 	}
 	r := request{method: http.MethodPost, path: wire.BatchPath, header: http.Header{"Content-Type": {wire.NDJSON}},
-		body: make([]byte, 0, b.bytes), write: true, forwarded: l == &c.batcher.writes, stream: true, heartbeat: true, untimed: true}
+		body: make([]byte, 0, b.bytes), write: true, forwarded: l != &c.batcher.reads,
+		stream: true, heartbeat: true, untimed: true}
 	for _, call := range calls {
 		r.body = append(r.body, call.line...)
 	}
@@ -318,9 +344,11 @@ func (c *Client) sendBatch(ctx context.Context, l *lane, b *batch) {
 		rest.lost = cmp.Or(v.err.Err, errors.New(v.err.Msg))
 	}
 	if v.foreign || a != nil && (a.status == http.StatusNotFound || a.header.Get(headerNode) == "" || a.stream != nil && a.mediaType() != wire.NDJSON) {
-		c.batcher.suspend(b.endpoint, longBreak)
+		c.batcher.suspend(b, longBreak)
+	} else if l == &c.batcher.jobs && a != nil && a.status == http.StatusBadRequest { // the node is too old for them
+		c.batcher.suspend(b, longBreak)
 	} else if (v.err != nil || rest.lost != nil) && ctx.Err() == nil {
-		c.batcher.suspend(b.endpoint, shortBreak)
+		c.batcher.suspend(b, shortBreak)
 	}
 }
 
@@ -355,7 +383,7 @@ func (c *Client) receive(ctx context.Context, b *batch, a *response, calls []*sh
 			own.body = append(own.body, res.Body...)
 		}
 		if res.Status == 0 {
-			c.batcher.suspend(b.endpoint, shortBreak) // big values are cheaper alone
+			c.batcher.suspend(b, shortBreak) // big values are cheaper alone
 			continue
 		}
 		if own.body == nil {
@@ -400,11 +428,11 @@ func (c *Client) findLeader() {
 	}
 }
 
-// suspend makes the calls for endpoint i go alone for d.
-func (q *batcher) suspend(i int, d time.Duration) {
+// suspend makes the calls for the lane and the endpoint of b go alone for d.
+func (q *batcher) suspend(b *batch, d time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if until := time.Now().Add(d); until.After(q.resume[i]) {
-		q.resume[i] = until
+	if until := time.Now().Add(d); until.After(b.lane.resume[b.endpoint]) {
+		b.lane.resume[b.endpoint] = until
 	}
 }

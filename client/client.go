@@ -47,8 +47,8 @@ type Config struct {
 	// HTTP2 makes the Client use HTTP/2 only, with prior knowledge where there is no TLS. Many
 	// calls then share one connection to each node. It has no effect if HTTPClient is set.
 	HTTP2 bool
-	// DisableBatching makes each call a request of its own. Otherwise concurrent calls for single keys share requests, unless
-	// the Transport of HTTPClient is not an *http.Transport.
+	// DisableBatching makes each call a request of its own. Otherwise concurrent calls for single keys and jobs
+	// share requests, unless the Transport of HTTPClient is not an *http.Transport.
 	DisableBatching bool
 	// SingleBucket makes the Client ignore the names of buckets and filters: all names of Bucket
 	// mean one bucket, and all names of Filter mean one filter.

@@ -46,6 +46,7 @@ type TakeOptions struct {
 func (q Queue) post(action, key string) request {
 	r := namedRequest(http.MethodPost, "/v1/queues/", q.name, action)
 	r.setTxnOnce(key)
+	r.ofQueue, r.batchable = true, action != "/retry"
 	return r
 }
 
@@ -109,13 +110,14 @@ func (q Queue) AddJob(ctx context.Context, value []byte, o JobOptions) (id strin
 // After an error with an unknown outcome, a job may be claimed all the same. It returns when o.TTL ends. With o.Lease,
 // Take tries for a second to release it; if the outcome is still unknown, the worker must end its lease.
 func (q Queue) Take(ctx context.Context, o TakeOptions) (kv.Job, error) {
-	for began := time.Now(); ctx.Err() == nil; {
+	// A request that waits must go alone, so a busy client first tries in a batch.
+	for began, try := time.Now(), q.c.batcher.busy(); ctx.Err() == nil; try = false {
 		left := max(o.Wait-time.Since(began), 0)
-		switch job, err := q.takeWithin(ctx, o, min(left, takeRound)); {
+		switch job, err := q.takeWithin(ctx, o, min(left, takeRound), try); {
 		case errors.Is(err, ErrNotHeld): // a response was lost, and its job has returned before the retry
 		case err != nil || job.Fence != 0:
 			return job, err
-		case left <= takeRound:
+		case left == 0 || left <= takeRound && !try:
 			e := kv.NotApplied(kv.CodeNotFound, "the queue %s has no free job", wire.Quote(q.name))
 			e.Reason, e.Err = kv.ReasonNoJob, ErrNoJob
 			return kv.Job{}, e
@@ -124,12 +126,17 @@ func (q Queue) Take(ctx context.Context, o TakeOptions) (kv.Job, error) {
 	return kv.Job{}, endOfContext(ctx)
 }
 
-// takeWithin sends one request that waits. It returns the zero job if there was none.
-func (q Queue) takeWithin(caller context.Context, o TakeOptions, wait time.Duration) (kv.Job, error) {
+// takeWithin sends one request that waits. It returns the zero job if there was none. With try, the request does not
+// wait for a job, but has as much time to reach the cluster.
+func (q Queue) takeWithin(caller context.Context, o TakeOptions, wait time.Duration, try bool) (kv.Job, error) {
 	key := q.c.counter.Next() // withdraw needs it too
 	r := q.post("/take", key.String())
-	r.untimed = true
+	r.untimed, r.stranded = true, new(bool)
+	r.batchable = try || wait == 0
 	r.query.Set("timeout", kv.RoundTTL(wait).String())
+	if try {
+		r.query.Set("timeout", "0s")
+	}
 	setParam(r.query, "ttl", o.TTL, time.Duration.String)
 	setParam(r.query, "lease", o.Lease, kv.LeaseID.String)
 	setParam(r.query, "attempts", o.Attempts, strconv.Itoa)
@@ -139,12 +146,24 @@ func (q Queue) takeWithin(caller context.Context, o TakeOptions, wait time.Durat
 	defer cancel()
 	defer context.AfterFunc(caller, cancel)()
 	job, err := q.do(ctx, r)
-	if err == nil {
+	if err == nil && (job.Fence != 0 || !*r.stranded) {
 		q.c.counter.Finish(key)
 		return job, nil
 	}
 	q.c.counter.Abandon(key)
-	if o.Lease != 0 && kv.AsError(err).Outcome == kv.OutcomeUnknown && q.withdraw(caller, r, key.String()) {
+	if err == nil { // a retry has found no job, but the first attempt may still find one
+		q.withdrawStranded(caller, r)
+		return job, nil
+	}
+	var withdrawn bool
+	switch {
+	case kv.AsError(err).Outcome != kv.OutcomeUnknown:
+	case *r.stranded:
+		withdrawn = q.withdrawStranded(caller, r)
+	case o.Lease != 0:
+		withdrawn = q.withdraw(caller, r, leaveWait)
+	}
+	if withdrawn {
 		err = kv.NotApplied(kv.CodeTimeout, "the cluster did not respond in time, and no job is claimed: retry")
 	}
 	if caller.Err() != nil {
@@ -155,18 +174,33 @@ func (q Queue) takeWithin(caller context.Context, o TakeOptions, wait time.Durat
 	return job, err
 }
 
+// withdrawStranded is withdraw for a take that got no result in its batch. A node frees the job of a client that has
+// disconnected, but a batch stays connected for its other calls. withdrawStranded blocks for leaveWait at most, and
+// goes on in the background for as long as the node may wait for a leader.
+func (q Queue) withdrawStranded(caller context.Context, take request) bool {
+	withdrawn := make(chan bool, 1)
+	go func() { withdrawn <- q.withdraw(caller, take, DefaultTimeout+leaveWait) }()
+	select {
+	case ok := <-withdrawn:
+		return ok
+	case <-time.After(leaveWait):
+		return false
+	}
+}
+
 // withdraw ends a take whose response was lost, and reports whether no job is left claimed.
 //
 // The take may still wait or be on its way, so withdraw uses up its key with a write that changes nothing.
 // If the take has used the key first, withdraw repeats it and releases its job.
-func (q Queue) withdraw(caller context.Context, take request, key string) bool {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(caller), leaveWait)
+func (q Queue) withdraw(caller context.Context, take request, limit time.Duration) bool {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(caller), limit)
 	defer cancel()
-	err := q.onJob(ctx, q.post("/release", key), kv.Job{ID: "none", Fence: 1}) // no key has revision 1
+	err := q.onJob(ctx, q.post("/release", take.once), kv.Job{ID: "none", Fence: 1}) // no key has revision 1
 	if unused := errors.Is(err, ErrNotHeld); unused || !errors.Is(err, kv.ErrConflict) {
 		return unused
 	}
 	take.query.Set("timeout", "0")
+	take.batchable = false // it could be stranded again
 	job, err := q.do(ctx, take)
 	if job.Fence != 0 {
 		err = q.Release(ctx, job)

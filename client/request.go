@@ -46,8 +46,13 @@ type request struct {
 	waits bool
 	// anyName is true if rawPath has the name of a lock or an election, which check accepts in any form.
 	anyName bool
-	// batchable is true if the request is for one key, and its next attempt may go in a batch.
+	// batchable is true if the request is for one key or job, and its next attempt may go in a batch.
 	batchable bool
+	// ofQueue is true if the request is for a job.
+	ofQueue bool
+	// stranded, unless it is nil, is set to true if an attempt in a batch gets no result. The node may still serve
+	// that attempt, and does not learn that its caller has gone.
+	stranded *bool
 	// cluster is the id of the cluster whose revisions the request continues, or "".
 	cluster string
 }

@@ -199,6 +199,9 @@ type Badger struct {
 	Compression string
 	// BlockCacheBytes 0 means 16 MiB.
 	BlockCacheBytes int64
+	// MaxBlockBytes, unless it is 0, bounds the part of BlockCacheBytes that the blocks of tables take. It is no setting:
+	// Loaded.FitMemory sets it together with a big default of BlockCacheBytes.
+	MaxBlockBytes int64
 	// IndexCacheBytes bounds the memory of the tables' bloom filters; 0 is no limit.
 	IndexCacheBytes int64
 	// EncryptionKeyFile is the path of the file with the keys that encrypt all databases (see ReadKeyFile), or empty.

@@ -136,6 +136,8 @@ const (
 	ampleInflightBytes = 256 << 20
 	// By default badger.block_cache_size is this share of the node's memory, up to ampleBlockCacheBytes.
 	blockCacheShare, ampleBlockCacheBytes = 64, 256 << 20
+	// ampleBlockBytes bounds the part of that default that blocks take. The kernel caches their files too.
+	ampleBlockBytes = 128 << 20
 	// connectionBytes is the node's memory for each connection of the default of max-connections. An idle connection takes
 	// at least 20 KiB, which the listener counts. So the default rejects no connection that would fit.
 	connectionBytes = 15 << 10
@@ -153,6 +155,9 @@ func (l *Loaded) FitMemory(nodeBytes int64) {
 	fit(l, "max-revision-keys", &c.MaxRevisionKeys, max(c.MaxRevisionKeys, uint64(keys)))
 	if cache := min(nodeBytes/blockCacheShare, ampleBlockCacheBytes) &^ (1<<20 - 1); cache > 16<<20 { // 0 means that much
 		fit(l, "badger.block_cache_size", &c.Badger.BlockCacheBytes, cache)
+		if cache > ampleBlockBytes && l.sources["badger.block_cache_size"] == memorySource {
+			c.Badger.MaxBlockBytes = ampleBlockBytes
+		}
 	}
 	fit(l, "max-connections", &c.MaxConnections, int(min(max(1, nodeBytes/connectionBytes), math.MaxInt32)))
 }

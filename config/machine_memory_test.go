@@ -60,3 +60,14 @@ func TestDefaultOfTheBlockCacheGrowsWithTheMemory(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTheDefaultCacheBoundsItsBlocks(t *testing.T) {
+	t.Parallel()
+	for flag, want := range map[string]int64{"--id=a": 128 << 20, "--badger-block-cache-size=256MiB": 0} {
+		l := mustLoad(t, input{args: []string{flag}})
+		l.FitMemory(64 << 30)
+		if b := mustComplete(t, l.Config).Config.Badger; b.BlockCacheBytes != 256<<20 || b.MaxBlockBytes != want {
+			t.Errorf("%s: a cache of %d with blocks of %d, want %d", flag, b.BlockCacheBytes, b.MaxBlockBytes, want)
+		}
+	}
+}

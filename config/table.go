@@ -263,7 +263,7 @@ func badgerSettings() []setting {
 			help: "compression of table blocks; auto is snappy for all but the newest 50 MiB or so"},
 		{name: "badger.block_cache_size", def: "0", binding: bind(size[int64](0, 1<<40), func(c *Config) *int64 { return &c.Badger.BlockCacheBytes }),
 			help: "memory of the caches of blocks, ranges and values; 0 is 16MiB; " +
-				"the default is 1/64 of the memory, from 16MiB to 256MiB"},
+				"the default is 1/64 of the memory, from 16MiB to 256MiB, of which blocks take at most 128MiB"},
 		{name: "badger.index_cache_size", def: "0", binding: bind(size[int64](0, 1<<40), func(c *Config) *int64 { return &c.Badger.IndexCacheBytes }),
 			help: "limit of the memory for the tables' bloom filters, about 2 bytes a key; 0 is no limit; without its filter, a table is read for keys that it lacks"},
 		{name: "badger.encryption_key_file", defDoc: "none",

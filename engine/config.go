@@ -68,6 +68,8 @@ type Config struct {
 	// Its default, 0, keeps all that gets have needed, which is the right choice for nearly every node.
 	BlockCacheBytes int64
 	IndexCacheBytes int64
+	// MaxBlockBytes, unless it is 0, bounds the part of BlockCacheBytes that blocks take.
+	MaxBlockBytes int64
 	// EncryptionKeys encrypt the files. Each has 16, 24 or 32 bytes. Open makes the first one the key of the database;
 	// the others are former keys. Without keys, the files are plain. A database can't change between plain and encrypted.
 	EncryptionKeys [][]byte
@@ -246,7 +248,10 @@ func openDB(c Config, sup *supervisor.Supervisor) (db *badger.DB, lsm *tree.Tree
 	if err := recovery.Recover(o); err != nil {
 		return nil, nil, err
 	}
-	lsm = &tree.Tree{CacheBytes: max(0, c.BlockCacheBytes), FilterBytes: c.IndexCacheBytes, PlainUpperLevels: c.Compression == "auto"}
+	lsm = &tree.Tree{
+		CacheBytes: max(0, c.BlockCacheBytes), MaxBlockBytes: max(0, c.MaxBlockBytes), FilterBytes: c.IndexCacheBytes,
+		PlainUpperLevels: c.Compression == "auto",
+	}
 	if sup != nil {
 		lsm.Affords, lsm.SeriesSpace = sup.Affords, AscendingSpace
 		lsm.MaxLevelZero, lsm.FlushesEarly = c.NumLevelZeroTablesStall, true

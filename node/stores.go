@@ -123,11 +123,21 @@ func (n *Node) openStores(ctx context.Context) (err error) {
 
 func (n *Node) openLog() (err error) {
 	n.logs, err = raftstore.Open(raftstore.Config{
-		Dir: n.dir.path(raftName), EncryptionKeys: n.keys, MemTableBytes: max(n.cfg.Badger.MemTableBytes, 8<<20),
+		Dir: n.dir.path(raftName), EncryptionKeys: n.keys, MemTableBytes: logMemTableBytes(n.cfg.Badger.MemTableBytes),
 		MinFreeBytes: minFreeBytes, ValueLogFileBytes: logFileBytes,
 		Logger: n.log.With("component", "raftstore"), OnFatal: n.fatal, Phase: n.phase,
 	})
 	return err
+}
+
+// logMemTableBytes returns the size of a memtable of the Raft log for a value of badger.mem_table_size. New entries are
+// read from a cache, so a small one is enough. A setting above the default holds for the log too: after a crash,
+// recovery sizes its memtable from this one, and must fit all that an earlier start has left unflushed.
+func logMemTableBytes(setting int64) int64 {
+	if setting > 8<<20 {
+		return setting
+	}
+	return 2 << 20
 }
 
 func (n *Node) storeConfig() snapshot.StoreConfig {
@@ -139,6 +149,7 @@ func (n *Node) storeConfig() snapshot.StoreConfig {
 			NumLevelZeroTables: b.NumLevelZeroTables, NumLevelZeroTablesStall: b.NumLevelZeroTablesStall,
 			ValueLogFileBytes: b.ValueLogFileBytes, ValueLogMaxEntries: b.ValueLogMaxEntries, ValueThreshold: b.ValueThreshold,
 			SyncWrites: b.SyncWrites, Compression: b.Compression, BlockCacheBytes: b.BlockCacheBytes, IndexCacheBytes: b.IndexCacheBytes,
+			MaxBlockBytes:  b.MaxBlockBytes,
 			EncryptionKeys: n.keys, GCEnabled: b.GCEnabled, GCDiscardRatio: b.GCDiscardRatio, GCInterval: b.GCInterval,
 			MinFreeBytes: minFreeBytes, Logger: n.log.With("component", "engine"), Phase: n.phase,
 		},

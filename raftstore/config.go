@@ -19,7 +19,7 @@ const (
 	// oversized entry, which would be a bug, from reaching Badger.
 	MaxEntryBytes = 16 << 20
 
-	minMemTableBytes    = 8 << 20
+	minMemTableBytes    = 2 << 20
 	stableMemTableBytes = 1 << 20
 	stableVlogBytes     = 2 << 20
 	maxStableValueBytes = 64 << 10
@@ -54,7 +54,7 @@ type Config struct {
 	OnFatal func(error)
 
 	// MemTableBytes is the size of a memtable and of a table file of the log's Badger. Default 16 MiB, at
-	// least 8 MiB. Up to four memtables of 1.3 times this size are in memory.
+	// least 2 MiB. Up to four memtables of 1.3 times this size are in memory.
 	MemTableBytes int64
 
 	// ValueLogFileBytes is the size of a value-log file. Disk space is freed by whole files. Default 64 MiB.

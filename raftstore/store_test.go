@@ -21,7 +21,7 @@ func TestConfigIsChecked(t *testing.T) {
 	for name, change := range map[string]func(*Config){
 		"no directory":        func(c *Config) { c.Dir = "" },
 		"no OnFatal":          func(c *Config) { c.OnFatal = nil },
-		"memtable too small":  func(c *Config) { c.MemTableBytes = 8<<20 - 1 },
+		"memtable too small":  func(c *Config) { c.MemTableBytes = 2<<20 - 1 },
 		"value log too small": func(c *Config) { c.ValueLogFileBytes = 1000 },
 		"value log too big":   func(c *Config) { c.ValueLogFileBytes = 2 << 30 },
 		"negative stall":      func(c *Config) { c.StallTimeout = -1 },
@@ -40,7 +40,7 @@ func TestConfigIsChecked(t *testing.T) {
 
 // One transaction has space for a full batch with every memtable size, and both databases sync their writes.
 func TestLimitsOfOptions(t *testing.T) {
-	for _, mem := range []int64{8 << 20, 16 << 20, 64 << 20} {
+	for _, mem := range []int64{2 << 20, 8 << 20, 16 << 20, 64 << 20} {
 		c, err := Config{Dir: "x", MemTableBytes: mem, OnFatal: func(error) {}}.withDefaults()
 		if err != nil {
 			t.Fatal(err)

@@ -2,6 +2,7 @@ package table
 
 import (
 	"bytes"
+	"cmp"
 	"sync"
 	"sync/atomic"
 
@@ -14,21 +15,26 @@ import (
 //
 // A nil blockCache keeps nothing. It is safe for concurrent use.
 type blockCache struct {
-	limit  int64
+	limit  int64 // of the blocks and the borrowed memory together
+	most   int64 // of the blocks alone
 	missed []atomic.Uint64 // names of blocks that were not found, each at its hash
 
-	mu     sync.RWMutex
-	blocks map[uint64]block
-	order  []uint64 // the names in blocks, oldest first
-	bytes  int64    // of the blocks, and what other caches have borrowed
+	mu       sync.RWMutex
+	blocks   map[uint64]block
+	order    []uint64 // the names in blocks, oldest first
+	bytes    int64    // of the blocks
+	borrowed int64    // by other caches
 }
 
-// newBlockCache returns a cache of about limit bytes, or nil if limit is 0.
-func newBlockCache(limit int64) *blockCache {
+// newBlockCache returns a cache of about limit bytes, or nil if limit is 0. Unless most is 0, the blocks take no
+// more than that, and the rest is only for BorrowCache.
+func newBlockCache(limit, most int64) *blockCache {
 	if limit == 0 {
 		return nil
 	}
-	return &blockCache{limit: limit, missed: make([]atomic.Uint64, limit/dbdir.BlockBytes+1), blocks: make(map[uint64]block)}
+	most = min(cmp.Or(most, limit), limit)
+	missed := make([]atomic.Uint64, most/dbdir.BlockBytes+1)
+	return &blockCache{limit: limit, most: most, missed: missed, blocks: make(map[uint64]block)}
 }
 
 // get returns the block with the given name. The caller must not modify it.
@@ -56,7 +62,8 @@ func (c *blockCache) offer(name uint64, b block) {
 		return
 	}
 	c.blocks[name], c.order = b, append(c.order, name)
-	c.growLocked(b.bytes())
+	c.bytes += b.bytes()
+	c.evictLocked()
 }
 
 // BorrowCache takes memory from the cache of blocks for another cache. A negative number gives it back.
@@ -64,13 +71,14 @@ func (r *Reader) BorrowCache(bytes int64) {
 	if c := r.cache; c != nil {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.growLocked(bytes)
+		c.borrowed += bytes
+		c.evictLocked()
 	}
 }
 
-// growLocked counts more memory, and evicts the blocks that exceed the limit.
-func (c *blockCache) growLocked(bytes int64) {
-	for c.bytes += bytes; c.bytes > c.limit && len(c.order) > 0; c.order = c.order[1:] {
+// evictLocked evicts the blocks that exceed the limits.
+func (c *blockCache) evictLocked() {
+	for ; c.bytes > min(c.most, c.limit-c.borrowed) && len(c.order) > 0; c.order = c.order[1:] {
 		c.bytes -= c.blocks[c.order[0]].bytes()
 		delete(c.blocks, c.order[0])
 	}

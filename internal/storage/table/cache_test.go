@@ -8,7 +8,7 @@ import (
 
 func TestCacheKeepsBlocksThatAreReadAgain(t *testing.T) {
 	const limit = 8 * dbdir.BlockBytes
-	c, buf := newBlockCache(limit), make([]byte, dbdir.BlockBytes)
+	c, buf := newBlockCache(limit, 0), make([]byte, dbdir.BlockBytes)
 	read := func(name uint64) (cached bool) {
 		b, cached := c.get(name)
 		if !cached {
@@ -40,7 +40,7 @@ func TestCacheKeepsBlocksThatAreReadAgain(t *testing.T) {
 
 func TestBlocksMakeWayForBorrowedMemory(t *testing.T) {
 	const size = dbdir.BlockBytes
-	r := NewReader(8*size, 0)
+	r := NewReader(8*size, 0, 0)
 	for _, step := range []struct{ borrowed, kept, refilled int }{{0, 0, 8}, {5, 3, 3}, {4, 0, 0}, {-9, 0, 8}} {
 		r.BorrowCache(int64(step.borrowed) * size)
 		kept := len(r.cache.blocks)
@@ -49,6 +49,20 @@ func TestBlocksMakeWayForBorrowedMemory(t *testing.T) {
 		}
 		if kept != step.kept || len(r.cache.blocks) != step.refilled {
 			t.Errorf("%+v: the cache kept %d blocks, and then had %d", step, kept, len(r.cache.blocks))
+		}
+	}
+}
+
+func TestBlocksStayWithinTheirOwnBound(t *testing.T) {
+	const size = dbdir.BlockBytes
+	r := NewReader(8*size, 4*size, 0)
+	for _, step := range []struct{ borrowed, blocks int }{{0, 4}, {4, 4}, {1, 3}, {-5, 4}} {
+		r.BorrowCache(int64(step.borrowed) * size)
+		for i := range uint64(40) {
+			r.cache.offer(1+i/2, block{entries: make([]byte, size)})
+		}
+		if len(r.cache.blocks) != step.blocks {
+			t.Errorf("%+v: the cache has %d blocks", step, len(r.cache.blocks))
 		}
 	}
 }

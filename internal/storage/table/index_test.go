@@ -42,7 +42,7 @@ func paged(t *testing.T, format sst.Options) (*Reader, liveTable) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := NewReader(0, 0)
+	r := NewReader(0, 0, 0)
 	live, err := r.openLive(built)
 	if err != nil || len(live.pages) < 5 {
 		t.Fatalf("%+v, %v", live.outline, err)

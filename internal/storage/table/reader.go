@@ -34,10 +34,11 @@ type Reader struct {
 	maxFilterBytes int64
 }
 
-// NewReader returns a Reader with a cache of about cacheBytes, which may be 0. filterBytes bounds the memory of the bloom
-// filters, unless it is 0.
-func NewReader(cacheBytes, filterBytes int64) *Reader {
-	return &Reader{cache: newBlockCache(cacheBytes), outlines: &outlines{byID: map[uint64]*outline{}}, maxFilterBytes: filterBytes}
+// NewReader returns a Reader with a cache of about cacheBytes, which may be 0. blockBytes bounds the part of it that
+// blocks take, and filterBytes the memory of the bloom filters. For both, 0 is no bound.
+func NewReader(cacheBytes, blockBytes, filterBytes int64) *Reader {
+	cache := newBlockCache(cacheBytes, blockBytes)
+	return &Reader{cache: cache, outlines: &outlines{byID: map[uint64]*outline{}}, maxFilterBytes: filterBytes}
 }
 
 // DataBytes returns the size of all keys and values in t, before compression.

@@ -37,6 +37,8 @@ type Tree struct {
 	ValuesInLog bool
 	// CacheBytes is the size of the cache of blocks that are read often. It must be set before Attach.
 	CacheBytes int64
+	// MaxBlockBytes, unless it is 0, bounds the part of CacheBytes that blocks take. It must be set before Attach.
+	MaxBlockBytes int64
 	// FilterBytes bounds the memory of the bloom filters, unless it is 0. It must be set before Attach.
 	FilterBytes int64
 	// PlainUpperLevels turns compression off for the tables of levels 0 and 1. They are few, but are written and read
@@ -91,7 +93,7 @@ func (t *Tree) BorrowCache(bytes int64) { t.open.Load().reader.BorrowCache(bytes
 
 // Attach makes t read db. It must be called right after each open, before any write.
 func (t *Tree) Attach(db *badger.DB) {
-	in := newOpened(db, table.NewReader(t.CacheBytes, t.FilterBytes))
+	in := newOpened(db, table.NewReader(t.CacheBytes, t.MaxBlockBytes, t.FilterBytes))
 	t.open.Store(in)
 	if t.fail != nil {
 		t.takeOverFlushes(in)

@@ -10,7 +10,7 @@ import (
 const (
 	// hugeHeapBytes is the part of the heap that gets huge pages. The runtime fills its lowest addresses first, so this is
 	// the part that it uses most. It also bounds the memory that half-empty huge pages can waste. Where memory is
-	// plenty, the caches are added and the sum is doubled, as the garbage collector doubles it, up to maxHugeBytes.
+	// plenty, the caches are added and the sum is doubled, to leave space for garbage, up to maxHugeBytes.
 	hugeHeapBytes = 128 << 20
 	maxHugeBytes  = 1 << 30
 	// hugePieceBytes is the size of one allocation. The runtime clears all of an allocation if any of its pages was used

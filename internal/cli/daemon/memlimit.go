@@ -12,7 +12,7 @@ import (
 
 // heapShare is the part of a control group's memory that the Go runtime may use. The largest transactions keep half of
 // 512 MiB alive, and the collector needs space beyond that. The limit binds only at such peaks: otherwise the heap stays at
-// twice its live size, and the rest caches the tables.
+// 1.5 times its live size, and the rest caches the tables.
 const heapShare = 0.75
 
 // LimitMemory sets the Go runtime's memory limit from the process's control group, unless GOMEMLIMIT is set. It follows

@@ -111,6 +111,7 @@ func Run(ctx context.Context, loaded *config.Loaded, o node.Options, opened func
 	LimitMemory(ctx, log)
 	node.FitDefaults(loaded)
 	adviseHugePages(loaded.Config.Badger.BlockCacheBytes)
+	defer tuneCollector()()
 	if addr := loaded.Config.DebugAddr; addr != "" {
 		debug, err := serveDebug(addr)
 		if err != nil {

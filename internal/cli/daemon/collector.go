@@ -1,0 +1,78 @@
+package daemon
+
+import (
+	"context"
+	"os"
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+	"sync"
+	"time"
+
+	"github.com/settkv/sett/internal/base/sleep"
+)
+
+const (
+	// gcPercent replaces Go's default of 100. Most of the heap is memtables and caches. They have no pointers and
+	// cost a collection little, but the default would double them.
+	gcPercent = 50
+	// A second is busy if the process allocates more than busyBytes in it. Heartbeats take far less.
+	busyBytes = 1 << 20
+	// quietSeconds is the time after the last busy second at which a load counts as ended.
+	quietSeconds = 5
+	// worthBytes is the least growth of the process's memory that is worth a forced collection.
+	worthBytes = 8 << 20
+)
+
+// tuneCollector makes the garbage collector keep less garbage, and returns free memory to the system after each load,
+// until stop is called. It does nothing if GOGC is set.
+func tuneCollector() (stop func()) {
+	if os.Getenv("GOGC") != "" {
+		return func() {}
+	}
+	before := debug.SetGCPercent(gcPercent)
+	ctx, cancel := context.WithCancel(context.Background())
+	var releaser sync.WaitGroup
+	releaser.Go(func() { releaseAfterLoads(ctx, readHeap, releaseMemory) })
+	return func() {
+		cancel()
+		releaser.Wait()
+		debug.SetGCPercent(before)
+	}
+}
+
+// heapUse has the bytes that the process has allocated since its start, and those that it holds of the system's memory.
+type heapUse struct{ allocated, held uint64 }
+
+func readHeap() heapUse {
+	s := []metrics.Sample{
+		{Name: "/gc/heap/allocs:bytes"}, {Name: "/memory/classes/total:bytes"},
+		{Name: "/memory/classes/heap/released:bytes"},
+	}
+	metrics.Read(s)
+	return heapUse{allocated: s[0].Value.Uint64(), held: s[1].Value.Uint64() - s[2].Value.Uint64()}
+}
+
+func releaseMemory() {
+	runtime.GC() // a sync.Pool keeps its buffers until the second collection
+	debug.FreeOSMemory()
+}
+
+// releaseAfterLoads calls release once after each load that has left the process bigger, until ctx ends. The runtime
+// alone would keep the garbage of a load for minutes. An idle process has no load, and so no forced collections.
+func releaseAfterLoads(ctx context.Context, read func() heapUse, release func()) {
+	last := read()
+	least, quiet := last.held, quietSeconds
+	for sleep.For(ctx, sleep.UntilTick(time.Second)) {
+		now := read()
+		quiet++
+		if now.allocated-last.allocated > busyBytes {
+			quiet = 0
+		}
+		last, least = now, min(least, now.held)
+		if quiet == quietSeconds && now.held >= least+worthBytes {
+			release()
+			least = read().held
+		}
+	}
+}

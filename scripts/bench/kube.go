@@ -9,6 +9,7 @@ import (
 
 	"github.com/settkv/sett/internal/cli/bench"
 	"github.com/settkv/sett/internal/cli/kubebench"
+	"github.com/settkv/sett/kv"
 )
 
 // kubeConfig returns a run on a cluster that is discarded afterwards. Its prefix has as many slashes as that of sett bench.
@@ -74,6 +75,9 @@ func tailOf(r kubebench.Row) float64 {
 func (o options) runKubeLoad(ctx context.Context, c *cluster, load string) (rows []kubebench.Row, err error) {
 	cfg := c.kubeConfig(o.scale)
 	cfg.Rows, cfg.WrittenBytes = o.rows, c.writtenBytes
+	if !c.isEtcd {
+		cfg.SuspendUndo = c.suspendUndo
+	}
 	if o.tails {
 		cfg.LatencySpan = tailSpan
 	}
@@ -84,4 +88,24 @@ func (o options) runKubeLoad(ctx context.Context, c *cluster, load string) (rows
 	}
 	err = kubebench.Run(ctx, cfg, load)
 	return rows, err
+}
+
+// suspendUndo turns Sett's undo window off until resume is called.
+func (c *cluster) suspendUndo(ctx context.Context) (resume func() error, err error) {
+	change := func(window *time.Duration) (kv.ClusterSettings, error) {
+		sett, err := dial(c.nodes[0].URL)
+		if err != nil {
+			return kv.ClusterSettings{}, err
+		}
+		defer sett.Close()
+		return sett.ChangeSettings(ctx, kv.SettingsChange{UndoWindow: window})
+	}
+	before, err := change(nil)
+	if err == nil {
+		_, err = change(new(time.Duration))
+	}
+	return func() error {
+		_, err := change(&before.UndoWindow)
+		return err
+	}, err
 }

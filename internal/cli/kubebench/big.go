@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
@@ -73,7 +74,7 @@ func bigCluster(t *trial) {
 		t.sleep(time.Until(due))
 		err := errBacklog
 		if time.Since(due) < t.Target.Timeout {
-			err = pods.update(writers[i%bigWriters], i)
+			err = pods.update(writers[i%bigWriters], rand.N(n)) // a fixed order would make merges and caches too cheap
 		}
 		if !failed(err) {
 			whole.writes.Add(time.Since(due))

@@ -34,9 +34,8 @@ func (r *resource) watch(kind string, onEvent func(time.Duration)) {
 	}
 }
 
-// update makes the update with the number i, and retries it after a conflict.
-func (r *resource) update(c client, i int) error {
-	object := stride(i, len(r.revisions))
+// update updates an object, and retries after a conflict.
+func (r *resource) update(c client, object int) error {
 	for revision := atomic.LoadInt64(&r.revisions[object]); ; {
 		current, applied, err := r.t.guarded(c, revision, r.put(object))
 		if err != nil {
@@ -51,14 +50,15 @@ func (r *resource) update(c client, i int) error {
 	}
 }
 
-// contend is like update, but one update in twenty begins with a conflict.
+// contend makes the update with the number i. One update in twenty begins with a conflict.
 func (r *resource) contend(c client, i int) {
-	if object := stride(i, len(r.revisions)); i%20 == 0 {
+	object := stride(i, len(r.revisions))
+	if i%20 == 0 {
 		_, applied, err := r.t.guarded(c, atomic.LoadInt64(&r.revisions[object])-1, r.put(object))
 		r.t.must(err)
 		r.t.check(!applied, "a guard with an old revision fails")
 	}
-	r.t.must(r.update(c, i))
+	r.t.must(r.update(c, object))
 }
 
 // awaitEvents blocks until each watcher has the events of all updates. No update may be in flight.

@@ -129,6 +129,23 @@ func TestUpdatesCountTheWritesThatFollowThem(t *testing.T) {
 	}
 }
 
+func TestUpdatesCountTheRemovalOfOnlyTheirOwnHistory(t *testing.T) {
+	r := newRig(t)
+	var written int64
+	r.cfg.Rows, r.cfg.Compact = []string{"update/pods"}, true
+	r.cfg.WrittenBytes = func() int64 { return written }
+	r.cfg.SuspendUndo = func(context.Context) (func() error, error) {
+		return func() error {
+			written += 6000
+			return nil
+		}, nil
+	}
+	err := Run(t.Context(), r.cfg, "update")
+	if err != nil || written != 2*6000 || r.reported[0].WrittenBytes != 6000/60 {
+		t.Errorf("%d bytes in all, %+v, %v", written, r.reported, err)
+	}
+}
+
 func TestLatencySpanAddsRequests(t *testing.T) {
 	r := newRig(t)
 	r.cfg.Rows, r.cfg.LatencySpan = []string{"fanout/few"}, 100*time.Millisecond

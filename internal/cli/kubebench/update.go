@@ -44,6 +44,9 @@ func (r *resource) saturate(name string, n int) {
 	if !t.wants(name, name+"-writes") {
 		return
 	}
+	if t.countsRemoval() {
+		t.removeHistory() // that of earlier rows
+	}
 	before, began := t.writtenBytes(), time.Now()
 	t.each(n, controllers, func(c client, i int) {
 		if r.contend(c, i); i%quarter == quarter/2 {
@@ -53,10 +56,29 @@ func (r *resource) saturate(name string, n int) {
 	written := time.Since(began)
 	r.awaitEvents()
 	figures := rate(n, time.Since(began))
-	t.settle()
+	if t.countsRemoval() {
+		t.removeHistory()
+	} else {
+		t.settle()
+	}
 	figures.WrittenBytes = (t.writtenBytes() - before) / int64(n)
 	t.report(name, figures)
 	t.report(name+"-writes", rate(n, written))
+}
+
+func (t *trial) countsRemoval() bool { return t.WrittenBytes != nil && t.Compact }
+
+// removeHistory is like compactAll, but also removes the history that the store keeps for an undo. A short row never
+// fills that window, and would lack a cost that each write has in the long run.
+func (t *trial) removeHistory() {
+	if t.SuspendUndo == nil {
+		t.compactAll()
+		return
+	}
+	resume, err := t.SuspendUndo(t.ctx)
+	t.must(err)
+	t.compactAll()
+	t.must(resume())
 }
 
 func (t *trial) writtenBytes() int64 {

@@ -189,11 +189,13 @@ func (c *cluster) endpoint(n *procs.Node, api bench.API) string {
 }
 
 // target returns the way to c through api. For etcd, its Go client stands in for Sett's APIs: with shared connections for
-// Sett's Go client, and with a connection for each client for HTTP.
+// Sett's Go client, and with a connection for each client for HTTP. Sett's HTTP stands in for etcd's gateway.
 func (c *cluster) target(api bench.API) bench.Target {
 	t := c.access
 	switch {
-	case !c.isEtcd || api.IsEtcd():
+	case api == bench.EtcdGateway && !c.isEtcd:
+		t.API = bench.HTTP
+	case !c.isEtcd || api.IsEtcd() || api == bench.EtcdGateway:
 		t.API = api
 	case api == bench.Go:
 		t.API = bench.SharedEtcd

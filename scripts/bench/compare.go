@@ -21,6 +21,9 @@ type sample struct {
 	nodeCPU, loadCPU time.Duration
 	// anonBytes is the mean anonymous memory of the nodes at the end of the load.
 	anonBytes float64
+	// ended is the end of the load. quietBytes is like anonBytes, restSpan later; only the part memory sets it.
+	ended      time.Time
+	quietBytes float64
 }
 
 // observe runs one round on c. Afterwards it waits for the background work that the round has caused. That work counts as
@@ -41,12 +44,17 @@ func (c *cluster) observe(ctx context.Context, t bench.Target, l bench.Load) (s 
 		s.P99, s.P999 = 0, 0
 	}
 	s.loadCPU = (cpuTime(self) - s.loadCPU) / time.Duration(s.Count)
-	for _, pid := range pids {
-		s.anonBytes += anonBytes(pid) / float64(len(pids))
-	}
+	s.anonBytes, s.ended = c.meanAnonBytes(), time.Now()
 	c.awaitQuiet(ctx, 5*time.Second)
 	s.nodeCPU = (cpuTime(pids) - s.nodeCPU) / time.Duration(s.Count)
 	return s, ctx.Err()
+}
+
+func (c *cluster) meanAnonBytes() (mean float64) {
+	for _, pid := range c.pids() {
+		mean += anonBytes(pid) / float64(len(c.nodes))
+	}
+	return mean
 }
 
 // awaitQuiet waits until the nodes use less than a third of a core, but not longer than limit.

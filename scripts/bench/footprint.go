@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/settkv/sett/internal/base/sleep"
@@ -28,17 +29,36 @@ func (c *comparison) measureIdleCPU(ctx context.Context, p pair) error {
 	return nil
 }
 
-// measureMemory measures the anonymous memory of nodes with many keys, under puts and gets. Each round has new
-// clusters, one at a time: of two that run side by side, the one that is filled first gets lower figures.
+// restSpan is the time after a load at which the memory of a quiet node is measured.
+const restSpan = 12 * time.Second
+
+// measureMemory measures the anonymous memory of nodes with many keys, and with few.
 func (c *comparison) measureMemory(ctx context.Context) error {
-	o := c.options
-	o.keys = o.memoryKeys
+	for _, keys := range slices.Compact([]int{c.memoryKeys, c.keys}) {
+		if err := c.measureMemoryOf(ctx, keys); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// measureMemoryOf measures the memory under puts and gets, and for -memory-keys also afterwards. Each round has new
+// clusters, one at a time: of two that run side by side, the one that is filled first gets lower figures.
+func (c *comparison) measureMemoryOf(ctx context.Context, keys int) error {
+	o, rests := c.options, keys == c.memoryKeys
+	o.keys, o.duration = keys, max(o.duration, o.memorySpan)
 	measure := func(ctx context.Context, cl *cluster) (sample, error) {
 		// The warm-up also pushes the big entries of the fill out of the log that etcd keeps in memory.
 		if err := o.prepare(ctx, cl); err != nil {
 			return sample{}, err
 		}
-		return o.side(cl, bench.HTTP, workload{op: mixed, clients: manyClients}).run(ctx)
+		s, err := o.side(cl, bench.HTTP, workload{op: mixed, clients: manyClients}).run(ctx)
+		if err != nil || !rests {
+			return s, err
+		}
+		sleep.For(ctx, time.Until(s.ended.Add(restSpan)))
+		s.quietBytes = cl.meanAnonBytes()
+		return s, ctx.Err()
 	}
 	all := make([][]sample, len(o.stores()))
 	for number := range o.rounds {
@@ -52,7 +72,13 @@ func (c *comparison) measureMemory(ctx context.Context) error {
 	}
 	used := figure{func(s sample) float64 { return s.anonBytes }, mebibytes}
 	title := fmt.Sprintf("memory of a node that is not file cache, %d keys", o.keys)
+	names := []string{o.stores()[0].name, o.stores()[1].name}
+	printRounds(fmt.Sprintf("memory: puts and gets of %d keys", keys), names, all)
 	c.table.addRounds(title, used, all)
+	if rests {
+		quiet := figure{func(s sample) float64 { return s.quietBytes }, mebibytes}
+		c.table.addRounds(fmt.Sprintf("the same, %v after the load", restSpan), quiet, all)
+	}
 	return nil
 }
 

@@ -38,6 +38,7 @@ type options struct {
 	nodes       int
 	roundTrip   time.Duration
 	memoryKeys  int
+	memorySpan  time.Duration
 	far, tails  bool
 
 	bigCluster                  time.Duration
@@ -58,7 +59,7 @@ func main() {
 	flag.IntVar(&o.keys, "keys", 20_000, "keys to choose from")
 	flag.StringVar(&clients, "clients", "1,64", "numbers of concurrent clients; each is measured on its own")
 	flag.StringVar(&o.etcd, "etcd", "", "compare with etcd; the path of its binary")
-	flag.StringVar(&o.nats, "nats", "", "compare the part queue with NATS too; the binary of scripts/bench/nats")
+	flag.StringVar(&o.nats, "nats", "", "the binary of scripts/bench/nats, for the parts queue and nats-kv")
 	flag.StringVar(&o.against, "against", "", "compare with another sett binary instead of etcd")
 	flag.StringVar(&o.settFlags, "sett-flags", "", "more flags for sett serve, separated by spaces")
 	flag.StringVar(&o.againstFlags, "against-flags", "", "the same for the binary of -against")
@@ -78,6 +79,7 @@ func main() {
 	flag.IntVar(&o.pods, "pods", 150_000, "with -big-cluster: pods of 10 to 20 KB")
 	flag.IntVar(&o.rate, "rate", 1000, "with -big-cluster: updates a second")
 	flag.IntVar(&o.memoryKeys, "memory-keys", 1_000_000, "keys of the part memory")
+	flag.DurationVar(&o.memorySpan, "memory-duration", 15*time.Second, "least length of a load of the part memory")
 	flag.IntVar(&o.rounds, "rounds", 3, "number of rounds for each side of a comparison")
 	flag.IntVar(&o.nodeMemoryMiB, "node-memory", 0, "MiB of a control group for each node of -sett, which needs root; -big has -memory instead")
 	flag.IntVar(&o.restartKeys, "restart", 0, "measure only the restart after kill -9, with this many keys")

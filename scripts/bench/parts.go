@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-const defaultParts = "kube,http,go,queue"
+const defaultParts = "kube,http,rest,go,queue,nats,memory"
 
 // part is a measurement with clusters of its own, so that it does not pay for the background work of another.
 type part struct {
@@ -23,6 +23,7 @@ func parts() []part {
 		{[]string{"kube"}, (*comparison).measureKubernetes},
 		{slices.Compact(mapped(speedRows(), func(r speedRow) string { return r.part })), (*comparison).measureSpeed},
 		{[]string{"queue"}, (*comparison).measureQueues},
+		{[]string{"nats-kv"}, (*comparison).measureNATSKeys},
 		{[]string{"idle"}, onPair((*comparison).measureIdleCPU)},
 		{[]string{"memory"}, (*comparison).measureMemory},
 		{[]string{"cold"}, (*comparison).measureColdGets},

@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
+	"os"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	recipe "go.etcd.io/etcd/client/v3/experimental/recipes"
@@ -27,6 +29,8 @@ func (c *comparison) measureQueues(ctx context.Context) error {
 			return err
 		}
 		ours := rates[0].asking
+		fmt.Printf("CPU time of the nodes and the load for a job: %s %s, %s %s\n",
+			r.stores[0].name, formatTime(rates[0].cpu), r.stores[1].name, formatTime(rates[1].cpu))
 		c.table.add(label, perSecond, ours, rates[1].asking, 0)
 		for _, nats := range rates[2:] {
 			c.natsTable.add(label, perSecond, ours, nats.asking, 0)
@@ -37,7 +41,10 @@ func (c *comparison) measureQueues(ctx context.Context) error {
 }
 
 // jobRates has the jobs a second of workers that ask for each job, and of those whose client fetches jobs ahead.
-type jobRates struct{ asking, prefetching float64 }
+type jobRates struct {
+	asking, prefetching float64
+	cpu                 float64 // nanoseconds for each job; 0 for NATS
+}
 
 // runQueue measures a queue through one instance of the store's Go client for each node.
 func (o options) runQueue(ctx context.Context, c *cluster) (rates jobRates, err error) {
@@ -54,7 +61,9 @@ func (o options) runQueue(ctx context.Context, c *cluster) (rates jobRates, err 
 		}
 		conns = append(conns, q)
 	}
+	used, began := cpuMeter(append(c.pids(), os.Getpid())), time.Now()
 	rates.asking, err = jobload.Run(ctx, conns, o.duration)
+	rates.cpu = float64(used()) / (rates.asking * time.Since(began).Seconds())
 	return rates, err
 }
 

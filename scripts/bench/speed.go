@@ -20,6 +20,7 @@ type speedRow struct {
 const tailPart = "http-p99"
 
 func speedRows() []speedRow {
+	const gateway = "HTTP, against etcd's REST gateway: "
 	puts, gets := workload{op: put}, workload{op: getLinearizable}
 	one, many, both := []int{1}, []int{manyClients}, []int{manyClients, 256}
 	return []speedRow{
@@ -29,6 +30,9 @@ func speedRows() []speedRow {
 		{"http-lone", "HTTP: median of ", bench.HTTP, workload{op: put, atFollower: true}, p50, one},
 		{"http-get", "HTTP: ", bench.HTTP, gets, throughput, many},
 		{"http-stale", "HTTP: ", bench.HTTP, workload{op: getStale}, throughput, many},
+		{"rest-put", gateway, bench.EtcdGateway, puts, throughput, many},
+		{"rest-get", gateway, bench.EtcdGateway, gets, throughput, many},
+		{"rest-stale", gateway, bench.EtcdGateway, workload{op: getStale}, throughput, many},
 		{"go-put", "own Go client: ", bench.Go, puts, throughput, both},
 		{"go-get", "own Go client: ", bench.Go, gets, throughput, both},
 		{"kv-put", "etcd's Go client: ", bench.Etcd, puts, throughput, many},

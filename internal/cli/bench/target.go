@@ -32,6 +32,8 @@ const (
 	Etcd API = "etcd"
 	// SharedEtcd is one of etcd's Go clients for all clients, with one connection to each endpoint.
 	SharedEtcd API = "etcd-shared"
+	// EtcdGateway is like HTTP for etcd's REST gateway. Only Run supports it, so ParseAPI rejects it.
+	EtcdGateway API = "etcd-gateway"
 )
 
 // ParseAPI returns the API with that name.
@@ -71,6 +73,9 @@ type conn interface {
 func (t Target) openConn() (conn, error) {
 	if t.API == HTTP || t.API == BareHTTP {
 		return newHTTP(t), nil
+	}
+	if t.API == EtcdGateway {
+		return gatewayConn{newHTTP(t), t.Endpoints[0] + "/v3/kv/"}, nil
 	}
 	return t.openStore()
 }

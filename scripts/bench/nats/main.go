@@ -1,4 +1,5 @@
-// Command nats is a server of NATS JetStream and the load of its work queue, for the comparison of `make bench-etcd`.
+// Command nats is a server of NATS JetStream and the loads of its work queue and its key-value store, for the
+// comparison of `make bench-etcd`.
 package main
 
 import (
@@ -11,13 +12,15 @@ import (
 )
 
 func main() {
-	err := errors.New("usage: nats serve [flags of nats-server] | nats load [flags] ADDRESS")
+	err := errors.New("usage: nats serve [flags of nats-server] | nats load|kv [flags] ADDRESS")
 	switch {
 	case len(os.Args) < 3:
 	case os.Args[1] == "serve":
 		err = serve(os.Args[2:])
 	case os.Args[1] == "load":
 		err = load(os.Args[2:])
+	case os.Args[1] == "kv":
+		err = loadKeys(os.Args[2:])
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

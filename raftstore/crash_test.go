@@ -64,7 +64,8 @@ const (
 
 func childConfig(dir string) Config {
 	return Config{
-		Dir: dir, MemTableBytes: 8 << 20, MinFreeBytes: 1, StallTimeout: time.Hour, GCInterval: 10 * time.Millisecond,
+		Dir: dir, MemTableBytes: minMemTableBytes, MinFreeBytes: 1,
+		StallTimeout: time.Hour, GCInterval: 10 * time.Millisecond,
 		OnFatal: func(err error) { childFail(err) },
 	}
 }

@@ -35,7 +35,7 @@ func (f *fatals) all() []error {
 func testConfig(t testing.TB, dir string) Config {
 	return Config{
 		Dir:           dir,
-		MemTableBytes: 8 << 20,
+		MemTableBytes: minMemTableBytes,
 		MinFreeBytes:  1,
 		OnFatal:       func(err error) { t.Errorf("store latched: %v", err) },
 	}

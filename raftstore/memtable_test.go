@@ -11,6 +11,7 @@ import (
 func TestCrashedLogOpensWithTheSmallestMemTable(t *testing.T) {
 	const count, size = 6000, 800
 	cfg := testConfig(t, t.TempDir())
+	cfg.MemTableBytes = 8 << 20
 	s := mustOpen(t, cfg)
 	logs := entries(1, count, 1, size)
 	mustStore(t, s.Logs(), logs)

@@ -178,7 +178,7 @@ func TestTakeWithoutAResultInItsBatchFreesItsJob(t *testing.T) {
 				t.Errorf("%v: got %s", want, got)
 			}
 		case <-time.After(patience):
-			t.Errorf("%v: the job stays claimed", want)
+			t.Fatalf("%v: the job stays claimed", want)
 		}
 	}
 }

@@ -46,7 +46,8 @@ type TakeOptions struct {
 func (q Queue) post(action, key string) request {
 	r := namedRequest(http.MethodPost, "/v1/queues/", q.name, action)
 	r.setTxnOnce(key)
-	r.ofQueue, r.batchable = true, action != "/retry"
+	// A node rejects a take that waits in a batch, so the caller decides for a take.
+	r.ofQueue, r.batchable = true, action != "/retry" && action != "/take"
 	return r
 }
 

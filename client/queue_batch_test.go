@@ -182,3 +182,22 @@ func TestTakeWithoutAResultInItsBatchFreesItsJob(t *testing.T) {
 		}
 	}
 }
+
+func TestWorkerOfABusyClientWaitsAlone(t *testing.T) {
+	t.Parallel()
+	c := busyClient(t, client.Config{}, func(w http.ResponseWriter, _ *http.Request, calls []wire.BatchCall) {
+		if strings.Contains(calls[0].Path, "/take?") {
+			t.Errorf("a batch has %s", calls[0].Path)
+		}
+		sendResults(w, calls, 204, "")
+	}, respondWith(200, takenJob))
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	err := c.Queue("q").Work(ctx, client.WorkOptions{}, func(context.Context, kv.Job) ([]kv.Op, error) {
+		stop()
+		return nil, nil
+	})
+	if err != nil {
+		t.Error(err)
+	}
+}

@@ -17,11 +17,13 @@ import (
 )
 
 // fakeCosts takes the limit of a range for the number of its keys. Each costs a KiB of disk space and of memory.
-type fakeCosts struct{ backlogged atomic.Bool }
+type fakeCosts struct{ backlogged, shrinks atomic.Bool }
 
 func (*fakeCosts) Info() fsm.Info { return fsm.Info{} }
 
 func (*fakeCosts) ReturnedBytes(*kv.Txn) (int64, error) { return 1 << 10, nil }
+
+func (f *fakeCosts) Shrinks(*kv.Txn) (bool, error) { return f.shrinks.Load(), nil }
 
 func (f *fakeCosts) Backlogged() bool { return f.backlogged.Load() }
 
@@ -69,6 +71,19 @@ func TestMixedTransactionsNeedFreeSpace(t *testing.T) {
 		admitOps(t, r, kv.ErrDiskFull, deleteOf(30_000), putOf(1))
 		admitOps(t, r, kv.ErrDiskFull, putOf(12<<20)) // it is written to the log too
 		admitOps(t, r, nil, deleteOf(10_000), putOf(1))(nil)
+	})
+}
+
+func TestFullDiskAdmitsATransactionThatFreesWhatItStores(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, disk, store := newAdmitter(20<<20), &fakeDisk{}, &fakeCosts{}
+		r.cfg.Disk, r.costs = disk, store
+		disk.full.Store(true)
+		finish := []kv.Op{{Kind: kv.OpDelete, Key: "job"}, putOf(100)}
+		admitOps(t, r, kv.ErrDiskFull, finish...)
+		store.shrinks.Store(true)
+		admitOps(t, r, nil, finish...)(nil)
+		admitOps(t, r, kv.ErrDiskFull, putOf(100))
 	})
 }
 

@@ -129,20 +129,20 @@ func TestUpdatesCountTheWritesThatFollowThem(t *testing.T) {
 	}
 }
 
-func TestUpdatesCountTheRemovalOfOnlyTheirOwnHistory(t *testing.T) {
+func TestUpdatesCountTheirBytesWithoutAnUndoWindow(t *testing.T) {
 	r := newRig(t)
-	var written int64
+	var written, step int64
 	r.cfg.Rows, r.cfg.Compact = []string{"update/pods"}, true
-	r.cfg.WrittenBytes = func() int64 { return written }
+	r.cfg.Settle, r.cfg.WrittenBytes = func(context.Context) { written += step }, func() int64 { return written }
 	r.cfg.SuspendUndo = func(context.Context) (func() error, error) {
+		step = 6000
 		return func() error {
-			written += 6000
+			step = 0
 			return nil
 		}, nil
 	}
-	err := Run(t.Context(), r.cfg, "update")
-	if err != nil || written != 2*6000 || r.reported[0].WrittenBytes != 6000/60 {
-		t.Errorf("%d bytes in all, %+v, %v", written, r.reported, err)
+	if err := Run(t.Context(), r.cfg, "update"); err != nil || step != 0 || r.reported[0].WrittenBytes != 6000/60 {
+		t.Errorf("%+v, %v; the window is suspended: %t", r.reported, err, step != 0)
 	}
 }
 

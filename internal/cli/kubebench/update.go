@@ -38,47 +38,59 @@ func update(t *trial) {
 	pods.saturate("pods", t.few(6000))
 }
 
-// saturate measures n updates without pauses. A compaction follows the middle of each quarter of them.
+// saturate measures n updates without pauses.
 func (r *resource) saturate(name string, n int) {
-	t, quarter := r.t, max(1, n/4)
+	t := r.t
 	if !t.wants(name, name+"-writes") {
 		return
 	}
-	if t.countsRemoval() {
-		t.removeHistory() // that of earlier rows
-	}
 	before, began := t.writtenBytes(), time.Now()
-	t.each(n, controllers, func(c client, i int) {
-		if r.contend(c, i); i%quarter == quarter/2 {
-			t.must(r.compact(c))
-		}
-	})
+	r.burst(n)
 	written := time.Since(began)
 	r.awaitEvents()
 	figures := rate(n, time.Since(began))
-	if t.countsRemoval() {
-		t.removeHistory()
-	} else {
-		t.settle()
-	}
+	t.settle()
 	figures.WrittenBytes = (t.writtenBytes() - before) / int64(n)
+	if t.WrittenBytes != nil && t.Compact && t.wants(name) {
+		figures.WrittenBytes = r.steadyBytes(n)
+	}
 	t.report(name, figures)
 	t.report(name+"-writes", rate(n, written))
 }
 
-func (t *trial) countsRemoval() bool { return t.WrittenBytes != nil && t.Compact }
+// burst makes n updates without pauses. A compaction follows the middle of each quarter of them.
+func (r *resource) burst(n int) {
+	quarter := max(1, n/4)
+	r.t.each(n, controllers, func(c client, i int) {
+		if r.contend(c, i); i%quarter == quarter/2 {
+			r.t.must(r.compact(c))
+		}
+	})
+}
 
-// removeHistory is like compactAll, but also removes the history that the store keeps for an undo. A short row never
-// fills that window, and would lack a cost that each write has in the long run.
-func (t *trial) removeHistory() {
-	if t.SuspendUndo == nil {
-		t.compactAll()
-		return
+// steadyBursts is the number of bursts of steadyBytes.
+const steadyBursts = 3
+
+// steadyBytes returns the bytes to the disks for an update, with the removal of its history. One burst lacks that cost:
+// it never fills the undo window, and a removal reaches the disk only with the flushes and merges of later writes. So
+// steadyBytes suspends the window, and removes all history before each of several bursts.
+func (r *resource) steadyBytes(n int) int64 {
+	t, resume := r.t, func() error { return nil }
+	if t.SuspendUndo != nil {
+		var err error
+		resume, err = t.SuspendUndo(t.ctx)
+		t.must(err)
 	}
-	resume, err := t.SuspendUndo(t.ctx)
-	t.must(err)
 	t.compactAll()
+	before := t.writtenBytes()
+	for range steadyBursts {
+		r.burst(n)
+		r.awaitEvents()
+		t.compactAll()
+	}
+	written := t.writtenBytes() - before
 	t.must(resume())
+	return written / int64(steadyBursts*n)
 }
 
 func (t *trial) writtenBytes() int64 {

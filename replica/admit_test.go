@@ -76,7 +76,8 @@ func TestMixedTransactionsNeedFreeSpace(t *testing.T) {
 
 func TestFullDiskAdmitsATransactionThatFreesWhatItStores(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, disk, store := newAdmitter(20<<20), &fakeDisk{}, &fakeCosts{}
+		r := newAdmitter(20 << 20)
+		disk, store := &fakeDisk{}, &fakeCosts{}
 		r.cfg.Disk, r.costs = disk, store
 		disk.full.Store(true)
 		finish := []kv.Op{{Kind: kv.OpDelete, Key: "job"}, putOf(100)}

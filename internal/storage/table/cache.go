@@ -15,8 +15,8 @@ import (
 //
 // A nil blockCache keeps nothing. It is safe for concurrent use.
 type blockCache struct {
-	limit  int64 // of the blocks and the borrowed memory together
-	most   int64 // of the blocks alone
+	limit  int64           // of the blocks and the borrowed memory together
+	most   int64           // of the blocks alone
 	missed []atomic.Uint64 // names of blocks that were not found, each at its hash
 
 	mu       sync.RWMutex

@@ -30,10 +30,10 @@ func isSample(n uint64) bool {
 // noteDelay is called for each new key in the directory of delays. One in 256 counts that directory in v.
 func (b *batch) noteDelay(v *view, queue, id string) error {
 	hash := uint64(crc32.ChecksumIEEE([]byte(id)))
-	if b.f.state.Level < feature.Delays || !isSample(hash) || kv.CheckQueue(queue) != nil {
-		return nil
+	if b.f.state.Level >= feature.Delays && isSample(hash) && kv.CheckQueue(queue) == nil {
+		return b.noteCrowded(v, queue, jobkey.Idle)
 	}
-	return b.noteCrowded(v, queue, jobkey.Idle)
+	return nil
 }
 
 // noteCrowded lists a queue if one of its directories has many keys in v.

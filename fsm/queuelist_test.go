@@ -112,10 +112,10 @@ func TestAgeOfTheOldestJob(t *testing.T) {
 	for _, c := range []struct {
 		m     *machine
 		queue string
-		hours time.Duration
+		hours int
 	}{{m, "added", 3}, {m, "own", 3}, {m, "due", 1}, {m, "early", 0}, {imported, "added", 3}} {
 		s, _, err := c.m.CountJobs(t.Context(), c.queue)
-		if err != nil || s.OldestAge.Truncate(time.Hour) != c.hours*time.Hour {
+		if err != nil || s.OldestAge.Truncate(time.Hour) != time.Duration(c.hours)*time.Hour {
 			t.Errorf("%s: the age is %v, want %d hours: %v", c.queue, s.OldestAge, c.hours, err)
 		}
 	}

@@ -26,18 +26,18 @@ func (b *batch) applyTake(t *txn, op *kv.Op) (Result, error) {
 		taken, err = t.claim(job, op)
 	}
 	r, err := b.conclude(t, kv.TxnResult{Succeeded: true, Ops: []kv.OpResult{command.TakeResult(t.rev, taken)}}, err)
-	switch {
-	case err != nil:
+	if err != nil {
 		return r, err
-	case r.Err != nil:
+	}
+	if r.Err != nil {
 		b.provisional = r.Err.Reason == kv.ReasonNoJob // so a request can wait under one idempotency key
-		return r, nil
+	} else {
+		b.provisional = taken.Spent
+		if isSample(uint64(t.rev)) {
+			err = b.noteCrowded(b.view, op.Key, jobkey.Held)
+		}
 	}
-	b.provisional = taken.Spent
-	if !isSample(uint64(t.rev)) {
-		return r, nil
-	}
-	return r, b.noteCrowded(b.view, op.Key, jobkey.Held)
+	return r, err
 }
 
 // chooseJob returns the slot of the first job that has neither a claim nor a delay.

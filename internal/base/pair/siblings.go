@@ -127,11 +127,14 @@ func (r *Record) NoteForce(now time.Time) {
 	r.WatchOther(now)
 }
 
-// Forget drops all knowledge of other clusters, except for the current source.
+// Forget drops all knowledge of other clusters, except for the current source. A cluster that takes writes keeps its
+// standbys while there is room: one that is down still counts on being named to later ones.
 func (r *Record) Forget() {
 	r.Watches, r.Forced = nil, time.Time{}
-	r.Siblings, r.Standbys = nil, nil
-	r.Unconfirmed = false
+	r.Siblings, r.Unconfirmed = nil, false
+	if r.Phase != kv.StandbyNone || len(r.Standbys) >= maxSiblings {
+		r.Standbys = nil
+	}
 }
 
 // Rivals returns the siblings that must not take writes if this cluster does. They get the source's certificates, and

@@ -24,3 +24,18 @@ func TestStandbyBeyondTheLimitNeedsAConfirmation(t *testing.T) {
 		t.Error("a full source must store the new address of a standby, and nothing else")
 	}
 }
+
+func TestSourceForgetsItsStandbysOnlyIfItIsFull(t *testing.T) {
+	var source Record
+	for i := range maxSiblings {
+		source.Forget()
+		if len(source.Standbys) != i {
+			t.Fatalf("the source has %d of %d standbys", len(source.Standbys), i)
+		}
+		source.Enroll(Sibling{ID: strconv.Itoa(i)})
+	}
+	source.Forget()
+	if !source.Enroll(Sibling{ID: "new"}) {
+		t.Error("the source has no room for a standby")
+	}
+}

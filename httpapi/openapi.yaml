@@ -2201,7 +2201,8 @@ paths:
       description: >-
         The nodes of a standby call it. With check the source logs in to the standby, with drain it stops its writes,
         with abort it takes them again, and with promote it becomes the standby. A late or repeated request changes
-        nothing. It needs the permission auth and feature level 4.
+        nothing. It needs the permission auth and feature level 4. With drain, the header Sett-Superseded says that the
+        standby has taken the writes already.
       parameters:
         - {$ref: "#/components/parameters/ignored-key"}
       requestBody:

@@ -104,5 +104,6 @@ func (s *Server) postSourceFence(ctx context.Context, x *exchange) error {
 	if err := readWithCertificates(x, &o); err != nil {
 		return err
 	}
+	o.Superseded = x.r.Header.Get(pair.SupersededHeader) == "true"
 	return x.writeResult(x.session.Obey(ctx, o))
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/kv"
 )
@@ -25,6 +26,7 @@ func (s *Session) Obey(ctx context.Context, o pair.Order, w *kv.Trace) (pair.Rec
 	if err := cmp.Or(s.r.checkWayBack(ctx, o), s.r.checkRestoredLeases(o)); err != nil {
 		return pair.Receipt{}, err
 	}
+	o.Superseded = o.Superseded && s.r.FeatureLevel() >= feature.Watches
 	store := s.r.StandbyStore()
 	for record, rev, _ := store.Record(); ; {
 		next, err := record.Obey(rev, o)
@@ -67,7 +69,36 @@ func (r *Replica) checkWayBack(ctx context.Context, o pair.Order) error {
 		return kv.NotApplied(kv.CodeConflict, "the source must follow the standby after the switch, but its node %s "+
 			"can't: %s; check the endpoints and the credentials of the way back", r.cfg.ID, kv.AsError(err).Msg)
 	}
-	return r.checkClock(head.Time, time.Since(asked))
+	if err := r.checkClock(head.Time, time.Since(asked)); err != nil || o.Step != kv.SwitchCheck {
+		return err
+	}
+	return r.checkDelays(ctx, back)
+}
+
+// checkDelays returns an error if the standby would hand out delayed jobs at once, because its feature level is lower.
+func (r *Replica) checkDelays(ctx context.Context, standby pair.Source) error {
+	if r.FeatureLevel() < feature.Delays {
+		return nil
+	}
+	survey, err := standby.Survey(ctx)
+	if err != nil || survey.Level >= feature.Delays {
+		return notApplied(err)
+	}
+	for q, more := (kv.QueuesQuery{Limit: 1000}), true; more; {
+		page, _, err := r.fsm.Queues(ctx, q, func(string) bool { return true })
+		if err != nil {
+			return notApplied(err)
+		}
+		for _, s := range page.Queues {
+			if s.Delayed > 0 {
+				return kv.NotApplied(kv.CodeConflict, "the queue %q has delayed jobs, which the standby would hand out at "+
+					"once at its feature level %d; upgrade the standby, or wait until they are due", s.Name, survey.Level)
+			}
+			q.After = s.Name
+		}
+		more = page.More
+	}
+	return nil
 }
 
 // checkRestoredLeases rejects the check of a switch while leases of a restore are left.

@@ -45,13 +45,12 @@ func hasInLockout(permission kv.Permission) func(*Session) error {
 	}
 }
 
-// allows accepts a caller who may send q. A distrusted token must not name a server that would confirm it, nor
-// lift a fence beside a running writer.
+// allows accepts a caller who may send q. A distrusted token must not name a server that would confirm it. At a
+// fenced source it must not lift the fence, which makes it valid again, nor discard the last writes.
 func (q standbyRequest) allows(s *Session) error {
 	record, _, _ := s.r.fsm.Standby()
 	isNew := func(endpoint string) bool { return !slices.Contains(record.Source.Endpoints, endpoint) }
-	unfences := q.Switch != nil && q.Switch.Step == kv.SwitchUnfence
-	if unfences || q.Follow != nil && slices.ContainsFunc(q.Follow.Endpoints, isNew) {
+	if record.Phase == kv.StandbyFenced || q.Follow != nil && slices.ContainsFunc(q.Follow.Endpoints, isNew) {
 		return has(kv.PermissionAuth)(s)
 	}
 	return hasInLockout(kv.PermissionAuth)(s)

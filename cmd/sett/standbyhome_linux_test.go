@@ -73,7 +73,8 @@ func TestWayHomeRevertsNoWritesOfTheOtherSite(t *testing.T) {
 	t.Run("lockout", func(t *testing.T) { operator{t, dir, app.env}.await("get k", "is fenced, and can't know") })
 	for _, line := range []string{
 		"get k", "ls", "history k", "changes", "export", "backup " + files + "/all", "backup --since 2 " + files + "/some",
-		"standby unfence --yes", "standby follow --discard --from http://127.0.0.1:1",
+		"standby unfence --yes", "standby switch --force --yes", "standby follow --discard --from http://127.0.0.1:1",
+		"standby follow --discard --from " + strings.TrimPrefix(west.env[0], "SETT_ENDPOINTS="),
 	} {
 		if code, _, err := east.try(line, "is fenced, and can't know.*sett auth recover"); err != nil || code == exitDone {
 			t.Errorf("%s with a copied administrator's token: exit code %d: %v", line, code, err)
@@ -106,6 +107,28 @@ func TestWayHomeRevertsNoWritesOfTheOtherSite(t *testing.T) {
 		t.Error(err)
 	}
 	says(east, "get k", exitDone, "^west")
+}
+
+func TestFencedSiteThatCannotReachTheWriterDistrustsItsTokens(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	east := newOperator(t, "").closed()
+	var cut atomic.Bool
+	addr := strings.TrimPrefix(freeURLs(t, "http", 1)[0], "http://")
+	west := newOperator(t, "", "--http-addr", addr, "--http-advertise", "127.0.0.1:1")
+	west.env[0] = "SETT_ENDPOINTS=" + addr
+	west.env = append(west.env, east.env[2], "SETT_FROM_TOKEN="+strings.TrimPrefix(east.env[2], "SETT_TOKEN="))
+	east.do("put k secret")
+	line := lineTo(east, &cut)
+	west.do("standby follow --from " + line.URL)
+	cut.Store(true)
+	line.CloseClientConnections()
+	west.do("standby switch --force --yes")
+	cut.Store(false)
+	east.await("standby status", "fenced at revision")
+	if code, _, err := east.try("get k", "is fenced, and can't know"); err != nil || code == exitDone {
+		t.Errorf("exit code %d: %v", code, err)
+	}
 }
 
 func TestFollowKeepsTheWritesOfARolledBackSite(t *testing.T) {

@@ -187,7 +187,11 @@ func (f *Follower) fenceOld(ctx context.Context, rec pair.Record, w pair.Watch, 
 	defer src.Close()
 	back := w.Source
 	back.Endpoints = f.cfg.Cluster.Endpoints()
-	_, err = src.Fence(ctx, pair.Fence{Standby: f.cfg.Cluster.ID(kv.SourceSett), Number: w.Fence, Back: &back})
+	raise := src.Fence
+	if old, ok := src.(pair.OldSource); ok {
+		raise = old.Supersede
+	}
+	_, err = raise(ctx, pair.Fence{Standby: f.cfg.Cluster.ID(kv.SourceSett), Number: w.Fence, Back: &back})
 	return err
 }
 

@@ -56,6 +56,10 @@ type Query struct {
 // reject one.
 const LevelHeader = "Sett-Feature-Level"
 
+// SupersededHeader is the request header for Order.Superseded. It is no field of the body, because a source of
+// level 4 would reject one.
+const SupersededHeader = "Sett-Superseded"
+
 // Feed is the response to a Query. Only one goroutine may use it.
 type Feed interface {
 	// Write waits for the next file, and writes it to w. more reports whether another one follows.
@@ -77,6 +81,14 @@ type Order struct {
 	Step  kv.SwitchStep `json:"step"`
 	Fence Fence         `json:"fence"`
 	Final kv.Revision   `json:"final,omitzero"`
+	// Superseded is set if the standby has taken the writes before its fence. It travels as SupersededHeader.
+	Superseded bool `json:"-"`
+}
+
+// OldSource is a Source whose tokens can outlast a forced switch.
+type OldSource interface {
+	// Supersede is Fence for a standby that has taken the writes already.
+	Supersede(ctx context.Context, f Fence) (kv.Revision, error)
 }
 
 // Receipt is the state of a source after an Order.

@@ -63,6 +63,7 @@ func (r Record) Obey(rev kv.Revision, o Order) (*Record, error) {
 		r = r.unpaired()
 		r.Phase, r.Fence = kv.StandbyFenced, Fence{Standby: f.Standby, Number: f.Number}
 		r.Source, r.SourceID = *f.Back, f.Standby
+		r.LockedOut = o.Superseded // this cluster may be unable to reach the other one, and see it for itself
 	}
 	r.noteFence(f.Standby, f.Number)
 	return &r, nil

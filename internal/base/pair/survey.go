@@ -47,6 +47,8 @@ type Survey struct {
 	Traits Traits
 	// Erased is kv.Status.ErasedRevision.
 	Erased kv.Revision
+	// Level is the feature level of a source of the kind Sett.
+	Level uint64
 	// Emulated is set if a source of the kind etcd is a cluster of Sett.
 	Emulated bool
 }

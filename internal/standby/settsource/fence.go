@@ -22,6 +22,12 @@ func (s *Source) Fence(ctx context.Context, f pair.Fence) (kv.Revision, error) {
 	return receipt.Revision, err
 }
 
+// Supersede implements pair.OldSource.
+func (s *Source) Supersede(ctx context.Context, f pair.Fence) (kv.Revision, error) {
+	receipt, err := s.order(ctx, pair.Order{Step: kv.SwitchDrain, Fence: f, Superseded: true})
+	return receipt.Revision, err
+}
+
 // Unfence implements pair.Source.
 func (s *Source) Unfence(ctx context.Context, f pair.Fence) error {
 	f.Back = nil
@@ -45,7 +51,7 @@ func (s *Source) order(ctx context.Context, o pair.Order) (receipt pair.Receipt,
 	if o.Step == kv.SwitchCheck {
 		r.patience *= slowFactor
 	}
-	o.Source = l.clusterID()
+	o.Source, r.superseded = l.clusterID(), o.Superseded
 	r.body, err = wire.Marshal(o)
 	if err != nil {
 		return receipt, err

@@ -90,6 +90,7 @@ type request struct {
 	query        url.Values
 	body         []byte
 	sibling      string // the value of pair.SiblingHeader
+	superseded   bool   // for pair.SupersededHeader
 	// patience bounds the wait for the response, and pause each wait for a part of its body.
 	patience, pause time.Duration
 }
@@ -187,6 +188,9 @@ func (l *link) try(ctx context.Context, at int64, r request) (_ *response, e *kv
 	req.Header.Set(pair.LevelHeader, strconv.Itoa(feature.Highest))
 	if r.sibling != "" {
 		req.Header.Set(pair.SiblingHeader, r.sibling)
+	}
+	if r.superseded {
+		req.Header.Set(pair.SupersededHeader, "true")
 	}
 	if r.body != nil {
 		req.Header.Set("Content-Type", "application/json")

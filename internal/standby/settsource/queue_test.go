@@ -6,8 +6,12 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/node"
 )
 
 func TestSwitchKeepsAttemptsAndDelays(t *testing.T) {
@@ -33,4 +37,15 @@ func TestSwitchKeepsAttemptsAndDelays(t *testing.T) {
 			t.Errorf("%s: took %+v, and then: %v", queue, job, err)
 		}
 	}
+}
+
+func TestNoSwitchToAStandbyThatIgnoresDelays(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	a, b := start(t), start(t, func(c *config.Config, _ *node.Options) { c.HoldFeatureLevel = feature.Delays - 1 })
+	b.follow(a, a.url)
+	must(a.Queue("a").Add(t.Context(), nil, client.OnceOptions{}))(t)
+	check.Must(t, b.step(kv.SwitchCheck))
+	must(a.Queue("b").AddJob(t.Context(), nil, client.JobOptions{Delay: time.Hour}))(t)
+	wantErr(t, "the check", b.step(kv.SwitchCheck), kv.ErrConflict)
 }

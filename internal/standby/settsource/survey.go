@@ -61,5 +61,6 @@ func (s *Source) Survey(ctx context.Context) (pair.Survey, error) {
 	var st kv.Status
 	err = s.link.read(ctx, "/v1/status", &st)
 	st.NeedsCertificate = st.NeedsCertificate || setup.NeedsCertificate // a proxy may ask for it
-	return pair.Survey{Traits: pair.TraitsOf(&st, setup.Closed()), Erased: st.ErasedRevision}, err
+	traits := pair.TraitsOf(&st, setup.Closed())
+	return pair.Survey{Traits: traits, Erased: st.ErasedRevision, Level: st.FeatureLevel}, err
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/settkv/sett/internal/base/feature"
+	"github.com/settkv/sett/internal/base/jobkey"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/cost"
 	"github.com/settkv/sett/internal/state/mvcc"
@@ -47,9 +48,17 @@ func (t *txn) each(v *view, r kv.Range, reverse bool, f func(key string, own *sl
 
 func (t *txn) deleteRange(op *kv.Op) (kv.OpResult, error) {
 	res := kv.OpResult{Kind: op.Kind}
+	var delayed []string // the jobs of the deleted delays
 	err := t.each(t.v, op.Range, false, func(key string, own *slot, rec *mvcc.Record) (bool, error) {
 		if res.More = op.Limit > 0 && res.Deleted == uint64(op.Limit); res.More {
+			rest := kv.Range{Start: key, End: op.Range.End}
+			delayed = slices.DeleteFunc(delayed, func(job string) bool { return !rest.Contains(job) })
 			return false, nil
+		}
+		if op.Limit > 0 && !op.Previous && t.level >= feature.Delays {
+			if job := jobkey.Delayed(key); job != "" {
+				delayed = append(delayed, job)
+			}
 		}
 		if op.Previous && t.level >= feature.ExtendedTxns { // older versions ignore the flag
 			if err := t.addItem(&res, key, rec, op.KeysOnly); err != nil {
@@ -65,7 +74,25 @@ func (t *txn) deleteRange(op *kv.Op) (kv.OpResult, error) {
 		}
 		return true, t.remove(own)
 	})
+	if err == nil && res.More {
+		err = t.deleteJobs(&res, delayed)
+	}
 	return res, err
+}
+
+// deleteJobs adds jobs to the page of a delete that has their delays. A worker would get them before their own page.
+func (t *txn) deleteJobs(res *kv.OpResult, keys []string) error {
+	for _, key := range keys {
+		job, err := t.at(key)
+		if err == nil && job.next != nil {
+			res.Deleted++
+			err = t.remove(job)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (t *txn) addItem(res *kv.OpResult, key string, rec *mvcc.Record, keysOnly bool) (err error) {

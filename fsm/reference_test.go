@@ -513,10 +513,14 @@ func (w *modelWork) op(op *kv.Op) (kv.OpResult, *kv.Error) {
 	case kv.OpRange:
 		return w.read(op)
 	case kv.OpDeleteRange:
-		for i, k := range within(w.next, op.Range, false) {
-			if op.Limit > 0 && i == op.Limit {
+		keys := within(w.next, op.Range, false)
+		for i, k := range keys {
+			if op.Limit > 0 && i >= op.Limit {
 				r.More = true
-				break
+				delay := strings.Replace(k, "/_jobs/", "/_idle/", 1)
+				if op.Previous || !slices.Contains(keys[:op.Limit], delay) {
+					continue
+				}
 			}
 			if op.Previous {
 				r.Items = append(r.Items, w.next[k])

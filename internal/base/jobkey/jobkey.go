@@ -61,13 +61,19 @@ const earliestMillis = 1_767_225_600_000
 
 // AddedAt returns the cluster time in an id, which may have the prefix of After. rev is the job's create revision, and
 // now the cluster time. ok is false if the id has no plausible time.
+//
+// A job that was restored, imported or retried has another revision than its id. That of the id is unknown then, so
+// the time is too late by a millisecond for each million revisions.
 func AddedAt(id string, rev, now uint64) (ms uint64, ok bool) {
 	const digits = 16
 	if n := len(id) - len("-00000"); n >= digits && id[n] == '-' {
 		id = id[:n]
 	}
 	serial, err := strconv.ParseUint(id[max(len(id)-digits, 0):], 16, 64)
-	ms = (serial - rev) >> timeShift
+	if (serial-rev)%(1<<timeShift) == 0 {
+		serial -= rev
+	}
+	ms = serial >> timeShift
 	return ms, err == nil && ms >= earliestMillis && ms <= now
 }
 
@@ -105,6 +111,16 @@ func Split(key string) (queue, directory, id string) {
 		return "", "", ""
 	}
 	return key[:i], key[i : i+len(Jobs)], key[i+len(Jobs):]
+}
+
+// Delayed returns the key of the job that key delays, or "" unless key is in the directory Idle of a queue.
+//
+// Invariant (no job comes early): whoever deletes both keys in several revisions must not delete the delay first.
+func Delayed(key string) (job string) {
+	if queue, directory, id := Split(key); directory == Idle {
+		return queue + Jobs + id
+	}
+	return ""
 }
 
 // IsJob reports whether key is in the directory Jobs of a queue.

@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"strconv"
 
+	"github.com/settkv/sett/internal/base/jobkey"
 	"github.com/settkv/sett/kv"
 )
 
@@ -133,11 +134,26 @@ func (m *matchingKeys) find() error {
 				deletePageKeys, deletePageBytes)
 		default:
 			m.rest.Range.Start = key
-			return nil
+			return m.addDelayedJobs()
 		}
 	}
 	m.page = append(m.page, endOfPages(m.rest.Range))
 	return sc.Err()
+}
+
+// addDelayedJobs moves jobs from later pages to the page with their delays. A worker would get them in between.
+func (m *matchingKeys) addDelayedJobs() error {
+	for _, op := range m.page {
+		job := jobkey.Delayed(op.Key)
+		if job == "" || !m.rest.Range.Contains(job) || !m.rest.Match.Matches(job) {
+			continue
+		}
+		if err := m.s.c.Grow(int64(opBytes + len(job))); err != nil {
+			return err
+		}
+		m.page = append(m.page, kv.Op{Kind: kv.OpDelete, Key: job})
+	}
+	return nil
 }
 
 // endOfPages returns the operation that ends the last page in r. It does nothing, because a transaction without

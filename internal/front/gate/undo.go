@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/settkv/sett/internal/base/jobkey"
 	"github.com/settkv/sett/internal/base/undo"
 	"github.com/settkv/sett/kv"
 )
@@ -104,15 +105,38 @@ func (u *undoing) run(ctx context.Context) error {
 			return err
 		}
 	}
-	for step, err := range u.plan.Steps(ctx) {
-		if err == nil {
-			err = u.add(step)
-		}
-		if err != nil {
-			return err
-		}
+	// A worker would get a job that has lost its delay in an earlier transaction, so a second walk removes the delays.
+	left, err := u.addSteps(ctx, func(s *undo.Step) bool { return !mayEndDelay(s) })
+	if err == nil && left {
+		_, err = u.addSteps(ctx, mayEndDelay)
+	}
+	if err != nil {
+		return err
 	}
 	return u.commit()
+}
+
+// mayEndDelay reports whether a step removes the delay of a job. Skips count too, because a delay can expire between
+// two walks.
+func mayEndDelay(s *undo.Step) bool {
+	return jobkey.Delayed(s.Key) != "" && (s.Action == kv.UndoRemove || s.Action == kv.UndoSkip)
+}
+
+// addSteps walks the plan, and adds the wanted steps. It reports whether there are others.
+func (u *undoing) addSteps(ctx context.Context, wanted func(*undo.Step) bool) (left bool, err error) {
+	for step, err := range u.plan.Steps(ctx) {
+		switch {
+		case err != nil:
+		case wanted(step):
+			err = u.add(step)
+		default:
+			left = true
+		}
+		if err != nil {
+			return left, err
+		}
+	}
+	return left, nil
 }
 
 // settlePin keeps the pin only if the undo may be partly applied. It works even if the client has left or its timeout

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/base/jobkey"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
@@ -241,6 +242,9 @@ func (e *estimator) scan(op *kv.Op) error {
 		}
 		if op.Kind == kv.OpDeleteRange {
 			e.remove(key, shapeOf(r))
+		}
+		if op.Kind == kv.OpDeleteRange && op.Limit > 0 && jobkey.Delayed(key) != "" { // the page may get the job too
+			e.remove(key, worstShape)
 		}
 	}
 	// The scan has reached the limit of visited keys. Apply normally rejects a transaction that goes further, so the

@@ -25,7 +25,7 @@ func (n *Node) serveEtcd(l net.Listener, shared *gate.Gate) {
 		ServerID: n.identity.ServerID, ClusterID: n.clusterNumber, Term: n.consensus.Term,
 		ProgressInterval: n.cfg.EtcdProgressInterval, TLS: n.clientTLS.server(), CertLogin: n.cfg.EtcdCertLogin,
 		AllowedHosts: n.cfg.AllowedHosts, CORSOrigins: n.cfg.CORSOrigins, FullServers: n.fullServers, SecurePeers: n.opts.PeerTLS != nil && !n.opts.PlainPeers,
-		Metrics: n.metrics.registry, Logger: log, Options: n.opts.Etcd,
+		Metrics: n.metrics.registry, Shown: n.openMetrics(), Logger: log, Options: n.opts.Etcd,
 		Nonvoter: n.replica.Load().Nonvoter, Trim: n.fsm.Trim, Histograms: n.opts.EtcdHistograms,
 		Limits: etcdapi.Limits{TxnOps: n.opts.EtcdTxnOps, WriteBytes: n.opts.EtcdWriteBytes, QuotaBytes: n.opts.EtcdQuotaBytes},
 		StoredBytes: func() int64 {

@@ -83,7 +83,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 	n.openTraces(ctx)
 	n.registerState()
 	n.serveClients(ports, conns, memory)
-	n.probes.shown.Store(&httpapi.Probed{ID: n.cfg.ID, Health: started{n.served(), n.etcd}, Metrics: n.metrics.registry})
+	n.probes.shown.Store(&httpapi.Probed{ID: n.cfg.ID, Health: started{n.served(), n.etcd}, Metrics: n.openMetrics()})
 	n.startLoops()
 	n.log.Info("node started", "version", n.opts.Version, "server_id", n.identity.ServerID, "http", n.httpAddr,
 		"raft", n.raftAddr, "gossip", n.GossipAddr(), "data_dir", n.cfg.DataDir, "revision", n.fsm.Info().Revision)

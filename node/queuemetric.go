@@ -5,11 +5,13 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 	"unicode/utf8"
 
 	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
 
 	"github.com/settkv/sett/kv"
 )
@@ -19,6 +21,8 @@ const (
 	// which no queue can have as its name.
 	gaugedQueues = 100
 	otherQueues  = "/_other"
+	// allQueues is the name of the only queue on ports that need no token.
+	allQueues = "/_all"
 	// A count is repeated after queueCountAge, or after queueCountRest times its duration if that is longer.
 	queueCountAge  = 5 * time.Second
 	queueCountRest = 20
@@ -58,14 +62,36 @@ func (m *queueMetric) Describe(out chan<- *prometheus.Desc) {
 	out <- m.age
 }
 
-func (m *queueMetric) Collect(out chan<- prometheus.Metric) {
-	for _, q := range m.current() {
+func (m *queueMetric) Collect(out chan<- prometheus.Metric) { m.collect(out, m.current()) }
+
+func (m *queueMetric) collect(out chan<- prometheus.Metric, queues []kv.QueueStatus) {
+	for _, q := range queues {
 		states := map[string]uint64{"waiting": q.Waiting, "delayed": q.Delayed, "taken": q.Taken, "dead": q.Dead}
 		for state, n := range states {
 			out <- prometheus.MustNewConstMetric(m.jobs, prometheus.GaugeValue, float64(n), queueLabel(q.Name), state)
 		}
 		out <- prometheus.MustNewConstMetric(m.age, prometheus.GaugeValue, q.OldestAge.Seconds(), queueLabel(q.Name))
 	}
+}
+
+// queueTotals is a queueMetric that sums all queues up.
+type queueTotals struct{ *queueMetric }
+
+func (t queueTotals) Collect(out chan<- prometheus.Metric) {
+	if queues := t.current(); len(queues) > 0 {
+		t.collect(out, []kv.QueueStatus{sumQueues(kv.QueueStatus{Name: allQueues}, queues)})
+	}
+}
+
+// openMetrics returns the metrics for ports that need no token. They name no queue, because that is a part of its keys.
+func (n *Node) openMetrics() prometheus.Gatherer {
+	totals := prometheus.NewRegistry()
+	totals.MustRegister(queueTotals{n.queueMetric})
+	ofQueues := func(f *dto.MetricFamily) bool { return strings.HasPrefix(f.GetName(), "sett_queue_") }
+	return prometheus.Gatherers{totals, prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) {
+		all, err := n.metrics.registry.Gather()
+		return slices.DeleteFunc(all, ofQueues), err
+	})}
 }
 
 // queueLabel quotes a name that is not UTF-8, and one that could be taken for such a quoted name.
@@ -156,12 +182,16 @@ func boundQueues(queues []kv.QueueStatus) []kv.QueueStatus {
 	slices.SortStableFunc(queues, func(a, b kv.QueueStatus) int {
 		return cmp.Or(cmp.Compare(b.Dead, a.Dead), cmp.Compare(b.OldestAge, a.OldestAge))
 	})
-	for _, q := range queues[gaugedQueues:] {
-		others.Waiting += q.Waiting
-		others.Delayed += q.Delayed
-		others.Taken += q.Taken
-		others.Dead += q.Dead
-		others.OldestAge = max(others.OldestAge, q.OldestAge)
+	return append(queues[:gaugedQueues], sumQueues(others, queues[gaugedQueues:]))
+}
+
+func sumQueues(sum kv.QueueStatus, queues []kv.QueueStatus) kv.QueueStatus {
+	for _, q := range queues {
+		sum.Waiting += q.Waiting
+		sum.Delayed += q.Delayed
+		sum.Taken += q.Taken
+		sum.Dead += q.Dead
+		sum.OldestAge = max(sum.OldestAge, q.OldestAge)
 	}
-	return append(queues[:gaugedQueues], others)
+	return sum
 }

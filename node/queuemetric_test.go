@@ -6,8 +6,12 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/testing/check"
@@ -33,6 +37,22 @@ func scrapeWithAJob(t *testing.T, n *Node) (served []byte) {
 	}
 	t.Fatalf("the metrics lack the dead job:\n%s", served)
 	return nil
+}
+
+func TestProbeAddrNamesNoQueue(t *testing.T) {
+	t.Parallel()
+	cfg := aloneConfig(t)
+	freeAddrs(&cfg)
+	n := openAlone(t, cfg)
+	defer stopNode(t, n)
+	scrapeWithAJob(t, n)
+	w := httptest.NewRecorder()
+	h := promhttp.HandlerFor(n.probes.shown.Load().Metrics, promhttp.HandlerOpts{})
+	h.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+	got := w.Body.String()
+	if strings.Contains(got, "mail") || !strings.Contains(got, `sett_queue_jobs{queue="/_all",state="dead"} 1`) {
+		t.Errorf("the metrics are\n%s", got)
+	}
 }
 
 func TestGaugesOfQueuesAreBoundedAndLoseNoJob(t *testing.T) {

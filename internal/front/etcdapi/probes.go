@@ -61,7 +61,7 @@ func (s *Server) newPages() map[string]*method {
 	})
 	if s.cfg.Options.OpenMetrics {
 		opts := promhttp.HandlerOpts{EnableOpenMetrics: true, MaxRequestsInFlight: 8}
-		add(gate.Operation{Route: "/metrics", Open: true}, promhttp.HandlerFor(s.cfg.Metrics, opts).ServeHTTP)
+		add(gate.Operation{Route: "/metrics", Open: true}, promhttp.HandlerFor(s.cfg.Shown, opts).ServeHTTP)
 	}
 	return pages
 }

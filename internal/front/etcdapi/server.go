@@ -75,6 +75,8 @@ type Config struct {
 	AllowedHosts, CORSOrigins []string
 	Metrics                   *prometheus.Registry
 	Logger                    *slog.Logger
+	// Shown is what Options.OpenMetrics serves.
+	Shown prometheus.Gatherer
 }
 
 // Server serves etcd's API. It is safe for concurrent use.

@@ -425,7 +425,9 @@ var oursInTests = map[string][]string{
 	everywhere:               {"internal/testing/long", "internal/testing/nocloud", "internal/testing/check", "internal/testing/procs", "internal/testing/property"},
 	"internal/front/tracing": {"config", "node", "internal/testing/testnode"},
 	"internal/front/locks":   {"replica", "internal/base/backend", "internal/base/sleep", "internal/testing/testnode"},
-	"internal/front/queues":  {"replica", "internal/base/backend", "internal/base/sleep", "internal/testing/testnode"},
+	"internal/front/queues": {
+		"client", "replica", "internal/base/backend", "internal/base/sleep", "internal/testing/testnode",
+	},
 	"internal/front/gate": {
 		"config", "httpapi", "internal/base/sleep", "internal/testing/testnode", "node",
 	},
@@ -638,7 +640,7 @@ var doors = map[string]map[string]reach{
 	},
 	"github.com/pb33f/libopenapi":           {"httpapi": inTests},
 	"github.com/pb33f/libopenapi-validator": {"httpapi": inTests},
-	"github.com/prometheus/client_model/go": {everywhere: inTests, "internal/front/etcdapi": oneFile},
+	"github.com/prometheus/client_model/go": {everywhere: inTests, "internal/front/etcdapi": oneFile, "node": oneFile},
 	"github.com/hanwen/go-fuse/v2":          {"internal/testing/faultdisk": oneFile},
 	"pgregory.net/rapid":                    {everywhere: inTests, "internal/testing/property": oneFile},
 	"github.com/anishathalye/porcupine": {

@@ -30,19 +30,23 @@ const (
 	longestConflictPause = 250 * time.Millisecond
 )
 
+// leastRuns is the number of runs that Update allows without a deadline, however slow they are.
+const leastRuns = 5
+
 // Update runs fn as a serializable transaction, like Badger's DB.Update. If fn returns nil, Update commits its
 // writes at one revision, provided that all keys and ranges that fn has read are unchanged. If fn returns an error,
 // Update writes nothing and returns that error.
 //
 // After a conflict, Update waits briefly and runs fn again with a new Tx. So fn must have no effect that a second run
-// does not replace. The retries end with kv.ErrConflict shortly before the deadline of ctx, or after Config.Timeout
-// if ctx has none. Update never runs fn again after a commit that may have been applied. If it can't learn the
-// result of that commit, it returns kv.ErrOutcomeUnknown.
+// does not replace. The retries end with kv.ErrConflict shortly before the deadline of ctx. Without one, they end
+// after Config.Timeout and at least five runs. Update never runs fn again after a commit that may have been applied.
+// If it can't learn the result of that commit, it returns kv.ErrOutcomeUnknown.
 //
 // The cluster needs feature level 2.
 func (c *Client) Update(ctx context.Context, fn func(tx *Tx) error) error {
 	end := time.Now().Add(c.timeout)
-	if deadline, ok := ctx.Deadline(); ok { // a commit just before the deadline would have an unknown outcome
+	deadline, limited := ctx.Deadline()
+	if limited { // a commit just before the deadline would have an unknown outcome
 		end = deadline.Add(-responseTime(time.Until(deadline)))
 	}
 	pause := backoff.ExponentialBackOff{
@@ -56,7 +60,7 @@ func (c *Client) Update(ctx context.Context, fn func(tx *Tx) error) error {
 			return err
 		}
 		wait := pause.NextBackOff()
-		if wait+time.Since(began) > time.Until(end) {
+		if wait+time.Since(began) > time.Until(end) && (limited || runs >= leastRuns) {
 			e := kv.NotApplied(kv.CodeConflict, "the data that the transaction read has changed before each of its "+
 				"%d commits: allow more time, or read fewer keys", runs)
 			e.Err = err

@@ -402,6 +402,24 @@ func TestEndlessConflictsEnd(t *testing.T) {
 	}
 }
 
+func TestSlowUpdateIsRetriedWithoutADeadline(t *testing.T) {
+	t.Parallel()
+	failed := handlerTransport(respondWith(http.StatusOK, `{"succeeded":false,"revision":2,"results":[]}`))
+	synctest.Test(t, func(t *testing.T) {
+		c, err := client.New(client.Config{Timeout: time.Second, HTTPClient: &http.Client{Transport: failed}})
+		check.Must(t, err)
+		runs := 0
+		wantNotApplied(t, c.Update(t.Context(), func(tx *client.Tx) error {
+			runs++
+			<-time.After(time.Minute)
+			return tx.Delete("k")
+		}), kv.ErrConflict)
+		if runs != 5 {
+			t.Errorf("the function ran %d times", runs)
+		}
+	})
+}
+
 // handlerTransport serves requests without a network.
 type handlerTransport http.HandlerFunc
 

@@ -100,6 +100,8 @@ func (r *request) foreignError(a *response) *kv.Error {
 		e.Code, e.Msg = kv.CodeInvalidArgument, a.endpoint+" expects TLS: begin the endpoint with https://"
 	case a.status == http.StatusBadRequest || a.status == http.StatusRequestHeaderFieldsTooLarge:
 		e.Code = kv.CodeInvalidArgument
+	case a.status == http.StatusRequestEntityTooLarge:
+		e.Code, e.Msg = kv.CodeTooLarge, said+"; the response did not come from Sett: raise the limit of the proxy"
 	}
 	switch {
 	case !r.write:

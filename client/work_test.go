@@ -105,9 +105,57 @@ func TestWorkBacksOffBelowFeatureLevel5(t *testing.T) {
 			w.Header().Set("Sett-Feature-Level", "4")
 			q.take(w, r)
 		}
-		q.mustWork(client.WorkOptions{Attempts: 2}, failWith(errDown), client.WorkFailed, client.WorkFailed)
-		q.wantRequests("extend "+q.reports[0].Delay.String(), "extend "+q.reports[1].Delay.String())
+		q.mustWork(client.WorkOptions{Attempts: 2}, failWith(errDown), client.WorkFailed, client.WorkGaveUp)
+		q.wantRequests("extend "+q.reports[0].Delay.String(), "dead "+errDown.Error())
 	}, 1, 2)
+}
+
+func TestWorkGivesUpWithoutAReasonThatHasNoSpace(t *testing.T) {
+	for _, code := range []kv.Code{kv.CodeQuotaExceeded, kv.CodeDiskFull} {
+		t.Run(string(code), func(t *testing.T) {
+			withFakeQueue(t, func(_ *testing.T, q *fakeQueue) {
+				q.handlers["dead"] = func(w http.ResponseWriter, r *http.Request) {
+					if r.URL.Query().Get("reason") != "" {
+						refusal(code, http.StatusInsufficientStorage)(w, r)
+					} else {
+						noContent(w, r)
+					}
+				}
+				q.mustWork(client.WorkOptions{}, failWith(client.Permanent(errDown)), client.WorkGaveUp)
+			}, 1)
+		})
+	}
+}
+
+func TestWorkNoticesADeletedClaimBeforeItsExtension(t *testing.T) {
+	withFakeQueue(t, func(t *testing.T, q *fakeQueue) {
+		q.handlers["read"] = problem(http.StatusNotFound, map[string]any{"code": kv.CodeNotFound})
+		q.handlers["extend"], q.handlers["release"] = notHolder, notHolder
+		q.mustWork(client.WorkOptions{}, func(ctx context.Context, _ kv.Job) ([]kv.Op, error) {
+			if sleep.For(ctx, time.Second) {
+				t.Error("the job goes on")
+			}
+			return nil, ctx.Err()
+		}, client.WorkLost)
+	}, 1)
+}
+
+func TestWorkGoesOnIfAProxyRejectsTheResults(t *testing.T) {
+	for status, want := range map[int]client.WorkEvent{
+		http.StatusRequestEntityTooLarge: client.WorkFailed, http.StatusForbidden: client.WorkLost,
+	} {
+		t.Run(http.StatusText(status), func(t *testing.T) {
+			withFakeQueue(t, func(_ *testing.T, q *fakeQueue) {
+				q.handlers["txn"] = func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }
+				q.mustWork(client.WorkOptions{}, func(context.Context, kv.Job) ([]kv.Op, error) {
+					return []kv.Op{{Kind: kv.OpPut, Key: "result"}}, nil
+				}, want, want)
+				if len(q.requests) > 1000 {
+					q.t.Errorf("the worker has sent %d requests", len(q.requests))
+				}
+			}, 1, 2)
+		})
+	}
 }
 
 func TestWorkExtendsTheClaimWhileTheJobRuns(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"runtime/debug"
+	"sync"
 	"time"
 
 	"github.com/settkv/sett/internal/base/sleep"
@@ -51,7 +52,10 @@ func (w *worker) attempt(stop context.Context, job kv.Job, sent time.Time) {
 // started, after the loss of the claim.
 func (a *attempt) run(stop context.Context, sent time.Time) ([]kv.Op, error) {
 	a.claim.start(stop, a.refresh(context.WithoutCancel(stop), sent))
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
 	defer a.claim.stop(context.Canceled)
+	watcher.Go(a.watch)
 	if lost := a.claim.err(); lost != nil {
 		return nil, lost
 	}
@@ -60,6 +64,30 @@ func (a *attempt) run(stop context.Context, sent time.Time) ([]kv.Op, error) {
 		return nil, lost
 	}
 	return results, err
+}
+
+// watchAfter is the time from which a job's claim is watched. Shorter jobs are spared those requests.
+const watchAfter = 250 * time.Millisecond
+
+// watch ends the job's context when its claim is deleted, as by a restore. Another worker can get the job at once then.
+// If the watch fails, the next extension notices the loss.
+func (a *attempt) watch() {
+	ctx, c := a.claim.ctx, a.q.c
+	key := a.job.Claim().Key
+	for pause := watchAfter; sleep.For(ctx, pause); {
+		item, rev, err := c.Get(ctx, key, kv.ReadOptions{})
+		gone := errors.Is(err, kv.ErrNotFound) || err == nil && item.CreateRevision != a.job.Fence
+		if gone { // a standby may merely lag, so only an extension can tell
+			if err := a.claim.renewOnce(ctx); errors.Is(err, ErrNotHeld) {
+				a.claim.end(fmt.Errorf("%w: %w", ErrJobLost, err))
+			}
+		}
+		if gone || err != nil || c.awaitChange(ctx, key, rev) != nil {
+			pause = min(max(2*pause, firstPause), a.claim.interval())
+		} else {
+			pause = 0
+		}
+	}
 }
 
 // refresh returns a time at which the claim had its whole time to live. A take may have waited for longer than that,
@@ -120,24 +148,34 @@ func (a *attempt) settle(stop context.Context, results []kv.Op, failure error) W
 
 // giveBack gives up or releases a job that has failed. A job for which the dead jobs have no space is released too.
 //
-// Clusters below feature level 5 reject both requests. There an extension of the claim serves as the delay, and a
-// later take sets the job aside.
+// Nodes of version 0.2.0 reject both requests, and clusters below feature level 5 the delay. There an extension of the
+// claim serves as the delay, and a later take sets the job aside.
 func (a *attempt) giveBack(stop context.Context, failure error) (WorkReport, error) {
-	old := a.lacksDelays.Load()
-	if !old && a.hopeless(failure) {
-		err := a.persist(stop, func(ctx context.Context) error { return a.q.GiveUp(ctx, a.job, failure.Error()) })
-		if !rejectedForGood(err) {
+	if a.hopeless(failure) {
+		if err := a.giveUp(stop, failure); !rejectedForGood(err) {
 			return WorkReport{Event: WorkGaveUp, Err: failure}, err
 		}
 	}
 	r := WorkReport{Event: WorkFailed, Err: failure, Delay: a.delay()}
-	if !old {
+	if !a.lacksDelays.Load() {
 		err := a.persist(stop, func(ctx context.Context) error { return a.q.ReleaseAfter(ctx, a.job, r.Delay) })
 		if !rejectedForGood(err) {
 			return r, err
 		}
 	}
 	return r, a.persist(stop, func(ctx context.Context) error { return a.q.Extend(ctx, a.job, r.Delay) })
+}
+
+// giveUp sets the job aside. It leaves the reason out if a quota or the disk has no space for that.
+func (a *attempt) giveUp(stop context.Context, failure error) error {
+	reason := fmt.Sprint(failure) // unlike Error, it survives a nil pointer
+	send := func(ctx context.Context) error { return a.q.GiveUp(ctx, a.job, reason) }
+	err := a.persist(stop, send)
+	if errors.Is(err, kv.ErrQuotaExceeded) || errors.Is(err, kv.ErrDiskFull) {
+		reason = ""
+		return a.persist(stop, send)
+	}
+	return err
 }
 
 // rejectedForGood reports whether no retry can help a request about a job that the worker may still have.
@@ -163,7 +201,8 @@ func (a *attempt) delay() time.Duration {
 }
 
 // persist repeats a request about the job until it has a result. The fence makes that safe. After the end of stop, it
-// repeats the request only while the claim can be relied on, so that a worker can stop during an outage.
+// repeats the request only while the claim can be relied on, so that a worker can stop during an outage. So it does
+// after an error without a known cause, because a proxy may reject just this request for ever.
 func (a *attempt) persist(stop context.Context, send func(context.Context) error) error {
 	ctx := context.WithoutCancel(stop)
 	for unknown := false; ; sleep.For(ctx, outagePause) {
@@ -171,7 +210,8 @@ func (a *attempt) persist(stop context.Context, send func(context.Context) error
 		if unknown && errors.Is(err, ErrNotHeld) {
 			return kv.Unknown(err, "a response was lost, and that request may have ended the claim")
 		}
-		if !transient(err) || stop.Err() != nil && time.Now().After(a.claim.expiry()) {
+		bounded := stop.Err() != nil || errors.Is(err, kv.ErrInternal)
+		if !transient(err) || bounded && time.Now().After(a.claim.expiry()) {
 			return err
 		}
 		unknown = unknown || kv.AsError(err).Outcome == kv.OutcomeUnknown

@@ -22,7 +22,7 @@ import (
 // fakeQueue is a cluster with one queue, for tests of Queue.Work on a fake clock. Its only job has the id j.
 type fakeQueue struct {
 	t *testing.T
-	// handlers replace the success of take, extend, finish, txn, release, dead or recall. They are set before work.
+	// handlers replace the success of take, extend, finish, txn, release, dead, recall or read. They are set before work.
 	handlers map[string]http.HandlerFunc
 	free     chan uint64 // the next attempts of the job
 	stop     context.CancelFunc
@@ -59,6 +59,8 @@ func (q *fakeQueue) serve(w http.ResponseWriter, r *http.Request) {
 		action = "dead"
 	case query.Get("id") == "none":
 		action = "recall"
+	case r.Method == http.MethodGet:
+		action = "read"
 	}
 	if action != "take" && action != "recall" && r.Method == http.MethodPost {
 		q.mu.Lock()
@@ -72,6 +74,8 @@ func (q *fakeQueue) serve(w http.ResponseWriter, r *http.Request) {
 		q.take(w, r)
 	case action == "recall":
 		notHolder(w, r)
+	case action == "read":
+		refusal(kv.CodeForbidden, http.StatusForbidden)(w, r)
 	default:
 		noContent(w, r)
 	}

@@ -9,7 +9,8 @@ trap 'rm -r "$files"' EXIT
 
 # work reads a job and prints its result. Put your own work here. This one fails unless the value is UTF-8.
 work() {
-  iconv -f UTF-8 -t UTF-8 | tr '[:lower:]' '[:upper:]'
+  iconv -f UTF-8 -t UTF-8 >"$files/text"
+  tr '[:lower:]' '[:upper:]' <"$files/text"
 }
 
 # field NAME prints the bytes of a field of the job. A field that is not UTF-8 arrives in base64.
@@ -60,7 +61,12 @@ while true; do
   job=$(call POST "$queue/take?ttl=30s&attempts=$attempts" "" not-holder)
   [ -n "$job" ] || continue
   field value >"$files/value"
-  if work <"$files/value" >"$files/result" 2>"$files/errors"; then
+  # As the condition of an if, work would go on after a command that has failed.
+  set +e
+  (set -e && work) <"$files/value" >"$files/result" 2>"$files/errors"
+  status=$?
+  set -e
+  if ((status == 0)); then
     finish
   else
     fail

@@ -222,6 +222,10 @@ from 1 again. sett queue status lists the dead jobs with their reasons.`,
 
 func (c *connection) retryAll(ctx context.Context, q client.Queue) error {
 	res, err := q.RetryAll(ctx)
+	if e, ok := errors.AsType[*kv.Error](err); ok && (e.Hint == kv.HintGetResult || e.Hint == kv.HintSameKey) {
+		return kv.Unknown(nil, "the cluster did not respond in time, and may have returned only some jobs; "+
+			"run the command again for the rest, or allow more time with --timeout")
+	}
 	if err != nil {
 		return err
 	}

@@ -33,10 +33,11 @@ COMMAND runs without a shell, and gets these variables:
   SETT_JOB_FENCE         a number that is higher than that of every earlier attempt
   SETT_JOB_CONTENT_TYPE  the content type of the value, if it has one
 
-If the job is lost or its claim can't be extended, the process group of COMMAND gets
-SIGTERM, and SIGKILL after an eighth of --ttl (2s at most), before the claim can expire.
-Except on Windows, the group is also killed if sett itself is killed or stopped, and when
-COMMAND exits.
+COMMAND runs in a session of its own, so it can't prompt at the terminal. If the job is
+lost or its claim can't be extended, the processes of the session get SIGTERM, and SIGKILL
+after an eighth of --ttl (2s at most), before the claim can expire. Except on Windows, they
+are also killed if sett itself is killed or stopped, and when COMMAND exits. A process
+escapes if it calls setsid; on systems other than Linux, also if it leaves the process group.
 
 After SIGTERM or SIGINT, sett takes no further job, and waits for the running commands.
 A second signal stops them, and releases their jobs.

@@ -27,11 +27,15 @@ func TestQueueWork(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	c := startCoordinator(t)
-	for name, test := range map[string]func(*testing.T){
+	runParallel(t, map[string]func(*testing.T){
 		"input": c.testJobInput, "failures": c.testJobFailures, "drain": c.testDrain, "second signal": c.testSecondSignal,
 		"lost": c.testLostJob, "killed": c.testKilledWorker, "cannot start": c.testCommandCannotStart,
 		"stops": c.testStopsWasteNoAttempt, "leftovers": c.testLeftovers, "own group": c.testOwnGroup,
-	} {
+	})
+}
+
+func runParallel(t *testing.T, tests map[string]func(*testing.T)) {
+	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			test(t)

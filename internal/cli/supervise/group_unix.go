@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -22,7 +23,7 @@ var forwardedSignals = []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGH
 
 // processGroup is the process group of a command under a lock. The command leads it, so that programs such as timeout, which make
 // themselves a leader, stay in it. A guard joins it, and kills it if this process dies or stops.
-// The group of a job differs: see startInGuardsGroup.
+// The command of a job has a session instead, which the guard kills from outside: see startSession.
 type processGroup struct {
 	id     int
 	guard  *exec.Cmd
@@ -30,9 +31,8 @@ type processGroup struct {
 	// reports has a byte for each signal that has stopped the group, and a 0 for each sweep.
 	reports io.Reader
 	resumer sync.WaitGroup
-	swept   chan struct{} // closed when the guard has ended
-	// job is the process id of the command of a job, or 0. Such a command may make itself the leader of another group.
-	job atomic.Int64
+	// session is the id of the session of a job, or 0.
+	session int
 
 	terminal     *os.File // nil if this process has none
 	tookTerminal atomic.Bool
@@ -50,7 +50,7 @@ func newGroup(environ []string) (*processGroup, error) {
 		return nil, err
 	}
 	defer in.Close()
-	g := &processGroup{orders: orders, swept: make(chan struct{}, 1), unstopped: make(chan os.Signal, 1)}
+	g := &processGroup{orders: orders, unstopped: make(chan os.Signal, 1)}
 	g.guard = &exec.Cmd{Path: self, Args: []string{guardName}, Env: environ, Stdin: in, SysProcAttr: &syscall.SysProcAttr{Setpgid: true}}
 	if g.reports, err = g.guard.StdoutPipe(); err == nil {
 		err = g.guard.Start()
@@ -89,31 +89,31 @@ func (g *processGroup) start(cmd *exec.Cmd) error {
 	return nil
 }
 
-// startInGuardsGroup starts the command of a job in the group that the guard leads. That needs no starter, and the
-// guard can serve the next job too. The start of a helper takes far longer than that of a small command.
-func (g *processGroup) startInGuardsGroup(cmd *exec.Cmd) error {
-	if g.id == 0 {
-		g.id = g.guard.Process.Pid
-		g.resumer.Go(g.resume)
-	}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pgid: g.id}
+// startSession starts the command of a job in a new session, which has no terminal. A process that makes a group of
+// its own, as timeout does, stays in the session. There is no starter, and the guard can serve the next job too,
+// because the start of a helper takes far longer than that of a small command.
+func (g *processGroup) startSession(cmd *exec.Cmd) error {
+	cmd.SysProcAttr = sessionAttributes()
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	g.job.Store(int64(cmd.Process.Pid))
-	_, _ = fmt.Fprintln(g.orders, orderJob, cmd.Process.Pid) // it fails only if the guard is dead
+	g.session = cmd.Process.Pid
+	if _, err := fmt.Fprintln(g.orders, orderSession, g.session); err != nil { // the guard is dead
+		g.signal(os.Kill)
+	}
 	return nil
 }
 
 // sweep kills the processes that the command of a job has left, and reports whether the guard can serve another job.
 func (g *processGroup) sweep() bool {
-	if g.id == 0 {
-		return false
+	g.signal(os.Kill)
+	g.session = 0
+	_, _ = fmt.Fprintln(g.orders, orderRest, 0) // it fails only if the guard is dead
+	for report := make([]byte, 1); ; {
+		if _, err := g.reports.Read(report); err != nil || report[0] == 0 {
+			return err == nil
+		}
 	}
-	g.job.Store(0)
-	_, _ = fmt.Fprintln(g.orders, orderSweep, syscall.Getpgrp()) // it fails only if the guard is dead
-	_, alive := <-g.swept
-	return alive && !g.tookTerminal.Load()
 }
 
 // inForeground reports whether f, which may be nil, is the terminal of this process, and this process may read it.
@@ -125,14 +125,9 @@ func inForeground(f *os.File) bool {
 // resume continues the group after each stop, because it would keep the lock for ever. A group that was stopped for using the
 // terminal gets it, or tries again until this process is in the foreground.
 func (g *processGroup) resume() {
-	defer close(g.swept)
 	for sig := make([]byte, 1); ; {
 		if _, err := g.reports.Read(sig); err != nil {
 			return
-		}
-		if sig[0] == 0 {
-			g.swept <- struct{}{}
-			continue
 		}
 		if syscall.Signal(sig[0]) != syscall.SIGTSTP && inForeground(g.terminal) {
 			g.tookTerminal.Store(true)
@@ -151,10 +146,10 @@ func (g *processGroup) allow(d time.Duration) {
 	_, _ = fmt.Fprintln(g.orders, orderAllow, int64(d)) // it fails only if the guard is dead
 }
 
-// signal signals the group, which must have been started.
+// signal signals the group or the session, if it has been started.
 func (g *processGroup) signal(sig os.Signal) {
 	if s, ok := sig.(syscall.Signal); ok {
-		signalGroup(int(g.job.Load()), s)
+		signalSession(g.session, s)
 		signalGroup(g.id, s)
 	}
 }
@@ -203,10 +198,10 @@ const (
 
 // A guard reads lines with one of these orders and a number.
 const (
-	orderJoin  = "join"  // the process group with that id
-	orderAllow = "allow" // the group to live for so many nanoseconds
-	orderJob   = "job"   // has that process id, and a group with that id is killed too
-	orderSweep = "sweep" // the guard's own group, and wait in the group with that id meanwhile
+	orderJoin    = "join"    // the process group with that id
+	orderAllow   = "allow"   // the group to live for so many nanoseconds
+	orderSession = "session" // with that id is killed too
+	orderRest    = "rest"    // without a session and a time limit, and confirm that
 )
 
 // resumeDelay is the time from a stop of the group to its report. Some programs handle the signal first, and then stop themselves.
@@ -237,8 +232,9 @@ func runStarter(orders, path string, args []string) error {
 	return syscall.Exec(path, args, os.Environ())
 }
 
-// runGuard kills its process group when the allowed time has passed, or at the end of its orders. It writes a byte when it is ready,
-// and then the number of each signal with which the terminal has stopped the group.
+// runGuard kills its process group and the session of a job when the allowed time has passed, or at the end of its
+// orders. It writes a byte when it is ready, and then the number of each signal with which the terminal has stopped
+// the group.
 func runGuard() {
 	signal.Ignore(append(forwardedSignals, syscall.SIGPIPE)...)
 	stops := make(chan os.Signal, 1)
@@ -249,15 +245,17 @@ func runGuard() {
 			fmt.Printf("%c", sig)
 		}
 	}()
-	var job atomic.Int64
-	var killing sync.Mutex // keeps kill from hitting the group in which the guard waits during a sweep
+	var session atomic.Int64
 	kill := func() {
-		killing.Lock()
-		defer killing.Unlock()
-		signalGroup(int(job.Load()), syscall.SIGKILL)
+		signalSession(int(session.Load()), syscall.SIGKILL)
 		_ = syscall.Kill(0, syscall.SIGKILL)
 	}
 	timer := time.AfterFunc(time.Hour, kill)
+	allow := func(d time.Duration) {
+		if !timer.Reset(d) { // it has fired, so the guard must accept no further job
+			kill()
+		}
+	}
 	fmt.Println()
 	for {
 		var order string
@@ -266,19 +264,12 @@ func runGuard() {
 		case err != nil:
 			kill()
 		case order == orderAllow:
-			timer.Reset(time.Duration(n))
-		case order == orderJob:
-			job.Store(n)
-		case order == orderSweep:
-			killing.Lock()
-			timer.Stop()
-			signalGroup(int(job.Swap(0)), syscall.SIGKILL)
-			_ = syscall.Setpgid(0, int(n)) // if it fails, the guard dies too, and is replaced
-			signalGroup(os.Getpid(), syscall.SIGKILL)
-			if syscall.Setpgid(0, 0) != nil {
-				os.Exit(1)
-			}
-			killing.Unlock()
+			allow(time.Duration(n))
+		case order == orderSession:
+			session.Store(n)
+		case order == orderRest:
+			session.Store(0)
+			allow(math.MaxInt64)
 			fmt.Print("\x00")
 		default:
 			_ = syscall.Setpgid(0, int(n))       // it fails only if the command has ended

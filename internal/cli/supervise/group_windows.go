@@ -20,7 +20,7 @@ func (g *processGroup) start(cmd *exec.Cmd) error {
 	return cmd.Start()
 }
 
-func (g *processGroup) startInGuardsGroup(cmd *exec.Cmd) error { return g.start(cmd) }
+func (g *processGroup) startSession(cmd *exec.Cmd) error { return g.start(cmd) }
 
 func (*processGroup) sweep() bool { return false }
 

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"runtime"
 	"time"
 
 	"github.com/settkv/sett/client"
@@ -18,7 +19,8 @@ import (
 // standard error to stderr. ctx is the context of a [client.WorkFunc], or derived from it. If it ends first, RunJob
 // kills the command and returns [ErrLost]. Any other error means that the command could not be started.
 //
-// The command gets no signals of this process. On Unix, the processes that it leaves in its group are killed.
+// The command gets no signals of this process. On Unix it runs in a session of its own, and the processes that it
+// leaves there are killed. Writes to c.Stderr must neither fail nor block for long.
 // RunJob is safe for concurrent use if c.Stdout and c.Stderr are. The caller must call [Command.Close] at the end.
 func (c *Command) RunJob(ctx context.Context, job kv.Job, stderr io.Writer) (*os.ProcessState, error) {
 	cmd := c.prepare("SETT_JOB_",
@@ -36,15 +38,17 @@ func (c *Command) RunJob(ctx context.Context, job kv.Job, stderr io.Writer) (*os
 		return nil, err
 	}
 	defer c.returnGroup(group)
+	runtime.LockOSThread() // Linux kills the command when the thread that has started it ends
+	defer runtime.UnlockOSThread()
 	start := func(cmd *exec.Cmd) error {
 		defer close(input.started)
-		return group.startInGuardsGroup(cmd)
+		return group.startSession(cmd)
 	}
 	return c.run(context.WithoutCancel(ctx), cmd, group, claim{held: ctx, deadline: deadline, start: start})
 }
 
-// afterStart holds the value of a job back until the guard knows of the command. So a command that leaves the guard's
-// group at once does not get the job without a guard.
+// afterStart holds the value of a job back until the guard knows of the command. So no process gets the value without
+// a guard.
 type afterStart struct {
 	io.Reader
 	started chan struct{}

@@ -1,0 +1,66 @@
+package supervise
+
+import (
+	"errors"
+	"os"
+	"strconv"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// sessionAttributes starts a session. Its leader dies with this process, even before the guard knows of it.
+func sessionAttributes() *syscall.SysProcAttr {
+	return &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
+}
+
+// signalSession signals the processes of the session with this id, unless that is 0.
+//
+// No system call does that, so it signals the leader's group, and searches /proc for the other processes. These may
+// fork meanwhile. So for SIGKILL it repeats the search until no new process can have left a child in the session.
+func signalSession(id int, s syscall.Signal) {
+	if id == 0 {
+		return
+	}
+	signalGroup(id, s)
+	seen := map[int]bool{}
+	for again := true; again; again = again && s == syscall.SIGKILL {
+		again = false
+		for _, pid := range processes() {
+			if !seen[pid] {
+				seen[pid] = true
+				again = signalMember(pid, id, s) || again
+			}
+		}
+	}
+}
+
+// signalMember signals a process if it is in the session, but not in the leader's group. It reports whether it has
+// done so, or the process has ended.
+func signalMember(pid, session int, s syscall.Signal) bool {
+	if id, err := unix.Getsid(pid); id != session {
+		return errors.Is(err, syscall.ESRCH)
+	}
+	if group, _ := syscall.Getpgid(pid); group == session { // after an error, Kill fails too
+		return false
+	}
+	err := syscall.Kill(pid, s)
+	_ = syscall.Kill(pid, syscall.SIGCONT) // a stopped process handles no signal
+	return !errors.Is(err, syscall.EPERM)
+}
+
+// processes returns the ids of all processes, or none if /proc is not mounted.
+func processes() (pids []int) {
+	dir, err := os.Open("/proc")
+	if err != nil {
+		return nil
+	}
+	defer dir.Close()
+	names, _ := dir.Readdirnames(0) // a part of the list is of use too
+	for _, name := range names {
+		if pid, err := strconv.Atoi(name); err == nil {
+			pids = append(pids, pid)
+		}
+	}
+	return pids
+}

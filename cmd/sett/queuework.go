@@ -7,8 +7,11 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -39,14 +42,29 @@ after an eighth of --ttl (2s at most), before the claim can expire. Except on Wi
 are also killed if sett itself is killed or stopped, and when COMMAND exits. A process
 escapes if it calls setsid; on systems other than Linux, also if it leaves the process group.
 
-After SIGTERM or SIGINT, sett takes no further job, and waits for the running commands.
-A second signal stops them, and releases their jobs.
+After SIGTERM, SIGINT or SIGHUP, sett takes no further job, and waits for the running
+commands. A second SIGTERM or SIGINT stops them, and releases their jobs. Then sett waits
+5s at most for the cluster.
 
-The exit code is 0 after one signal, 1 if a second one has stopped a command, and 127 if
-COMMAND can't be started. An outage of the cluster does not end the worker.`
+If the standard error of sett fails, or blocks for 2s, text is dropped and the jobs go on.
+If COMMAND fails while the standard output is a pipe without a reader, the worker stops.
 
-// errStopped is the error of a command that a second signal has stopped.
-var errStopped = errors.New("a second signal has stopped the command")
+The exit code is 0 after one signal, 1 if a second one has left a job unfinished, and 127
+if COMMAND can't be started. An outage of the cluster does not end the worker.`
+
+// The errors that end a worker.
+var (
+	errStopped    = errors.New("a second signal has stopped the command")
+	errUnfinished = errors.New("a second signal has stopped the worker; its unfinished jobs return after --ttl")
+	errNoReader   = errors.New("the command has failed, and the standard output is a pipe without a reader")
+)
+
+const (
+	// releaseTime is the time for the last requests, after a second signal has stopped the commands.
+	releaseTime = 5 * time.Second
+	// echoTime is the time in which equal signals count as one. timeout signals its child, and then its group.
+	echoTime = 100 * time.Millisecond
+)
 
 // queueWorker has the flags and the state of sett queue work.
 type queueWorker struct {
@@ -55,6 +73,10 @@ type queueWorker struct {
 	delay, maxDelay string
 	giveUpCode      int
 	program         *supervise.Command
+	// stopped is set by the second signal.
+	stopped atomic.Bool
+	// unsettled has the fences of the jobs that may still be taken.
+	unsettled sync.Map
 }
 
 func (a *app) queueWorkCommand() *cobra.Command {
@@ -87,6 +109,8 @@ func (a *app) queueWorkCommand() *cobra.Command {
 func (w *queueWorker) parse(args []string) error {
 	o := &w.options
 	switch rest, err := w.split(args); {
+	case err != nil && w.name == "":
+		return usagef("queue work needs a NAME and a COMMAND: sett queue work NAME -- COMMAND")
 	case err != nil:
 		return err
 	case len(rest) > 0 || w.command == nil:
@@ -122,38 +146,71 @@ func (w *queueWorker) parse(args []string) error {
 // work runs until a signal arrives, or no retry can help.
 func (w *queueWorker) work() error {
 	defer w.program.Close()
-	signals := make(chan os.Signal, 2)
+	signals := make(chan os.Signal, 8)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
+	if !signal.Ignored(syscall.SIGHUP) { // as under nohup
+		signal.Notify(signals, syscall.SIGHUP)
+	}
 	defer signal.Stop(signals)
+	// This lasts until the last message is printed. With signal.Ignore, the commands would ignore SIGPIPE too.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	return w.stream(func(ctx context.Context, cl *client.Client) error {
-		var listener sync.WaitGroup
-		defer listener.Wait()
-		taking, drain := context.WithCancel(ctx)
-		defer drain()
-		running, stop := context.WithCancel(context.WithoutCancel(ctx))
-		defer stop()
-		listener.Go(func() {
-			if awaitSignal(running, signals) {
-				drain()
-				w.app.tell("waiting for the running jobs; a second signal stops them")
-			}
-			if awaitSignal(running, signals) {
-				stop()
-			}
-		})
-		return cl.Queue(w.name).Work(taking, w.options, func(held context.Context, job kv.Job) ([]kv.Op, error) {
-			return nil, w.runJob(held, running, job)
-		})
+		w.app.err, w.program.Stderr = &lossyWriter{to: w.app.err}, &lossyWriter{to: w.program.Stderr}
+		return w.serve(ctx, cl.Queue(w.name), signals)
 	})
 }
 
-// awaitSignal reports whether a signal arrives before ctx ends.
-func awaitSignal(ctx context.Context, signals <-chan os.Signal) bool {
+// serve works on the queue. The first signal begins the drain, and the second one stops the commands.
+func (w *queueWorker) serve(ctx context.Context, q client.Queue, signals <-chan os.Signal) error {
+	taking, drain := context.WithCancel(ctx)
+	defer drain()
+	running, stop := context.WithCancel(context.WithoutCancel(ctx))
+	defer stop()
+	result := make(chan error, 1)
+	go func() {
+		defer stop()
+		result <- q.Work(taking, w.options, func(held context.Context, job kv.Job) ([]kv.Op, error) {
+			w.unsettled.Store(job.Fence, nil)
+			return nil, w.runJob(held, running, job)
+		})
+	}()
+	var telling sync.WaitGroup
+	defer telling.Wait()
 	select {
-	case <-signals:
-		return true
-	case <-ctx.Done():
-		return false
+	case err := <-result:
+		return err
+	case first := <-signals:
+		drain()
+		telling.Go(func() { w.app.tell("waiting for the running jobs; a second signal stops them") })
+		if !awaitSecondSignal(running, signals, first) {
+			return <-result
+		}
+	}
+	w.stopped.Store(true)
+	stop()
+	var err error
+	select {
+	case err = <-result:
+	case <-time.After(w.program.Grace + releaseTime):
+	}
+	for range w.unsettled.Range {
+		return cmp.Or(err, errUnfinished)
+	}
+	return err
+}
+
+// awaitSecondSignal reports whether a second signal arrives before ctx ends. SIGHUP does not count, because a closed
+// terminal can cause several.
+func awaitSecondSignal(ctx context.Context, signals <-chan os.Signal, first os.Signal) bool {
+	for began := time.Now(); ; {
+		select {
+		case sig := <-signals:
+			if sig != syscall.SIGHUP && (sig != first || time.Since(began) >= echoTime) {
+				return true
+			}
+		case <-ctx.Done():
+			return false
+		}
 	}
 }
 
@@ -170,7 +227,7 @@ func (w *queueWorker) runJob(held, running context.Context, job kv.Job) error {
 	case errors.Is(err, supervise.ErrLost):
 		return client.ErrJobLost
 	case err != nil:
-		return client.StopWork(cannotStart(err))
+		return client.StopWork(cannotStart(w.withScriptHint(err)))
 	case state.Success():
 		return nil
 	}
@@ -178,11 +235,29 @@ func (w *queueWorker) runJob(held, running context.Context, job kv.Job) error {
 	if state.ExitCode() == w.giveUpCode {
 		return client.Permanent(failure)
 	}
+	if lacksReader(w.program.Stdout) { // the command may have died of SIGPIPE, or reported it with any exit code
+		return client.StopWork(errNoReader)
+	}
 	return failure
+}
+
+// withScriptHint adds the likely cause to the error of a program that exists, but does not start.
+func (w *queueWorker) withScriptHint(err error) error {
+	switch e, ok := errors.AsType[*os.PathError](err); {
+	case !ok || filepath.Base(e.Path) != filepath.Base(w.command[0]):
+	case errors.Is(err, syscall.ENOEXEC):
+		return fmt.Errorf("%w (a script must begin with #!)", err)
+	case errors.Is(err, syscall.ENOENT):
+		return fmt.Errorf("%w (if it is a script, check its #! line, which must not end in CRLF)", err)
+	}
+	return err
 }
 
 // report prints all events but successes. Standard output belongs to the command.
 func (w *queueWorker) report(r client.WorkReport) {
+	if r.Event != client.WorkLost || !w.stopped.Load() {
+		w.unsettled.Delete(r.Job.Fence)
+	}
 	if r.Event == client.WorkFinished {
 		return
 	}

@@ -47,7 +47,7 @@ func TestQueueWorkRejectsBadUsage(t *testing.T) {
 	for line, want := range map[string]string{
 		"q":                                   "put --",
 		"q true":                              "put --",
-		"-- true":                             "needs a NAME",
+		"-- true":                             "sett queue work NAME",
 		"q/ -- true":                          "ends in a slash",
 		"q --concurrency 0 -- true":           "--concurrency",
 		"q --attempts -1 -- true":             "--attempts",
@@ -237,6 +237,9 @@ func (c *coordinator) testCommandCannotStart(t *testing.T) {
 		}
 		p := c.spawnWorker(t, "start", "--attempts", "1", "--delay", "1h", "--", script)
 		awaitPrinted(t, p, "sett: start the command: ")
+		if i == 1 {
+			awaitPrinted(t, p, "check its #! line")
+		}
 		if err := p.Wait(); err == nil || !strings.Contains(err.Error(), "exit status 127") {
 			t.Errorf("the worker ended with %v", err)
 		}

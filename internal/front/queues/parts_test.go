@@ -50,7 +50,7 @@ func TestRemovalInPartsFreesNoDelayedJob(t *testing.T) {
 			batch, err := w.Next(ctx)
 			check.Must(t, err)
 			for _, e := range batch.Events {
-				deleted[e.Item.Key] = e.Item.ModRevision
+				deleted[e.Item.Key] = e.Revision
 			}
 		}
 		w.Close()

@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"slices"
 	"sync"
 	"time"
 
@@ -16,10 +17,9 @@ const (
 	// gcPercent replaces Go's default of 100. Most of the heap is memtables and caches. They have no pointers and
 	// cost a collection little, but the default would double them.
 	gcPercent = 50
-	// A second is busy if the process allocates more than busyBytes in it. Heartbeats take far less.
-	busyBytes = 1 << 20
-	// quietSeconds is the time after the last busy second at which a load counts as ended.
-	quietSeconds = 5
+	// A load has ended when the process allocates, in quietSeconds, less than one part in quietShare of the most that
+	// it has allocated in such a time. A fixed limit would take merges and scrapes for a load.
+	quietSeconds, quietShare = 5, 8
 	// worthBytes is the least growth of the process's memory that is worth a forced collection.
 	worthBytes = 8 << 20
 )
@@ -61,16 +61,18 @@ func releaseMemory() {
 // releaseAfterLoads calls release once after each load that has left the process bigger, until ctx ends. The runtime
 // alone would keep the garbage of a load for minutes. An idle process has no load, and so no forced collections.
 func releaseAfterLoads(ctx context.Context, read func() heapUse, release func()) {
-	last := read()
-	least, quiet := last.held, quietSeconds
+	past := slices.Repeat([]heapUse{read()}, quietSeconds)
+	least, most := past[0].held, uint64(0)
 	for sleep.For(ctx, sleep.UntilTick(time.Second)) {
 		now := read()
-		quiet++
-		if now.allocated-last.allocated > busyBytes {
-			quiet = 0
+		recent := now.allocated - past[0].allocated
+		past = append(past[1:], now)
+		least, most = min(least, now.held), max(most, recent)
+		if recent >= most/quietShare {
+			continue
 		}
-		last, least = now, min(least, now.held)
-		if quiet == quietSeconds && now.held >= least+worthBytes {
+		most = 0
+		if now.held >= least+worthBytes {
 			release()
 			least = read().held
 		}

@@ -34,6 +34,7 @@ func TestMemoryIsReleasedOnceAfterEachLoad(t *testing.T) {
 		"always busy":   {func(int) bool { return true }, 9 * mib, nil},
 		"short pauses":  {func(s int) bool { return s%quietSeconds == 1 }, 9 * mib, nil},
 		"two loads":     {func(s int) bool { return during(s, 1, 10) || during(s, 50, 60) }, 9 * mib, []int{15, 65}},
+		"scrapes":       {func(s int) bool { return during(s, 1, 10) }, 9 * mib, []int{15}},
 		"little growth": {func(s int) bool { return s == 1 }, mib, nil},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -49,6 +50,9 @@ func TestMemoryIsReleasedOnceAfterEachLoad(t *testing.T) {
 				}
 				second++
 				use.allocated, use.held = use.allocated+mib/10, use.held+mib/10 // heartbeats
+				if name == "scrapes" {
+					use.allocated += 2 * mib
+				}
 				if second > 0 && tc.busy(second) {
 					use.allocated, use.held = use.allocated+20*mib, use.held+tc.garbage
 				}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/dgraph-io/badger/v2"
 
+	"github.com/settkv/sett/internal/base/jobkey"
 	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/internal/transfer/badger/badgerfile"
 	"github.com/settkv/sett/kv"
@@ -92,6 +93,14 @@ func TestExportReportsWhatBadgerCannotHold(t *testing.T) {
 	}
 	if bytes.Contains(file.Bytes(), []byte("!badger!")) {
 		t.Error("the file has a reserved key")
+	}
+}
+
+func TestExportLeavesOutAClaimThatWouldNeverEnd(t *testing.T) {
+	var file bytes.Buffer
+	summary := export(t, &file, kv.Item{Key: "q/_held/a", Lease: 1, ContentType: jobkey.ClaimType})
+	if bytes.Contains(file.Bytes(), []byte("_held")) || len(summary.Notes) != 1 {
+		t.Errorf("the file is %q, with the notes %q", file.Bytes(), summary.Notes)
 	}
 }
 

@@ -115,7 +115,7 @@ func (e stopError) Unwrap() error { return e.error }
 //
 // When ctx ends, Work drains: it takes no further job, lets the running calls end, and returns nil. The end of ctx
 // does not cancel those calls. Work outlasts outages, and a switch to a standby. It drains and returns an error only
-// if no retry can help, as without a permission, or after StopWork.
+// if no retry can help, as without a permission for the queue, or after StopWork.
 func (q Queue) Work(ctx context.Context, o WorkOptions, do WorkFunc) error {
 	o = o.withDefaults()
 	if err := cmp.Or(kv.CheckQueue(q.name), o.check()); err != nil {

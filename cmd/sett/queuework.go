@@ -235,7 +235,7 @@ func (w *queueWorker) runJob(held, running context.Context, job kv.Job) error {
 	if state.ExitCode() == w.giveUpCode {
 		return client.Permanent(failure)
 	}
-	if lacksReader(w.program.Stdout) { // the command may have died of SIGPIPE, or reported it with any exit code
+	if supervise.LacksReader(w.program.Stdout) { // the command may have reported SIGPIPE with any exit code
 		return client.StopWork(errNoReader)
 	}
 	return failure

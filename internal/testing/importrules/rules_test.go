@@ -572,7 +572,7 @@ var doors = map[string]map[string]reach{
 		"consensus": anywhere, "internal/standby": anywhere, "peer": oneFile, "replica": anywhere,
 	},
 	"golang.org/x/sys": {
-		"cmd/sett": inTests, "internal/base/files": oneFile, "internal/cli/supervise": oneFile,
+		"cmd/sett": inTests, "internal/base/files": oneFile, "internal/cli/supervise": anywhere,
 		"internal/storage/dbdir": anywhere, "internal/storage/lthash": oneFile,
 		"internal/testing/faultdisk": oneFile, "internal/testing/faulttest": oneFile,
 		"internal/testing/soak": anywhere, "peer": oneFile,

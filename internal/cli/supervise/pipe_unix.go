@@ -1,6 +1,6 @@
 //go:build unix
 
-package main
+package supervise
 
 import (
 	"errors"
@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lacksReader reports whether w is a pipe or a socket whose other end is closed.
-func lacksReader(w io.Writer) bool {
+// LacksReader reports whether w is a pipe or a socket whose other end is closed.
+func LacksReader(w io.Writer) bool {
 	f, ok := w.(*os.File)
 	if !ok {
 		return false

@@ -141,6 +141,8 @@ func shiftedExpiry(a, b *kv.Item) bool {
 	return expire && a.Key == b.Key && sameWrite(a, b) && a.ExpiresAt.Sub(b.ExpiresAt)%time.Second == 0
 }
 
+// differentField leaves PutVersion out, like the digests. A standby lacks it for jobs that it has copied below feature
+// level 5, and then merely counts their puts as attempts.
 func differentField(a, b *kv.Item) string {
 	switch {
 	case !bytes.Equal(a.Value, b.Value):

@@ -204,7 +204,7 @@ func TestDigestCoversEachField(t *testing.T) {
 		}
 		sums = append(sums, string(d.Sum))
 	}
-	if len(variants) != reflect.TypeFor[kv.Item]().NumField()+1 {
+	if len(variants) != reflect.TypeFor[kv.Item]().NumField() { // one is empty; see differentField for PutVersion
 		t.Error("kv.Item has a new field, which the digest must cover")
 	}
 	if _, err := pair.NextDigest(&listing{err: errDown}); !errors.Is(err, errDown) {

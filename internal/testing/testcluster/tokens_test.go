@@ -199,11 +199,19 @@ func TestEveryOperationNeedsAPermission(t *testing.T) {
 	if list, _, _, err := session.Leases(t.Context(), 0, 10, &kv.Trace{}); len(list) > 0 || err != nil {
 		t.Errorf("Leases: %v, %v", list, err)
 	}
+	_, err = admin.Txn(t.Context(), kv.Txn{Then: []kv.Op{{Kind: kv.OpEnqueue, Key: "q"}}}, &kv.Trace{})
+	must(t, err)
+	list, _, err := session.Queues(t.Context(), kv.QueuesQuery{Limit: 10}, &kv.Trace{})
+	if len(list.Queues) > 0 || err != nil {
+		t.Errorf("Queues: %v, %v", list, err)
+	}
 	s := reflect.ValueOf(session)
 	for i := range s.NumMethod() {
 		name, m := s.Type().Method(i).Name, s.Method(i)
 		switch name {
 		case "Caller", "Err", "Identity", "Leases", "OwnAccess", "UserMay": // they describe only the caller
+			continue
+		case "Queues": // it lists only those that the caller may read
 			continue
 		case "Begin": // Txn returns its result
 			continue

@@ -16,6 +16,6 @@
 //   - The holder knows first: the claim counts as lost two graces before it can expire, and SIGKILL follows one grace
 //     later. So the command is dead before another process can get the claim.
 //   - On Unix the command of a lock or a leadership never runs without a guard. The command of a job gets its input
-//     only after the guard has been told its session. If this process dies before that, Linux kills the command.
+//     only after the guard has been told its session. On Linux the guard also finds it before that.
 //   - On Unix a group that the terminal has stopped is continued, because it would keep the claim for ever.
 package supervise

@@ -33,6 +33,7 @@ type processGroup struct {
 	resumer sync.WaitGroup
 	// session is the id of the session of a job, or 0.
 	session int
+	starts  int64 // of sessions
 
 	terminal     *os.File // nil if this process has none
 	tookTerminal atomic.Bool
@@ -92,7 +93,12 @@ func (g *processGroup) start(cmd *exec.Cmd) error {
 // startSession starts the command of a job in a new session, which has no terminal. A process that makes a group of
 // its own, as timeout does, stays in the session. There is no starter, and the guard can serve the next job too,
 // because the start of a helper takes far longer than that of a small command.
+//
+// This process may die or stop before it has told the guard the session. The guard then finds it by a variable.
 func (g *processGroup) startSession(cmd *exec.Cmd) error {
+	g.starts++
+	_, _ = fmt.Fprintln(g.orders, orderExpect, g.starts) // a dead guard is noticed below
+	cmd.Env = append(cmd.Env, startMark(g.guard.Process.Pid, g.starts))
 	cmd.SysProcAttr = sessionAttributes()
 	if err := cmd.Start(); err != nil {
 		return err
@@ -102,6 +108,11 @@ func (g *processGroup) startSession(cmd *exec.Cmd) error {
 		g.signal(os.Kill)
 	}
 	return nil
+}
+
+// startMark returns the variable of the command with that number among those of a guard.
+func startMark(guard int, start int64) string {
+	return fmt.Sprintf("SETT_JOB_GUARD=%d.%d", guard, start)
 }
 
 // sweep kills the processes that the command of a job has left, and reports whether the guard can serve another job.
@@ -200,6 +211,7 @@ const (
 const (
 	orderJoin    = "join"    // the process group with that id
 	orderAllow   = "allow"   // the group to live for so many nanoseconds
+	orderExpect  = "expect"  // the session whose startMark has that number
 	orderSession = "session" // with that id is killed too
 	orderRest    = "rest"    // without a session and a time limit, and confirm that
 )
@@ -245,8 +257,11 @@ func runGuard() {
 			fmt.Printf("%c", sig)
 		}
 	}()
-	var session atomic.Int64
+	var expected, session atomic.Int64
 	kill := func() {
+		if start := expected.Load(); start != 0 {
+			killMarked(startMark(os.Getpid(), start))
+		}
 		signalSession(int(session.Load()), syscall.SIGKILL)
 		_ = syscall.Kill(0, syscall.SIGKILL)
 	}
@@ -265,10 +280,14 @@ func runGuard() {
 			kill()
 		case order == orderAllow:
 			allow(time.Duration(n))
+		case order == orderExpect:
+			expected.Store(n)
 		case order == orderSession:
 			session.Store(n)
+			expected.Store(0)
 		case order == orderRest:
 			session.Store(0)
+			expected.Store(0)
 			allow(math.MaxInt64)
 			fmt.Print("\x00")
 		default:

@@ -3,15 +3,29 @@ package supervise
 import (
 	"errors"
 	"os"
+	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 
 	"golang.org/x/sys/unix"
 )
 
-// sessionAttributes starts a session. Its leader dies with this process, even before the guard knows of it.
+// sessionAttributes starts a session. Its leader dies with this process, even before killMarked can see it.
 func sessionAttributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
+}
+
+// killMarked kills the sessions of the processes that have this variable in their environment.
+func killMarked(variable string) {
+	for _, pid := range processes() {
+		environ, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/environ") // it may have ended, or be another user's
+		if slices.Contains(strings.Split(string(environ), "\x00"), variable) {
+			if id, err := unix.Getsid(pid); err == nil {
+				signalSession(id, syscall.SIGKILL)
+			}
+		}
+	}
 }
 
 // signalSession signals the processes of the session with this id, unless that is 0.

@@ -6,5 +6,8 @@ import "syscall"
 
 func sessionAttributes() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setsid: true} }
 
+// killMarked does nothing, because only Linux shows the environment of a process in a file.
+func killMarked(string) {}
+
 // signalSession reaches only the process group of the session's leader.
 func signalSession(id int, s syscall.Signal) { signalGroup(id, s) }

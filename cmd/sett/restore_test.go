@@ -23,8 +23,8 @@ func TestRestoreOfPrefixSaysWhatItDid(t *testing.T) {
 		{line: "restore FILE --dry-run", last: "would add 1, change 1 and delete 2 keys"},
 		{line: "restore FILE --prefix shop/*", last: "added 0, changed 0 and deleted 0 keys", warns: true},
 		{line: "restore FILE --prefix /", last: "added 0, changed 0 and deleted 0 keys"},
-		{line: "restore FILE --prefix billing/", last: "added 0, changed 0 and deleted 2 keys"},
-		{line: "restore FILE --prefix shop/", last: "added 1, changed 1 and deleted 0 keys"},
+		{line: "restore FILE --prefix billing/", last: "added 0, changed 0 and deleted 2 keys", warns: true},
+		{line: "restore FILE --prefix shop/", last: "added 1, changed 1 and deleted 0 keys", warns: true},
 	} {
 		args := strings.Fields(step.line + " --timeout 1m --endpoints " + addr)
 		if args[1] == "FILE" {

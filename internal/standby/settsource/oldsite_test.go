@@ -39,9 +39,10 @@ func (s *site) wantProbe(name string, want int) {
 func (s *site) goHome(other *site) {
 	s.t.Helper()
 	src := *way(other.url)
-	wantErr(s.t, "following without --discard", errOf(s.Follow(s.t.Context(), src)), kv.ErrConflict)
+	own := s.node.Replica().Own() // a fenced site distrusts the tokens that the other one has copied
+	wantErr(s.t, "following without --discard", errOf(own.Follow(s.t.Context(), src, &kv.Trace{})), kv.ErrConflict)
 	src.Discard = true
-	must(s.Follow(s.t.Context(), src))(s.t)
+	must(own.Follow(s.t.Context(), src, &kv.Trace{}))(s.t)
 	s.awaitEqual(other)
 	other.awaitProblem("")
 	await(s.t, func() error { return s.step(kv.SwitchCheck) })
@@ -145,7 +146,8 @@ func TestReturningSiteIsFencedAndGoesHome(t *testing.T) {
 			wrongWay := *way(a.url)
 			wrongWay.Discard = true
 			wantErr(t, "following the fenced site", errOf(b.Follow(t.Context(), wrongWay)), kv.ErrConflict)
-			wantErr(t, "force at the fenced site", a.step(kv.SwitchForce), kv.ErrConflict)
+			_, err := a.node.Replica().Own().Switch(t.Context(), kv.Switch{Step: kv.SwitchForce}, &kv.Trace{})
+			wantErr(t, "force at the fenced site", err, kv.ErrConflict)
 			a.goHome(b)
 		})
 	}

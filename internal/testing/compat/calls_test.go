@@ -31,6 +31,7 @@ var notCalled = map[string]string{
 	"sett scale down": "it needs the members of a StatefulSet",
 
 	"sett lease keep-alive":         "only a signal ends it with success; its failure is compared",
+	"sett queue work":               "only a signal ends it with success",
 	"sett precheck":                 "it succeeds only beside a directory of etcd; its report without one is compared",
 	"sett snapshot rolling-restore": "it needs three voters, whose elections differ from run to run",
 	"GET /v1/standby/source/data":   "only standbys call it; in TestRollingUpgrade each version follows the other",

@@ -69,6 +69,8 @@ var newNames = map[string]string{
 	"snapshot.StoreConfig.IgnoreCorruptLabel": "node recovers intact data beside a corrupt label",
 
 	"replica.Session.RestoreWithAccess": "the gate passes the users of a restore, and Restore is frozen",
+
+	"engine.Config.MaxBlockBytes": "package node bounds the blocks of a default cache, and not of one that a user has set",
 }
 
 // userPackages may grow, because programs are meant to use them. That does not include the packages below them.

@@ -59,7 +59,7 @@ func (c *cluster) refusesDelays(m, old *member, from release) {
 	c.t.Helper()
 	const add = "/v1/queues/q/add?delay=1h&timeout=300ms"
 	c.awaitRefusal(5, old, from, func() blackbox.Response { return c.post(m, add, "") })
-	c.sett("del", "--prefix", "mixed/", "--yes")
+	c.sett("del", "--prefix", "mixed/")
 	c.sett("put", "mixed/_jobs/a", "1")
 	c.sett("put", "mixed/_jobs/a", "2")
 	c.attempt(m, "mixed", 2, "")

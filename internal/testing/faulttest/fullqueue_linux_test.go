@@ -3,10 +3,12 @@ package faulttest
 import (
 	"crypto/rand"
 	"errors"
+	"os"
 	"testing"
 	"time"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
@@ -15,7 +17,9 @@ func TestBacklogThatFillsTheDiskCanBeWorkedOff(t *testing.T) {
 	long.Test(t)
 	f := newSmallNode(t)
 	ctx := t.Context()
-	cl, err := client.New(client.Config{Endpoints: []string{f.URL}, Token: f.admin, Timeout: time.Minute})
+	trust, err := blackbox.Trust(os.Getenv("SETT_CACERT"))
+	f.must(err)
+	cl, err := client.New(client.Config{Endpoints: []string{f.URL}, TLS: trust, Token: f.admin, Timeout: time.Minute})
 	f.must(err)
 	q, value := cl.Queue("mail"), make([]byte, 1<<20)
 	fill := func() {

@@ -14,7 +14,7 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-var queueDirectories = []string{"b/_jobs/", "b/_held/", "b/1/", "b/1/_jobs/", "b/1/_held/", "b/_idle/"}
+var queueDirectories = []string{"b/_jobs/", "b/_held/", "b/1/", "b/1/_jobs/", "b/1/_held/", "b/_idle/", "b/1/_idle/"}
 
 // queueEntry adds an entry of commands on queues. Other entries expire, delete and restore their keys.
 func (r *modelRun) queueEntry() {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/settkv/sett/internal/base/jobkey"
 	"github.com/settkv/sett/internal/base/undo"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/kv"
@@ -18,6 +19,12 @@ var modelAuthors = []string{"", "ann", "10.0.0.7"}
 // changed reports whether revision rev has changed a key.
 func (o *model) changed(key string, rev kv.Revision) bool {
 	return o.past[rev][key].ModRevision != o.past[rev-1][key].ModRevision
+}
+
+// took reports whether revision rev has changed a key by a take.
+func (o *model) took(key string, rev kv.Revision) bool {
+	it := o.past[rev][key]
+	return o.changed(key, rev) && jobkey.IsJob(key) && jobkey.Attempts(it.Version, it.PutVersion) > 0
 }
 
 // selects reports whether q selects a change of a key by revision rev.
@@ -93,7 +100,7 @@ func (o *model) onlyRepeated(key string, last kv.Revision) bool {
 		it, is := o.past[rev][key]
 		same := was == is && bytes.Equal(left.Value, it.Value) && left.ContentType == it.ContentType &&
 			left.ExpiresAt.Equal(it.ExpiresAt) && left.Lease == it.Lease
-		if o.changed(key, rev) && (!same || o.made[rev].Author != o.made[last].Author) {
+		if o.changed(key, rev) && (!same || o.made[rev].Author != o.made[last].Author && !o.took(key, rev)) {
 			return false
 		}
 	}
@@ -105,6 +112,9 @@ func (o *model) undo(q *kv.Undo, key string, clock uint64) string {
 	var first, last kv.Revision
 	later := false // a change that is not selected has followed the last selected one
 	for rev := q.From; rev <= o.rev; rev++ {
+		if o.took(key, rev) && (q.Author != "" || rev > q.To) { // it is nobody's change, and no obstacle
+			continue
+		}
 		switch {
 		case !o.selects(&q.Selection, key, rev):
 			later = later || o.changed(key, rev)

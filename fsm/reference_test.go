@@ -81,8 +81,7 @@ func (o *model) do(once kv.Idempotency, decide func() Result) Result {
 		if was.request != once.Request {
 			return Result{Txn: kv.TxnResult{Revision: o.rev}, Err: &kv.Error{Code: kv.CodeConflict}}
 		}
-		was.res.Txn.Replayed = true
-		return was.res
+		return replayOf(was.res)
 	}
 	res := decide()
 	if !gaveNoJob(res) {
@@ -117,8 +116,37 @@ func (o *model) doNumbered(k numbered.Key, request [32]byte, decide func() Resul
 	case was.decided+results.Keep <= o.clock && len(EncodeResult(&was.res)) > 255:
 		return o.reject(forgotten)
 	}
-	was.res.Txn.Replayed = true
-	return was.res
+	return replayOf(was.res)
+}
+
+// replayOf returns a stored result. Its items lack PutVersion, which no client sees.
+func replayOf(res Result) Result {
+	res.Txn = storedForm(res.Txn)
+	res.Txn.Replayed = true
+	return res
+}
+
+func storedForm(res kv.TxnResult) kv.TxnResult {
+	stored := func(it *kv.Item) *kv.Item {
+		if it != nil {
+			it = new(*it)
+			it.PutVersion = 0
+		}
+		return it
+	}
+	res.Ops = slices.Clone(res.Ops)
+	for i := range res.Ops {
+		op := &res.Ops[i]
+		op.Item, op.Previous = stored(op.Item), stored(op.Previous)
+		op.Items = slices.Clone(op.Items)
+		for j := range op.Items {
+			op.Items[j].PutVersion = 0
+		}
+		if op.Txn != nil {
+			op.Txn = new(storedForm(*op.Txn))
+		}
+	}
+	return res
 }
 
 func (o *model) done() Result { return Result{Txn: kv.TxnResult{Succeeded: true, Revision: o.rev}} }

@@ -65,6 +65,8 @@ func TestWayHomeRevertsNoWritesOfTheOtherSite(t *testing.T) {
 	east.do("put last 1", "token revoke leaked", "token rotate turned")
 	app.do("get k")
 	east.await("snapshot verify DIR --from-cluster "+id, "up to revision 3,")
+	westID := west.run("members -o json", exitDone, `"id": *"(\w+)`)[1]
+	west.await("snapshot verify DIR --from-cluster "+westID, `up to revision \d{10}`)
 	outage := time.Now().Format(time.RFC3339Nano)
 	says(west, "import DIR --dry-run", exitOther, "--from-cluster")
 

@@ -115,7 +115,7 @@ func (j *Job) Run(ctx context.Context, p *Plan) (res Result, err error) {
 		return res, err
 	}
 	final, _ := Decide(j.Source.Describe(), p.To, p.Options) // the data is there, so only the messages count
-	if c := res.Changes; !p.Switches() && c.Added+c.Changed+c.Deleted == 0 { // no write was removed
+	if c := res.Changes; !p.Switches() && c.Added+c.Changed+c.Deleted == 0 {
 		final.After = slices.DeleteFunc(final.After, func(m Message) bool { return m.Text == usedKeysWarning })
 	}
 	j.show(final.After)

@@ -196,7 +196,7 @@ func (q Queue) withdrawStranded(caller context.Context, take request) bool {
 func (q Queue) withdraw(caller context.Context, take request, limit time.Duration) bool {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(caller), limit)
 	defer cancel()
-	err := q.onJob(ctx, q.post("/release", take.once), kv.Job{ID: "none", Fence: 1}) // no key has revision 1
+	err := q.useUp(ctx, take.once)
 	if unused := errors.Is(err, ErrNotHeld); unused || !errors.Is(err, kv.ErrConflict) {
 		return unused
 	}
@@ -207,6 +207,12 @@ func (q Queue) withdraw(caller context.Context, take request, limit time.Duratio
 		err = q.Release(ctx, job)
 	}
 	return err == nil || errors.Is(err, ErrNotHeld)
+}
+
+// useUp sends a write that changes nothing under the idempotency key of a take. Its error matches ErrNotHeld if the key
+// was unused, and only kv.ErrConflict if the take has used it.
+func (q Queue) useUp(ctx context.Context, key string) error {
+	return q.onJob(ctx, q.post("/release", key), kv.Job{ID: "none", Fence: 1}) // no key has revision 1
 }
 
 // Finish deletes a job and executes results, in one transaction. If the worker has lost the job, Finish does neither

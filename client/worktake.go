@@ -64,6 +64,6 @@ func (w *worker) take(stop context.Context) (kv.Job, error) {
 func (w *worker) hasClaimed(ctx context.Context, key string) bool {
 	ctx, cancel := context.WithTimeout(ctx, min(w.q.c.timeout, w.TTL))
 	defer cancel()
-	err := w.q.onJob(ctx, w.q.post("/release", key), kv.Job{ID: "none", Fence: 1}) // no key has revision 1
+	err := w.q.useUp(ctx, key)
 	return errors.Is(err, kv.ErrConflict) && !errors.Is(err, ErrNotHeld)
 }

@@ -84,7 +84,7 @@ func (r *Replica) checkDelays(ctx context.Context, standby pair.Source) error {
 	if err != nil || survey.Level >= feature.Delays {
 		return notApplied(err)
 	}
-	for q, more := (kv.QueuesQuery{Limit: 1000}), true; more; {
+	for q, more := (kv.QueuesQuery{Limit: kv.MaxQueuesLimit}), true; more; {
 		page, _, err := r.fsm.Queues(ctx, q, func(string) bool { return true })
 		if err != nil {
 			return notApplied(err)

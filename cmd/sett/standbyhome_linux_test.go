@@ -33,6 +33,17 @@ func lineTo(o operator, cut *atomic.Bool) *httptest.Server {
 	return line
 }
 
+// forceWhileCutOff lets west follow east, forces it while the line is cut, and mends the line.
+func forceWhileCutOff(east, west operator) {
+	var cut atomic.Bool
+	line := lineTo(east, &cut)
+	west.do("standby follow --from " + line.URL)
+	cut.Store(true)
+	line.CloseClientConnections()
+	west.do("standby switch --force --yes")
+	cut.Store(false)
+}
+
 func TestWayHomeRevertsNoWritesOfTheOtherSite(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
@@ -115,18 +126,12 @@ func TestFencedSiteThatCannotReachTheWriterDistrustsItsTokens(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	east := newOperator(t, "").closed()
-	var cut atomic.Bool
 	addr := strings.TrimPrefix(freeURLs(t, "http", 1)[0], "http://")
 	west := newOperator(t, "", "--http-addr", addr, "--http-advertise", "127.0.0.1:1")
 	west.env[0] = "SETT_ENDPOINTS=" + addr
 	west.env = append(west.env, east.env[2], "SETT_FROM_TOKEN="+strings.TrimPrefix(east.env[2], "SETT_TOKEN="))
 	east.do("put k secret")
-	line := lineTo(east, &cut)
-	west.do("standby follow --from " + line.URL)
-	cut.Store(true)
-	line.CloseClientConnections()
-	west.do("standby switch --force --yes")
-	cut.Store(false)
+	forceWhileCutOff(east, west)
 	east.await("standby status", "fenced at revision")
 	if code, _, err := east.try("get k", "is fenced, and can't know"); err != nil || code == exitDone {
 		t.Errorf("exit code %d: %v", code, err)
@@ -138,13 +143,8 @@ func TestFollowKeepsTheWritesOfARolledBackSite(t *testing.T) {
 	t.Parallel()
 	east, west := newOperator(t, ""), newOperator(t, "")
 	east.do("put k copied")
-	var cut, never atomic.Bool
-	line := lineTo(east, &cut)
-	west.do("standby follow --from " + line.URL)
-	cut.Store(true)
-	line.CloseClientConnections()
-	west.do("standby switch --force --yes")
-	cut.Store(false)
+	var never atomic.Bool
+	forceWhileCutOff(east, west)
 	east.await("standby status", "was forced")
 
 	// This server has east's id, and another write at the same revision.

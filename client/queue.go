@@ -109,7 +109,8 @@ func (q Queue) AddJob(ctx context.Context, value []byte, o JobOptions) (id strin
 // Take claims the oldest free job. Its error matches ErrNoJob if there was none within o.Wait.
 //
 // After an error with an unknown outcome, a job may be claimed all the same. It returns when o.TTL ends. With o.Lease,
-// Take tries for a second to release it; if the outcome is still unknown, the worker must end its lease.
+// Take waits a second for its release, which goes on in the background for some more. If the outcome is still unknown,
+// only the end of the lease frees the job for certain.
 func (q Queue) Take(ctx context.Context, o TakeOptions) (kv.Job, error) {
 	// A request that waits must go alone, so a busy client first tries in a batch.
 	for began, try := time.Now(), q.c.batcher.busy(); ctx.Err() == nil; try = false {
@@ -153,18 +154,10 @@ func (q Queue) takeWithin(caller context.Context, o TakeOptions, wait time.Durat
 	}
 	q.c.counter.Abandon(key)
 	if err == nil { // a retry has found no job, but the first attempt may still find one
-		q.withdrawStranded(caller, r)
+		q.withdraw(caller, r)
 		return job, nil
 	}
-	var withdrawn bool
-	switch {
-	case kv.AsError(err).Outcome != kv.OutcomeUnknown:
-	case *r.stranded:
-		withdrawn = q.withdrawStranded(caller, r)
-	case o.Lease != 0:
-		withdrawn = q.withdraw(caller, r, leaveWait)
-	}
-	if withdrawn {
+	if kv.AsError(err).Outcome == kv.OutcomeUnknown && (*r.stranded || o.Lease != 0) && q.withdraw(caller, r) {
 		err = kv.NotApplied(kv.CodeTimeout, "the cluster did not respond in time, and no job is claimed: retry")
 	}
 	if caller.Err() != nil {
@@ -175,12 +168,14 @@ func (q Queue) takeWithin(caller context.Context, o TakeOptions, wait time.Durat
 	return job, err
 }
 
-// withdrawStranded is withdraw for a take that got no result in its batch. A node frees the job of a client that has
-// disconnected, but a batch stays connected for its other calls. withdrawStranded blocks for leaveWait at most, and
-// goes on in the background for as long as the node may wait for a leader.
-func (q Queue) withdrawStranded(caller context.Context, take request) bool {
+// withdraw ends a take whose response was lost, and reports whether no job is left claimed. It blocks for leaveWait at
+// most, and goes on in the background for as long as the node may wait for a leader.
+//
+// A node frees the job of a client that has disconnected, but only until it has responded. A batch even stays connected
+// for its other calls.
+func (q Queue) withdraw(caller context.Context, take request) bool {
 	withdrawn := make(chan bool, 1)
-	go func() { withdrawn <- q.withdraw(caller, take, DefaultTimeout+leaveWait) }()
+	go func() { withdrawn <- q.freeJob(caller, take) }()
 	select {
 	case ok := <-withdrawn:
 		return ok
@@ -189,12 +184,10 @@ func (q Queue) withdrawStranded(caller context.Context, take request) bool {
 	}
 }
 
-// withdraw ends a take whose response was lost, and reports whether no job is left claimed.
-//
-// The take may still wait or be on its way, so withdraw uses up its key with a write that changes nothing.
-// If the take has used the key first, withdraw repeats it and releases its job.
-func (q Queue) withdraw(caller context.Context, take request, limit time.Duration) bool {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(caller), limit)
+// freeJob does the work of withdraw. The take may still wait or be on its way, so freeJob uses up its key with a write
+// that changes nothing. If the take has used the key first, freeJob repeats it and releases its job.
+func (q Queue) freeJob(caller context.Context, take request) bool {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(caller), DefaultTimeout+leaveWait)
 	defer cancel()
 	err := q.useUp(ctx, take.once)
 	if unused := errors.Is(err, ErrNotHeld); unused || !errors.Is(err, kv.ErrConflict) {

@@ -173,13 +173,22 @@ func TestCanceledTakeLeavesNoJobWithItsLease(t *testing.T) {
 	must(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	transport.cancel = cancel
-	if _, err := cl.Queue("q").Take(ctx, client.TakeOptions{Lease: lease.ID}); !errors.Is(err, context.Canceled) {
+	_, err = cl.Queue("q").Take(ctx, client.TakeOptions{Lease: lease.ID})
+	if !errors.Is(err, context.Canceled) {
 		t.Fatalf("the canceled take: %v", err)
 	}
-	for _, want := range added.Ops {
-		if job, err := cl.Queue("q").Take(t.Context(), client.TakeOptions{}); err != nil || job.ID != want.JobID() {
-			t.Errorf("took %+v, want %s: %v", job, want.JobID(), err)
-		}
+	o := client.TakeOptions{TTL: time.Hour}
+	if kv.AsError(err).Outcome == kv.OutcomeUnknown { // on a slow disk, the release ends in the background
+		o.Wait = time.Minute
+	}
+	var took []string
+	for range added.Ops {
+		job, err := cl.Queue("q").Take(t.Context(), o)
+		must(t, err)
+		took = append(took, job.ID)
+	}
+	if o.Wait == 0 && took[0] != added.Ops[0].JobID() {
+		t.Errorf("took %q, but the first job is %s", took, added.Ops[0].JobID())
 	}
 }
 
@@ -188,11 +197,17 @@ type lateTake struct {
 	http.RoundTripper
 	cancel func()
 	held   *http.Request
+	// usedUp is closed when a node has responded to the write that uses up the key of the take.
+	usedUp chan struct{}
 }
 
 func (l *lateTake) RoundTrip(req *http.Request) (*http.Response, error) {
 	if l.held != nil || path.Base(req.URL.Path) != "take" {
-		return l.RoundTripper.RoundTrip(req)
+		resp, err := l.RoundTripper.RoundTrip(req)
+		if err == nil && path.Base(req.URL.Path) == "release" && resp.StatusCode == http.StatusConflict {
+			close(l.usedUp)
+		}
+		return resp, err
 	}
 	l.held = req.Clone(context.Background())
 	return (&lateCancel{l.RoundTripper, l.cancel}).RoundTrip(req)
@@ -203,7 +218,7 @@ func TestCanceledTakeThatArrivesLateGetsNoJob(t *testing.T) {
 	t.Parallel()
 	c := startSteady(t, 1, seedOf(t))
 	ctx, cancel := context.WithCancel(t.Context())
-	transport := &lateTake{RoundTripper: c.http.Transport, cancel: cancel}
+	transport := &lateTake{RoundTripper: c.http.Transport, cancel: cancel, usedUp: make(chan struct{})}
 	cl, err := client.New(client.Config{
 		Endpoints: []string{c.Nodes[0].url()}, HTTPClient: &http.Client{Transport: transport},
 	})
@@ -212,8 +227,13 @@ func TestCanceledTakeThatArrivesLateGetsNoJob(t *testing.T) {
 	lease, err := cl.Grant(t.Context(), time.Hour, client.OnceOptions{})
 	must(t, err)
 	_, err = cl.Queue("q").Take(ctx, client.TakeOptions{Lease: lease.ID})
-	if !errors.Is(err, context.Canceled) || kv.AsError(err).Outcome != kv.OutcomeNotApplied {
+	if !errors.Is(err, context.Canceled) {
 		t.Fatalf("the canceled take: %v", err)
+	}
+	select {
+	case <-transport.usedUp:
+	case <-time.After(time.Minute):
+		t.Fatal("the client has not used up the key of its take")
 	}
 	_, err = c.Nodes[0].execute(t.Context(), kv.Op{Kind: kv.OpEnqueue, Key: "q"})
 	must(t, err)

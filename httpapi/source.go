@@ -56,10 +56,14 @@ func (x *exchange) introduce(ctx context.Context, feed pair.Feed) {
 	}
 }
 
-// confirmCluster repeats the id that a probe expects, if it is this cluster's.
+// confirmCluster repeats the id that a probe expects, if the probe means this cluster.
 func (s *Server) confirmCluster(x *exchange) {
-	if id := x.r.Header.Get(pair.ExpectHeader); id != "" && id == s.clusterID() {
-		x.Header().Set(pair.ExpectHeader, id)
+	probe := x.r.Header.Get(pair.ExpectHeader)
+	if probe == "" {
+		return
+	}
+	if leader, ok := s.cfg.Store.Leader(); ok && pair.Means(probe, s.clusterID(), leader.HTTPAddr) {
+		x.Header().Set(pair.ExpectHeader, s.clusterID())
 	}
 }
 

@@ -78,7 +78,7 @@ func (f *Follower) checkLost(ctx context.Context, rec pair.Record) error {
 			return nil
 		})
 	}
-	for _, w := range rec.Rivals() {
+	for _, w := range rec.Rivals(f.self()) {
 		for _, endpoint := range w.Source.Endpoints {
 			if w.ID != rec.SourceID {
 				g.Go(func() error { return f.checkRival(probing, w, endpoint) })

@@ -10,6 +10,11 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
+// self describes this cluster.
+func (f *Follower) self() pair.Sibling {
+	return pair.Sibling{ID: f.cfg.Cluster.ID(kv.SourceSett), Endpoints: f.cfg.Cluster.Endpoints()}
+}
+
 // askSiblings names this cluster to its source, and returns the change of the record that the response demands.
 func (j *job) askSiblings(ctx context.Context) (meet func(*pair.Record), err error) {
 	meet = func(*pair.Record) {}
@@ -17,7 +22,7 @@ func (j *job) askSiblings(ctx context.Context) (meet func(*pair.Record), err err
 	if !can {
 		return meet, nil
 	}
-	self := pair.Sibling{ID: j.cfg.Cluster.ID(kv.SourceSett), Endpoints: j.cfg.Cluster.Endpoints()}
+	self := j.self()
 	family, err := src.Siblings(ctx, self)
 	if err != nil || j.cfg.Cluster.Level() < feature.Watches {
 		return meet, err
@@ -72,7 +77,7 @@ func (f *Follower) takesWrites(ctx context.Context, w pair.Watch, endpoint strin
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	sibling, ok := src.(pair.SiblingSource)
-	return ok && sibling.TakesWrites(ctx, w.ID)
+	return ok && sibling.TakesWrites(ctx, f.self().ProbeFor(w.ID))
 }
 
 // checkRival returns an error if the rival w forbids a forced switch.
@@ -80,17 +85,21 @@ func (f *Follower) checkRival(ctx context.Context, w pair.Watch, endpoint string
 	if !f.takesWrites(ctx, w, endpoint) {
 		return nil
 	}
+	if w.ID == f.self().ID {
+		return refuse("this cluster and the one at %s come from the same disks, and that one takes writes already: "+
+			"stop all of its members first. If it has other clients, run sett standby forget", endpoint)
+	}
 	return refuse("another standby of the source, the cluster %.64s at %s, takes writes already: run sett standby "+
 		"follow with its endpoints, or stop all of its members first. If it has other clients, run sett standby forget",
 		w.ID, endpoint)
 }
 
 // watchedRivals returns the rivals of a cluster that takes writes.
-func watchedRivals(rec pair.Record) []pair.Watch {
+func (f *Follower) watchedRivals(rec pair.Record) []pair.Watch {
 	if rec.Phase != kv.StandbyNone {
 		return nil
 	}
-	return rec.Rivals()
+	return rec.Rivals(f.self())
 }
 
 // watchRival keeps the sight of a rival until ctx ends. That is Alive only while the rival takes writes.

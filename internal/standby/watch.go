@@ -49,7 +49,7 @@ func (f *Follower) watchAll(ctx context.Context, rec pair.Record) {
 			watchers.Go(func() { f.watch(ctx, rec, w, endpoint) })
 		}
 	}
-	for _, w := range watchedRivals(rec) {
+	for _, w := range f.watchedRivals(rec) {
 		for _, endpoint := range w.Source.Endpoints {
 			current[placeOf(w, endpoint)] = true
 			watchers.Go(func() { f.watchRival(ctx, w, endpoint) })
@@ -65,7 +65,7 @@ func (f *Follower) watch(ctx context.Context, rec pair.Record, w pair.Watch, end
 	if rec.FencedBy(w.ID) {
 		pause = time.Second // most switches end sooner
 	}
-	for began := time.Now(); sleep.For(ctx, pause); {
+	for began, told := time.Now(), false; sleep.For(ctx, pause); {
 		s := f.look(ctx, only(w.Source, endpoint))
 		if rec.ShouldFence(f.revision(), w, s) {
 			switch err := f.fenceOld(ctx, rec, w, endpoint); {
@@ -76,6 +76,9 @@ func (f *Follower) watch(ctx context.Context, rec pair.Record, w pair.Watch, end
 			case ctx.Err() == nil && f.warnings.Allow("fence"):
 				f.log.Warn("the old source could not be fenced; retrying", "other", w.ID, "error", err)
 			}
+		} else if !told && rec.ShouldSupersede(f.self().ID, w, s) {
+			err := f.fenceOld(ctx, rec, w, endpoint)
+			told = err == nil || errors.Is(err, kv.ErrConflict) || errors.Is(err, kv.ErrForbidden)
 		}
 		if ctx.Err() != nil {
 			return
@@ -147,7 +150,7 @@ func (f *Follower) situations(rec pair.Record) (all []pair.Situation) {
 			all = append(all, s)
 		}
 	}
-	for _, w := range watchedRivals(rec) {
+	for _, w := range f.watchedRivals(rec) {
 		if slices.ContainsFunc(w.Source.Endpoints, func(e string) bool { return f.sights.at[placeOf(w, e)].Alive }) {
 			all = append(all, pair.SiblingWrites)
 		}

@@ -47,6 +47,9 @@ func (r Record) Obey(rev kv.Revision, o Order) (*Record, error) {
 		r.Copied, r.Final = true, rev
 	default:
 		switch {
+		case raised && o.Superseded && !r.LockedOut:
+			r.LockedOut = true
+			return &r, nil
 		case raised && o.Step != kv.SwitchCheck: // a clone of the standby would check, and then raise the same fence
 			return nil, nil
 		case r.Phase == kv.StandbyFenced:

@@ -20,7 +20,8 @@ type Record struct {
 	Members []string `json:"members,omitempty"`
 	// Watches has the old sides, with their credentials. They outlast later switches.
 	Watches []Watch `json:"watches,omitempty"`
-	// Siblings has the other standbys that a source has named, by id. They outlast switches, and need feature.Watches.
+	// Siblings has the standbys that a source has named, by id, this cluster among them. They outlast switches, and need
+	// feature.Watches.
 	Siblings []Sibling `json:"siblings,omitempty"`
 	// Standbys has the clusters that have followed this one, by id. It is like Siblings otherwise.
 	Standbys []Sibling `json:"standbys,omitempty"`

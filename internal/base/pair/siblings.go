@@ -7,6 +7,9 @@ package pair
 // The source stores its standbys in its record, so of any two the later one knows the earlier one. etcd and older
 // versions of Sett store none. A forced standby of those has a grave finding until an operator confirms that it is the
 // only writer.
+//
+// A copy of a standby's disks has the same id at other addresses. So the source keeps the earlier addresses of each
+// standby, and a standby is its own sibling at those that it no longer advertises.
 
 import (
 	"context"
@@ -20,10 +23,11 @@ import (
 const (
 	// SiblingHeader has the Sibling that requests DataPath. The response has one such header for each known standby.
 	SiblingHeader = "Sett-Sibling"
-	// ExpectHeader has a cluster's id in a probe. Only that cluster repeats it, so the probe needs no token.
+	// ExpectHeader has a Probe. Only the cluster that it means repeats the id, so the probe needs no token.
 	ExpectHeader = "Sett-Expect-Cluster"
 
 	maxSiblings     = 16
+	maxEndpoints    = 16
 	maxSiblingBytes = 2 << 10
 )
 
@@ -37,8 +41,37 @@ type Sibling struct {
 type SiblingSource interface {
 	// Siblings names self to the source, and returns the result of its Record.FamilyFor.
 	Siblings(ctx context.Context, self Sibling) ([]Sibling, error)
-	// TakesWrites reports whether the cluster id takes writes at the first endpoint.
-	TakesWrites(ctx context.Context, id string) bool
+	// TakesWrites reports whether the cluster that p means takes writes at the first endpoint.
+	TakesWrites(ctx context.Context, p Probe) bool
+}
+
+// Probe means the cluster ID, unless its leader advertises one of the endpoints Except. Those tell a cluster from a copy
+// of its disks, even if an earlier address still leads to it.
+type Probe struct {
+	ID     string
+	Except []string
+}
+
+// ProbeFor returns the probe of the cluster s for its rival id.
+func (s Sibling) ProbeFor(id string) Probe {
+	if id != s.ID {
+		return Probe{ID: id}
+	}
+	return Probe{ID: id, Except: s.Endpoints}
+}
+
+// Header returns the id and the endpoints, separated by spaces.
+func (p Probe) Header() string { return strings.Join(append([]string{p.ID}, p.Except...), " ") }
+
+// Means reports whether the header of a Probe means the cluster id, whose leader advertises the address leader.
+func Means(header, id, leader string) bool {
+	wanted, except, _ := strings.Cut(header, " ")
+	for endpoint := range strings.FieldsSeq(except) {
+		if endpoint == leader || strings.HasSuffix(endpoint, "://"+leader) {
+			return false
+		}
+	}
+	return id != "" && wanted == id
 }
 
 // Header returns the id and the endpoints that fit, separated by spaces.
@@ -61,20 +94,30 @@ func ParseSibling(text string) (s Sibling, ok bool) {
 	if len(words) < 2 {
 		return s, false
 	}
-	const maxEndpoints = 16
 	return Sibling{ID: words[0], Endpoints: words[1:min(len(words), 1+maxEndpoints)]}, true
 }
 
 // Enroll stores the standby s at its source, and reports whether that has changed r. Only a source that takes
-// writes stores standbys, and at most maxSiblings.
+// writes stores standbys, and at most maxSiblings. Earlier endpoints stay while there is room.
 func (r *Record) Enroll(s Sibling) bool {
 	i, known := slices.BinarySearchFunc(r.Standbys, s, byID)
-	same := known && slices.Equal(r.Standbys[i].Endpoints, s.Endpoints)
-	if r.Phase != kv.StandbyNone || same || !known && len(r.Standbys) >= maxSiblings {
+	if r.Phase != kv.StandbyNone || !known && len(r.Standbys) >= maxSiblings {
 		return false
+	}
+	if known {
+		stored := r.Standbys[i].Endpoints
+		if len(without(s.Endpoints, stored)) == 0 {
+			return false
+		}
+		all := slices.Concat(s.Endpoints, without(stored, s.Endpoints))
+		s.Endpoints = all[:min(len(all), maxEndpoints)]
 	}
 	r.Standbys = united([]Sibling{s}, r.Standbys)
 	return true
+}
+
+func without(endpoints, unwanted []string) []string {
+	return slices.DeleteFunc(slices.Clone(endpoints), func(e string) bool { return slices.Contains(unwanted, e) })
 }
 
 // Family returns the cluster's standbys and its siblings.
@@ -102,9 +145,8 @@ func (r Record) FamilyFor(id string) []Sibling {
 // Meet applies the FamilyFor of its source at the standby self. Other siblings stay while there is room, because an
 // earlier source has named them.
 func (r *Record) Meet(self string, family []Sibling) {
-	others := slices.DeleteFunc(slices.Clone(family), func(s Sibling) bool { return s.ID == self })
-	r.Siblings = united(others, r.Siblings)
-	r.Enrolled = len(others) < len(family)
+	r.Siblings = united(family, r.Siblings)
+	r.Enrolled = slices.ContainsFunc(family, func(s Sibling) bool { return s.ID == self })
 }
 
 // united returns up to maxSiblings clusters, sorted by id. Those of first take precedence.
@@ -137,9 +179,9 @@ func (r *Record) Forget() {
 	}
 }
 
-// Rivals returns the siblings that must not take writes if this cluster does. They get the source's certificates, and
-// no token. A cluster that takes writes has rivals as long as it watches an old side.
-func (r Record) Rivals() (all []Watch) {
+// Rivals returns the siblings that must not take writes if the cluster self does. They get the source's certificates,
+// and no token. A cluster that takes writes has rivals as long as it watches an old side.
+func (r Record) Rivals(self Sibling) (all []Watch) {
 	way, writes := r.Source, r.Phase == kv.StandbyNone
 	if writes {
 		if len(r.Watches) == 0 {
@@ -148,7 +190,10 @@ func (r Record) Rivals() (all []Watch) {
 		way = r.Watches[len(r.Watches)-1].Source
 	}
 	for _, s := range r.Family() {
-		if !writes || !r.watches(s.ID) {
+		if s.ID == self.ID {
+			s.Endpoints = without(s.Endpoints, self.Endpoints)
+		}
+		if len(s.Endpoints) > 0 && (!writes || !r.watches(s.ID)) {
 			src := kv.StandbySource{Kind: kv.SourceSett, Endpoints: s.Endpoints, CA: way.CA, Cert: way.Cert, Key: way.Key}
 			all = append(all, Watch{ID: s.ID, Source: src})
 		}

@@ -47,7 +47,8 @@ var findings = map[Situation]kv.Finding{
 	ThirdCluster: finding.New(finding.OldSource, "", "another cluster runs at the old source's endpoints, or has taken "+
 		"over from it, so BOTH CLUSTERS MAY TAKE WRITES", stopOrForget),
 	SiblingWrites: finding.New(finding.OldSource, "",
-		"another standby of the old source has taken the writes too, so BOTH CLUSTERS TAKE WRITES",
+		"another standby of the old source, or a copy of this one's disks, has taken the writes too, "+
+			"so BOTH CLUSTERS TAKE WRITES",
 		"the log names it. Save a backup of the one that must give way, stop all its members, and merge the backup with "+
 			"sett import; if the two have different clients, run sett standby forget"),
 	Returned: finding.New(finding.OldSource, "",

@@ -116,6 +116,12 @@ func (r Record) ShouldFence(rev kv.Revision, w Watch, s Sight) bool {
 	return w.Fence != 0 && s.ID == w.ID && s.Phase == kv.StandbyNone && (r.Phase == kv.StandbyNone || s.Revision < rev)
 }
 
+// ShouldSupersede reports whether the cluster self repeats the fence of w, which a switch may have raised before it was
+// forced. The old side learns from that order that it misses revocations, even if it can't reach self.
+func (r Record) ShouldSupersede(self string, w Watch, s Sight) bool {
+	return w.Fence != 0 && r.Phase == kv.StandbyNone && s.ID == w.ID && s.Phase == kv.StandbyFenced && s.Partner == self
+}
+
 // MissesRevocations reports whether a fenced cluster's tokens may be revoked elsewhere, by the sights of all endpoints
 // of w. That locks its standby out too, so a rejection does not count while the standby is seen to be switching.
 func (r Record) MissesRevocations(self string, w Watch, all []Sight) bool {

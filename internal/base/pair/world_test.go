@@ -254,7 +254,7 @@ func (w *world) meet(s, source *site) {
 
 // rival returns a sibling that s sees taking writes, or nil.
 func (w *world) rival(s *site) *site {
-	for _, rival := range s.rec.Rivals() {
+	for _, rival := range s.rec.Rivals(Sibling{ID: s.id, Endpoints: []string{s.address}}) {
 		if other := w.at(rival.Source); w.look(s, other).ID == rival.ID && other.active() {
 			return other
 		}

@@ -2,6 +2,7 @@ package settsource_test
 
 import (
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -151,6 +152,28 @@ func TestReturningSiteIsFencedAndGoesHome(t *testing.T) {
 			a.goHome(b)
 		})
 	}
+}
+
+func TestDrainedSiteLearnsOfAForceWithoutAWayBack(t *testing.T) {
+	a, b := startTwo(t)
+	var down, noWayBack atomic.Bool
+	a.close()
+	a.put("k", "v")
+	b.follow(a, a.breakable(&down))
+	back := way(b.breakable(&noWayBack))
+	for _, step := range []kv.SwitchStep{kv.SwitchCheck, kv.SwitchDrain} {
+		must(b.Switch(t.Context(), kv.Switch{Step: step, Back: back}))(t)
+	}
+	down.Store(true)
+	noWayBack.Store(true)
+	b.steps(kv.SwitchForce)
+	down.Store(false)
+	await(t, func() error {
+		if !a.record().LockedOut {
+			return errors.New("the old site trusts tokens whose revocation it would miss")
+		}
+		return nil
+	})
 }
 
 func TestLiftedFenceStaysLifted(t *testing.T) {

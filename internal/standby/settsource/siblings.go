@@ -35,27 +35,27 @@ func (s *Source) Siblings(ctx context.Context, self pair.Sibling) (named []pair.
 
 // TakesWrites implements pair.SiblingSource. A sibling may have an authority that this cluster does not know. It is
 // then asked without verification, and without the client certificate. A false response can't change any data or role.
-func (s *Source) TakesWrites(ctx context.Context, id string) bool {
-	writes, err := probeActive(ctx, s.link.transport, s.link.endpoints[0], id)
+func (s *Source) TakesWrites(ctx context.Context, p pair.Probe) bool {
+	writes, err := probeActive(ctx, s.link.transport, s.link.endpoints[0], p)
 	if _, unknown := errors.AsType[*tls.CertificateVerificationError](err); unknown {
 		anonymous := s.link.transport.Clone()
 		defer anonymous.CloseIdleConnections()
 		anonymous.TLSClientConfig = &tls.Config{InsecureSkipVerify: true}
-		writes, _ = probeActive(ctx, anonymous, s.link.endpoints[0], id)
+		writes, _ = probeActive(ctx, anonymous, s.link.endpoints[0], p)
 	}
 	return writes
 }
 
-func probeActive(ctx context.Context, via *http.Transport, endpoint, id string) (bool, error) {
+func probeActive(ctx context.Context, via *http.Transport, endpoint string, p pair.Probe) (bool, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodHead, endpoint+"/readyz?active", nil)
 	if err != nil {
 		return false, err
 	}
-	req.Header.Set(pair.ExpectHeader, id)
+	req.Header.Set(pair.ExpectHeader, p.Header())
 	res, err := via.RoundTrip(req)
 	if err != nil {
 		return false, err
 	}
 	defer res.Body.Close()
-	return res.StatusCode == http.StatusOK && res.Header.Get(pair.ExpectHeader) == id, nil
+	return res.StatusCode == http.StatusOK && res.Header.Get(pair.ExpectHeader) == p.ID, nil
 }

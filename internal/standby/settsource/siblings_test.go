@@ -2,14 +2,19 @@ package settsource_test
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"sync/atomic"
 	"testing"
 
+	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/node"
 )
 
 func TestOnlyOneStandbyReplacesTheSource(t *testing.T) {
@@ -21,7 +26,7 @@ func TestOnlyOneStandbyReplacesTheSource(t *testing.T) {
 	b.follow(a, a.breakable(&down))
 	c.follow(a, a.breakable(&down))
 	await(t, func() error {
-		if len(b.record().Siblings) != 1 || len(c.record().Siblings) != 1 {
+		if len(b.record().Siblings) != 2 || len(c.record().Siblings) != 2 {
 			return errors.New("the standbys don't know each other")
 		}
 		return nil
@@ -30,7 +35,7 @@ func TestOnlyOneStandbyReplacesTheSource(t *testing.T) {
 	b.steps(kv.SwitchForce)
 	wantErr(t, "the second force", c.step(kv.SwitchForce), kv.ErrConflict)
 	b.awaitProblem("")
-	if b.source(way(b.url)).TakesWrites(t.Context(), c.id) {
+	if b.source(way(b.url)).TakesWrites(t.Context(), pair.Probe{ID: c.id}) {
 		t.Error("another cluster at a sibling's address counts as that sibling")
 	}
 
@@ -91,7 +96,49 @@ func TestSiblingWithAnotherAuthorityGetsNoToken(t *testing.T) {
 		w.Header().Set(pair.ExpectHeader, "west")
 	}))
 	defer server.Close()
-	if !(&site{t: t}).source(way(server.URL)).TakesWrites(t.Context(), "west") {
+	if !(&site{t: t}).source(way(server.URL)).TakesWrites(t.Context(), pair.Probe{ID: "west"}) {
 		t.Error("the sibling was not seen")
 	}
+}
+
+// cloned stops s, and starts two nodes at new addresses on copies of its data directory dir.
+func (s *site) cloned(dir string) (clones [2]*site) {
+	check.Must(s.t, s.node.Shutdown(s.t.Context()))
+	for i := range clones {
+		clones[i] = start(s.t, func(c *config.Config, _ *node.Options) {
+			check.Must(s.t, os.CopyFS(c.DataDir, os.DirFS(dir)))
+		})
+	}
+	return clones
+}
+
+func TestOnlyOneCopyOfAStandbyReplacesTheSource(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	dir := t.TempDir()
+	a, west := start(t), start(t, func(c *config.Config, _ *node.Options) { c.DataDir = dir })
+	a.put("k", "v")
+	var down atomic.Bool
+	west.follow(a, a.breakable(&down))
+	clones := west.cloned(dir)
+	b, c := clones[0], clones[1]
+	await(t, func() error {
+		for _, s := range clones {
+			if all := s.record().Siblings; len(all) != 1 || len(all[0].Endpoints) != 3 {
+				return fmt.Errorf("a copy knows only %v", all)
+			}
+		}
+		return nil
+	})
+	down.Store(true)
+	b.steps(kv.SwitchForce)
+	wantErr(t, "the second force", c.step(kv.SwitchForce), kv.ErrConflict)
+	b.awaitProblem("")
+	self := pair.Sibling{ID: b.id, Endpoints: []string{b.url}}
+	if b.source(way(b.proxy(nil, nil))).TakesWrites(t.Context(), self.ProbeFor(b.id)) {
+		t.Error("at another address, the writer takes itself for a copy")
+	}
+
+	c.steps(kv.SwitchForget, kv.SwitchForce)
+	b.awaitProblem(pair.SiblingWrites.Advice())
 }

@@ -154,6 +154,7 @@ func (b *batch) raiseLevel(d *codec.Decoder) (Result, error) {
 	level, err := d.Uvarint(), d.End()
 	if err == nil && level > b.f.state.Level {
 		if err = b.f.enter(level); err == nil {
+			b.markUnlisted(level)
 			b.f.state.Level, b.changed = level, true
 		}
 	}

@@ -54,13 +54,6 @@ func (b *batch) noteCrowded(v *view, queue, directory string) error {
 	return nil
 }
 
-func decodeCrowded(d *codec.Decoder) (queues []string) {
-	for len(d.Buf) > 0 && d.Err == nil {
-		queues = append(queues, d.Text())
-	}
-	return queues
-}
-
 // learnTaken replaces f.taken by the jobs of the crowded queues that have a claim or a delay in im.
 func (f *FSM) learnTaken(im *mvcc.Image) {
 	f.taken = takenRanges{}

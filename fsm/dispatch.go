@@ -39,6 +39,7 @@ var appliers = [...]func(*batch, *codec.Decoder) (Result, error){
 	command.KindErase:       applying(command.NoBody, (*batch).erase),
 	command.KindStandby:     (*batch).applyStandby,
 	command.KindRolling:     applying(codec.FromJSON[kv.RollingRecord], (*batch).recordRolling),
+	command.KindDeepQueues:  applying(command.DecodeQueues, (*batch).listDeepQueues),
 }
 
 // applying returns an applier that calls apply only if the whole body can be decoded.

@@ -59,6 +59,7 @@ type metadata struct {
 	lastUndo kv.Revision
 
 	deepQueues map[string]uint64 // see metaDeepQueues; replaced, never changed
+	unlisted   bool              // see metaUnlisted
 
 	role     *role
 	own      map[string]bool // see metaOwn; replaced, never changed
@@ -99,9 +100,11 @@ func loadMetadata(r *engine.Reader) (*metadata, *integrity.Checkpoint, error) {
 			s.clusterID, s.clusterName, s.etcdID = c.ID, c.Name, c.EtcdID
 			s.etcdEnd = c.EtcdEnd
 		case name == metaCrowded:
-			s.crowded = decodeCrowded(d)
+			s.crowded = command.DecodeQueues(d)
 		case strings.HasPrefix(name, metaDeepQueues):
 			s.deepQueues[strings.TrimPrefix(name, metaDeepQueues)] = codec.FromJSON[uint64](d)
+		case name == metaUnlisted:
+			s.unlisted = true
 		case name == metaCorrections:
 			s.corrections = codec.FromJSON[daytime.Corrections](d)
 		case name == metaSettings:

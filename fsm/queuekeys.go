@@ -1,28 +1,16 @@
 package fsm
 
 import (
-	"maps"
 	"slices"
-	"strings"
 
-	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/jobkey"
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/mvcc"
-	"github.com/settkv/sett/kv"
 )
 
 // The keys of a queue are ordinary ones, so any command can write them. This file keeps the cache of taken jobs, and
 // the lists of crowded and of deep queues, in step with them.
 
-const (
-	// metaDeepQueues has an entry for each queue whose directories have no counters, because a list of queues would not
-	// find it otherwise. The value is its place in the order of their addition. It needs the fifth feature level.
-	metaDeepQueues = "queue/"
-	maxDeepQueues  = 1024
-	// maxShed bounds the ranges that one command examines in takenRanges.shed.
-	maxShed = 2 * MaxExpire
-)
+// maxShed bounds the ranges that one command examines in takenRanges.shed.
+const maxShed = 2 * MaxExpire
 
 // newQueueKey is a job or a delay that the current command has created.
 type newQueueKey struct{ queue, directory, id string }
@@ -80,31 +68,4 @@ func (b *batch) noteRestoredKey(staged *view, key string) error {
 	}
 	b.noteDeepQueue(queue, directory)
 	return nil
-}
-
-// noteDeepQueue is called with the parts of a key that is written. If the list is full, its oldest queue leaves it
-// until its next write.
-func (b *batch) noteDeepQueue(queue, directory string) {
-	m := b.f.metadata
-	if directory != jobkey.Jobs && directory != jobkey.Dead || b.f.state.Level < feature.DeepQueues {
-		return
-	}
-	if mvcc.CountsQueue(queue) || m.deepQueues[queue] != 0 || kv.CheckQueue(queue) != nil {
-		return
-	}
-	var oldest string
-	var newest uint64
-	for name, place := range m.deepQueues {
-		if oldest == "" || place < m.deepQueues[oldest] {
-			oldest = name
-		}
-		newest = max(newest, place)
-	}
-	m.deepQueues = maps.Clone(m.deepQueues) // readers hold the old map
-	if len(m.deepQueues) >= maxDeepQueues {
-		delete(m.deepQueues, oldest)
-		b.set(metaDeepQueues+oldest, nil)
-	}
-	m.deepQueues[strings.Clone(queue)] = newest + 1
-	b.set(metaDeepQueues+queue, codec.EncodeJSON(newest+1))
 }

@@ -9,7 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/jobkey"
+	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
@@ -117,6 +119,30 @@ func TestAgeOfTheOldestJob(t *testing.T) {
 		s, _, err := c.m.CountJobs(t.Context(), c.queue)
 		if err != nil || s.OldestAge.Truncate(time.Hour) != time.Duration(c.hours)*time.Hour {
 			t.Errorf("%s: the age is %v, want %d hours: %v", c.queue, s.OldestAge, c.hours, err)
+		}
+	}
+}
+
+func TestDeepQueuesOfAnUpgradedClusterAreListed(t *testing.T) {
+	t.Parallel()
+	m := newMachine(t)
+	m.apply(EncodeLevel(feature.Level4))
+	m.inThousands(12_000, func(i int) []kv.Op { return []kv.Op{put(fmt.Sprint("b/", i), "")} })
+	m.mustTxn(enqueue("a/b/c", ""), put("a/b/c/_dead/1", ""), put("x/y/\xff/_dead/1", ""), put("x/y/z/_held/1", ""))
+	m.apply(EncodeLevel(Level))
+	m.restart()
+	cmd, err := m.FindDeepQueues(t.Context())
+	check.Must(t, err)
+	checkGolden(t, "deepqueues.golden",
+		fmt.Appendf(nil, "%s, level %d\n%x\n", command.Describe(cmd), CommandLevel(cmd), cmd))
+	m.apply(cmd)
+	m.restart()
+	if got := m.listedQueues("", func(string) bool { return true }); !slices.Equal(got, []string{"a/b/c", "x/y/\xff"}) {
+		t.Errorf("the queues are %q", got)
+	}
+	for _, m := range []*machine{m, atMorning(t)} {
+		if cmd, err := m.FindDeepQueues(t.Context()); cmd != nil || err != nil {
+			t.Errorf("a needless search has found %q: %v", cmd, err)
 		}
 	}
 }

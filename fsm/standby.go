@@ -81,7 +81,7 @@ func (b *batch) applyStandby(d *codec.Decoder) (Result, error) {
 func (r *role) allows(c *command.Parsed, level uint64) bool {
 	switch c.Kind {
 	case command.KindStandby, command.KindInit, command.KindMember, command.KindLevel, command.KindRecover,
-		command.KindLead, command.KindClock, command.KindBackups, command.KindRolling,
+		command.KindLead, command.KindClock, command.KindBackups, command.KindRolling, command.KindDeepQueues,
 		command.KindCompact, command.KindCompactOnce, command.KindPin, command.KindUnpin:
 		return true
 	case command.KindExpire: // it removes only stored results; see expiryTime

@@ -54,6 +54,8 @@ const (
 
 	KindStandby = 31 // a step of a standby or of its source; see standby.go
 	KindRolling = 32 // the record of a rolling restore
+
+	KindDeepQueues = 33 // the deep queues that were stored before the fifth feature level
 )
 
 // MaxBytes bounds one command, staged or not. Invariant (bounded apply): it is a constant of the format, equal
@@ -148,6 +150,8 @@ var kinds = [...]kindInfo{
 		Name: "standby", level: feature.Standby, check: checkStandby, describe: describeStandby, keyless: true,
 		contentLevel: standbyLevel,
 	},
+
+	KindDeepQueues: {Name: "deep queues", level: feature.DeepQueues, describe: describeDeepQueues},
 }
 
 // checking returns a kindInfo.check that accepts a body if decode reads all of it without a failure.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
 )
@@ -96,4 +97,22 @@ func (j *Jobs) levelCommands(servers []cluster.ServerStatus) (cmds [][]byte) {
 		cmds = append(cmds, cmd)
 	}
 	return cmds
+}
+
+// listDeepQueues completes the rise to feature.DeepQueues. It has its own goroutine, because it reads all keys.
+func (j *Jobs) listDeepQueues(ctx context.Context) {
+	for sleep.For(ctx, sleep.UntilTick(surveyPeriod)) {
+		level := j.cfg.FSM.Info().Level
+		cmd, err := j.cfg.FSM.FindDeepQueues(ctx)
+		if cmd != nil {
+			_, err = j.propose(ctx, cmd)
+		}
+		if err == nil && level >= feature.DeepQueues {
+			return
+		}
+		if err != nil {
+			j.logFailure("list the queues", err)
+			sleep.For(ctx, compactPeriod)
+		}
+	}
 }

@@ -73,6 +73,7 @@ func (j *Jobs) lead(ctx context.Context) {
 	j.wg.Go(func() { j.watchVoters(ctx) })
 	j.wg.Go(func() { j.preferLeaders(ctx) })
 	j.wg.Go(func() { j.followClocks(ctx) })
+	j.wg.Go(func() { j.listDeepQueues(ctx) })
 	for {
 		select {
 		case <-ctx.Done():

@@ -1,0 +1,26 @@
+package command
+
+import (
+	"fmt"
+
+	"github.com/settkv/sett/internal/state/codec"
+)
+
+// EncodeDeepQueues returns a command of KindDeepQueues.
+func EncodeDeepQueues(queues []string) []byte {
+	e := codec.Encoder{Buf: []byte{KindDeepQueues}}
+	for _, name := range queues {
+		e.Text(name)
+	}
+	return e.Buf
+}
+
+// DecodeQueues reads a list of names, such as the body of a command of KindDeepQueues.
+func DecodeQueues(d *codec.Decoder) (queues []string) {
+	for len(d.Buf) > 0 && d.Err == nil {
+		queues = append(queues, d.Text())
+	}
+	return queues
+}
+
+func describeDeepQueues(d *codec.Decoder) string { return fmt.Sprintf("%q", DecodeQueues(d)) }

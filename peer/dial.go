@@ -8,6 +8,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"github.com/settkv/sett/internal/base/rawsocket"
 )
 
 var (
@@ -72,7 +74,7 @@ func (p *Port) connect(ctx context.Context, to Target) (net.Conn, error) {
 		case err != nil && errors.Is(cause, errMoved):
 			return nil, cause
 		case err == nil || !errors.Is(cause, errResolveAgain):
-			return c, err
+			return rawsocket.Wrap(c), err
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/settkv/sett/internal/base/rawsocket"
 	"github.com/settkv/sett/internal/base/seldom"
 )
 
@@ -134,7 +135,7 @@ func (p *Port) accept() {
 			continue
 		}
 		pause = acceptPause
-		c := &conn{socket: nc, port: p}
+		c := &conn{socket: rawsocket.Wrap(nc), port: p}
 		if optional, ok := nc.(OptionalTLS); ok {
 			c.socket, c.optionalTLS = optional.Conn, p.cfg.TLS != nil
 		}

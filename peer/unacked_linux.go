@@ -2,6 +2,7 @@ package peer
 
 import (
 	"net"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -13,7 +14,7 @@ const unackedTimeout = 5 * time.Second
 // limitUnacked makes the kernel close a connection after unackedTimeout. Without the limit, it retransmits lost data at growing
 // intervals. Requests on the connection would then hang for up to as long again as a network failure has lasted.
 func limitUnacked(c net.Conn) {
-	tcp, ok := c.(*net.TCPConn)
+	tcp, ok := c.(syscall.Conn)
 	if !ok { // a test's network
 		return
 	}

@@ -31,7 +31,7 @@ func TestOnlyRequestsHaveTheKernelsTimeout(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, c := range []net.Conn{dialed, next(t, accepted)} {
-			raw, err := c.(*conn).Conn.(*net.TCPConn).SyscallConn()
+			raw, err := c.(*conn).Conn.(syscall.Conn).SyscallConn()
 			if err != nil {
 				t.Fatal(err)
 			}

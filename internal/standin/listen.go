@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/base/rawsocket"
 	"github.com/settkv/sett/internal/front/listener"
 	"github.com/settkv/sett/internal/standin/etcdflags"
 	"github.com/settkv/sett/peer"
@@ -120,7 +121,7 @@ func (s *several) forward(l net.Listener, mark func(net.Conn) net.Conn) {
 	for {
 		c, err := l.Accept()
 		if err == nil {
-			c = mark(c)
+			c = mark(rawsocket.Wrap(c))
 		}
 		select {
 		case s.accepted <- accepted{c, err}:

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/settkv/sett/internal/base/rawsocket"
 	"github.com/settkv/sett/internal/base/seldom"
 	"github.com/settkv/sett/internal/base/signpost"
 	"github.com/settkv/sett/kv"
@@ -189,7 +190,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 		}
 		release, why := l.Pool.admitConnection(c.RemoteAddr(), l.firstBytes(c))
 		if why == nil {
-			return l.newConn(c, release), nil
+			return l.newConn(rawsocket.Wrap(c), release), nil
 		}
 		l.Pool.rejected.Add(1)
 		done := l.Pool.rejecting.add(c)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/base/backend"
+	"github.com/settkv/sett/internal/base/delays"
 	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/internal/base/sleep"
@@ -66,7 +67,11 @@ func (s *Session) restore(ctx context.Context, b kv.BackupFiles, exact bool, w *
 	})
 	defer kept.Wait()
 	defer end()
-	loads, err := s.restoreEntries(ctx, id, s.r.storedBackup(b), exact)
+	entries := s.r.storedBackup(b)
+	if s.copying == nil { // a standby takes no writes, and its switch has the same check
+		entries = delays.Checked(entries, kv.Range{}, s.r.FeatureLevel())
+	}
+	loads, err := s.restoreEntries(ctx, id, entries, exact)
 	rev, encodeSwitch := b.Header().Revision, fsm.EncodeRestoreExact
 	if err == nil && !exact {
 		rev, encodeSwitch, err = s.restoreRevision(ctx, id, b.Header())

@@ -99,9 +99,9 @@ func (f faultyChain) Read(ctx context.Context, use func(kv.Backup) error) error 
 	return f.chain.Read(ctx, use)
 }
 
-func (f faultyChain) WriteBackup(ctx context.Context, w io.Writer) error {
+func (f faultyChain) WriteBackup(ctx context.Context, w io.Writer, use func(kv.Backup) error) error {
 	var file bytes.Buffer
-	if err := f.chain.WriteBackup(ctx, &file); err != nil {
+	if err := f.chain.WriteBackup(ctx, &file, use); err != nil {
 		return err
 	}
 	_, err := io.Copy(w, breaking(f.at, file.Bytes()))

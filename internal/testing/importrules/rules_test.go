@@ -73,7 +73,7 @@ var ours = map[string][]string{
 	"internal/standin": {
 		"config", "internal/base/files", "internal/base/sleep", "internal/cli/daemon", "internal/front/listener",
 		"internal/standin/etcdflags", "internal/standin/takeover", "kv", "node", "peer", "engine",
-		"internal/standin/datadir",
+		"internal/standin/datadir", "internal/base/rawsocket",
 	},
 	// Continues a cluster of etcd from its data directories.
 	"internal/standin/takeover": {
@@ -121,7 +121,7 @@ var ours = map[string][]string{
 		"internal/base/budget", "internal/base/expect", "internal/base/login", "internal/base/numbered",
 		"internal/base/sleep", "internal/base/undo", "internal/state/backupstream", "internal/state/codec",
 		"internal/state/command", "internal/state/maintenance", "internal/state/setup", "kv", "peer",
-		"internal/base/seldom",
+		"internal/base/seldom", "internal/base/delays",
 	},
 
 	// Reads another cluster of Sett for a standby.
@@ -129,6 +129,8 @@ var ours = map[string][]string{
 		"backup", "internal/base/sourcetls", "internal/storage/manifest", "internal/transfer", "kv", "wire",
 	},
 	"internal/base/sourcetls": {"kv"},
+	"internal/base/delays":    {"kv"},
+	"internal/base/rawsocket": {},
 	// The authority for clients, from the cluster secret.
 	"internal/base/authority": {},
 
@@ -147,7 +149,7 @@ var ours = map[string][]string{
 	// The files of the web console.
 	"internal/front/console": {},
 	// Accepts the connections of all front ends.
-	"internal/front/listener": {"kv", "internal/base/seldom"},
+	"internal/front/listener": {"kv", "internal/base/rawsocket", "internal/base/seldom"},
 	// The limits, the rules and the audit log of all front ends.
 	"internal/front/gate": {
 		"backup", "internal/base/backend", "internal/base/budget", "internal/base/expect", "internal/base/seldom",
@@ -199,7 +201,7 @@ var ours = map[string][]string{
 	"internal/transfer/json/dump": {"internal/transfer/format", "kv", "wire"},
 
 	// Connections between nodes, and the packages that use them.
-	"peer": {"kv", "internal/base/seldom"},
+	"peer": {"kv", "internal/base/rawsocket", "internal/base/seldom"},
 	"cluster": {
 		"kv", "peer", "internal/base/etcdadvice", "internal/base/files", "internal/base/seldom", "internal/base/sleep",
 	},
@@ -393,12 +395,15 @@ var ours = map[string][]string{
 	"internal/transfer/json": {
 		"client", "engine", "internal/transfer", "internal/transfer/format", "internal/transfer/json/dump",
 		"internal/transfer/scratch", "internal/transfer/scratch/tempindex", "kv", "wire",
+		"internal/base/delays",
 	},
 	"internal/transfer/merge": {
 		"client", "internal/transfer", "internal/transfer/format", "internal/transfer/merge/compare", "kv", "wire",
+		"internal/base/delays",
 	},
 	"internal/transfer/remote": {
 		"backup", "client", "internal/transfer", "internal/transfer/format", "internal/transfer/merge", "kv",
+		"internal/base/delays",
 	},
 	"internal/transfer/scratch": {"internal/base/files"},
 	"internal/transfer/sett": {
@@ -654,7 +659,9 @@ var banned = map[string]ban{
 	// cluster and consensus need it for the loggers of memberlist and raft.
 	"log": {why: "log/slog is passed in; nothing is global", except: []string{"cluster", "consensus"}},
 	// The state machine shares the memory of keys and values, and cmd/sett sets a default of the runtime.
-	"unsafe": {why: "only badgerhook reaches into Badger", except: []string{"internal/storage/badgerhook", "internal/state/codec", "internal/state/mvcc", "fsm"}},
+	"unsafe": {why: "only badgerhook reaches into Badger", except: []string{
+		"internal/storage/badgerhook", "internal/state/codec", "internal/state/mvcc", "fsm", "internal/base/rawsocket",
+	}},
 	// daemon serves them at debug-addr, and nothing serves http.DefaultServeMux.
 	"net/http/pprof": {why: "it registers itself with http.DefaultServeMux", except: []string{"internal/cli/daemon"}},
 	"expvar":         {why: "it registers itself with http.DefaultServeMux", except: []string{"internal/cli/daemon"}},

@@ -33,7 +33,7 @@ func (s *Source) Load(ctx context.Context, cl *client.Client) (transfer.Changes,
 // load loads lines. If they were converted, its errors name the entries of the input.
 func load(ctx context.Context, cl *client.Client, lines *dump.Reader, o dump.Options) (client.LoadResult, error) {
 	if !lines.Converts() {
-		return cl.Import(ctx, lines, client.ImportOptions{Partial: o.Partial})
+		return cl.Import(ctx, guardDelays(ctx, cl, lines), client.ImportOptions{Partial: o.Partial})
 	}
 	res, err := cl.Load(ctx, lines)
 	if err != nil { // the upload may still read lines, so Err must not be called

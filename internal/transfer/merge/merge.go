@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/base/delays"
 	"github.com/settkv/sett/internal/base/jobkey"
 	"github.com/settkv/sett/internal/transfer"
 	"github.com/settkv/sett/internal/transfer/format"
@@ -74,6 +75,7 @@ func (r *run) open(ctx context.Context) (err error) {
 	var first kv.BackupHeader
 	err = r.Source.Read(ctx, func(b kv.Backup) (err error) {
 		first = b.Header()
+		b = delays.Checked(b, r.Options.Keys(), r.cluster.FeatureLevel)
 		r.index, err = compare.Open(ctx, b, r.Options.Keys(), r.fits)
 		return err
 	})

@@ -2,6 +2,7 @@ package remote
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/base/delays"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/transfer"
 	"github.com/settkv/sett/internal/transfer/format"
 	"github.com/settkv/sett/kv"
@@ -20,7 +23,7 @@ const verdictWait = 5 * time.Second
 
 // encoded is a source that is a backup of Sett already. Its bytes go unchanged, so the cluster reports their hash.
 type encoded interface {
-	WriteBackup(context.Context, io.Writer) error
+	WriteBackup(ctx context.Context, w io.Writer, use func(kv.Backup) error) error
 }
 
 // upload is the request that replaces all data.
@@ -91,14 +94,18 @@ func (u upload) await(written <-chan error, err error, cancel func()) error {
 
 func (u upload) write(ctx context.Context, w io.Writer) (err error) {
 	if files, ok := u.source.(encoded); ok {
-		err = files.WriteBackup(ctx, w)
+		err = files.WriteBackup(ctx, w, func(b kv.Backup) error {
+			for b = u.checked(b); b.Next(); {
+			}
+			return b.Err()
+		})
 	} else {
 		write := backup.Write
 		if u.plan.From.Format == format.Etcd { // a move often crosses sites, while its clients wait
 			write = backup.WriteCompressed
 		}
 		err = u.source.Read(ctx, func(b kv.Backup) error {
-			_, err := write(w, b)
+			_, err := write(w, u.checked(b))
 			return err
 		})
 	}
@@ -109,4 +116,9 @@ func (u upload) write(ctx context.Context, w io.Writer) (err error) {
 		return err
 	}
 	return u.beforeSwitch(ctx)
+}
+
+// checked adds the checks that a node of version 0.2.0 lacks. A proxy may have withheld the level.
+func (u upload) checked(b kv.Backup) kv.Backup {
+	return delays.Checked(b, kv.Range{}, cmp.Or(u.plan.To.Cluster.FeatureLevel, feature.Highest))
 }

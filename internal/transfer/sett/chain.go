@@ -48,13 +48,10 @@ func (c *Chain) Read(ctx context.Context, use func(kv.Backup) error) error {
 	return c.read(ctx, io.Discard, func(b *backup.Reader) error { return use(b) })
 }
 
-// WriteBackup writes the decrypted and decompressed files to w. It verifies them on the way, because a node does not
-// know their names.
-func (c *Chain) WriteBackup(ctx context.Context, w io.Writer) error {
-	return c.read(ctx, w, func(b *backup.Reader) error {
-		_, err := readBackup(b, nil)
-		return err
-	})
+// WriteBackup is like Read, and writes the decrypted and decompressed files to w meanwhile. That verifies them on the
+// way, which a node can't do by their names.
+func (c *Chain) WriteBackup(ctx context.Context, w io.Writer, use func(kv.Backup) error) error {
+	return c.read(ctx, w, func(b *backup.Reader) error { return use(b) })
 }
 
 // read calls use with a reader of the chain, whose bytes it also writes to tee.

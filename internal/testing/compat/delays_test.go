@@ -1,0 +1,57 @@
+package compat
+
+import (
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestDelayedJobsStayOutOfAnOlderCluster(t *testing.T) {
+	needCompat(t)
+	t.Parallel()
+	this := pathOf(t, thisVersion.binary)
+	newer, n := startSingle(t, this)
+	newer.awaitLevel(n, thisLevel)
+	newer.sett("put", "data/key", "v")
+	newer.sett("queue", "add", "mail", "job", "--delay", "1h")
+	saved, exported := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "export")
+	newer.sett("backup", saved)
+	must(t, os.WriteFile(exported, []byte(newer.sett("export")+"\n"), 0o600))
+
+	release, _ := startSingle(t, pathOf(t, lastRelease.binary))
+	held, h := startSingle(t, this, holdFlags...)
+	for _, c := range []*cluster{release, held} {
+		c.client = this
+		for _, args := range [][]string{
+			{"restore", saved}, {"import", saved}, {"restore", "--prefix", "mail/", saved},
+			{"import", exported}, {"restore", exported},
+		} {
+			if _, err := output(c.command(args...)); err == nil || !strings.Contains(err.Error(), "has delayed jobs") {
+				t.Errorf("sett %q: %v", args, err)
+			}
+		}
+		c.sett("restore", "--prefix", "data/", saved)
+		if r := c.request(http.MethodPost, c.Nodes[0].URL+"/v1/queues/mail/take?timeout=0s", ""); r.Has("job") {
+			t.Errorf("the job came early: %v", r)
+		}
+	}
+	file, err := os.ReadFile(saved)
+	must(t, err)
+	if r := held.request(http.MethodPut, h.URL+"/v1/snapshot", string(file)); !r.Has("has delayed jobs") {
+		t.Errorf("a restore without the command: %v", r)
+	}
+	newer.sett("restore", saved)
+	newer.sett("import", exported)
+}
+
+func TestDeepQueueOfTheLastReleaseIsListed(t *testing.T) {
+	needCompat(t)
+	t.Parallel()
+	c, m := startSingle(t, pathOf(t, lastRelease.binary))
+	c.sett("put", "shop/eu/mail/_dead/1", "job")
+	c.stop(m)
+	c.start(pathOf(t, thisVersion.binary), c.Nodes)
+	c.awaitText("/v1/queues", `"name":"shop/eu/mail"`)
+}

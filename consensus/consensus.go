@@ -158,7 +158,7 @@ type Consensus struct {
 	kick      chan struct{} // holds a token while raft should send heartbeats at once
 	keep      logKeeper
 	lastBatch atomic.Pointer[time.Time]   // when the last entry of commands was done
-	quiet     atomic.Bool                 // the newest entry of commands came after a quietGap
+	echo      atomic.Bool                 // see isEcho; for the newest entry of commands
 	heard     atomic.Pointer[time.Time]   // when the last message of a leader came, or when this server started
 	dead      atomic.Pointer[tenure]      // the leader that runFailover can't reach and is replacing; nil if there is none
 	stood     atomic.Uint64               // the last term whose leader this server tried to replace

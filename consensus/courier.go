@@ -7,13 +7,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-const (
-	// commitDelay is how long the leader waits before it sends a new commit index by itself. If more entries follow
-	// within that time, they carry the index and save the message.
-	commitDelay = time.Millisecond
-	// quietGap is the pause before an entry from which the leader expects no other to follow, and doesn't wait.
-	quietGap = commitDelay / 2
-)
+// commitDelay is how long the leader waits before it sends a commit index that it has not announced. If more entries
+// follow within that time, they carry the index and save the message.
+const commitDelay = time.Millisecond
 
 // courier sends one server extra heartbeats, to confirm a read, and notices of the commit index. raft itself can send
 // heartbeats only to all servers at once, or at a fixed interval, which would also load an idle cluster.

@@ -113,6 +113,24 @@ func TestCommitAfterAPauseIsAnnouncedAtOnce(t *testing.T) {
 	})
 }
 
+func TestOnlyALoneClientInALoopGetsNoNotice(t *testing.T) {
+	t.Parallel()
+	last := time.Now()
+	after := func(d time.Duration) *proposal { return &proposal{queued: last.Add(d)} }
+	if !isEcho([]*proposal{after(commitDelay / 10)}, &last) {
+		t.Error("the next command of a lone client gets a notice")
+	}
+	for name, batch := range map[string][]*proposal{
+		"a command that has waited for the last entry": {after(-commitDelay / 10)},
+		"a command after a pause":                      {after(commitDelay)},
+		"the commands of two clients":                  {after(commitDelay / 10), after(commitDelay / 10)},
+	} {
+		if isEcho(batch, &last) {
+			t.Errorf("no notice for %s", name)
+		}
+	}
+}
+
 // The entry is committed without the slow follower, which has not acknowledged it when its reader begins to wait.
 func TestAnnouncedCommitDoesNotWait(t *testing.T) {
 	t.Parallel()
@@ -121,7 +139,7 @@ func TestAnnouncedCommitDoesNotWait(t *testing.T) {
 		slow := followers[0]
 		tc.net.SetDelay(slow.id, l.id, 500*time.Microsecond, 0)
 		for _, id := range []string{slow.id, "", slow.id, ""} {
-			l.c.lastBatch.Store(new(time.Now())) // the leader is busy, so it waits for more entries
+			l.c.lastBatch.Store(new(time.Now())) // see isEcho
 			tc.put("x")
 			l.c.Announce(id, l.c.CommitIndex())
 			if took := timeDelivery(tc, slow, l.c.CommitIndex()); took >= commitDelay {

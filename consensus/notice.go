@@ -41,6 +41,16 @@ func (t *transport) notify(k *courier) {
 	}
 }
 
+// isEcho reports whether batch is a single command that came right after the entry that was done at last. Its client
+// probably writes in a loop, so its next entry carries the commit index, and a notice would only slow it down.
+func isEcho(batch []*proposal, last *time.Time) bool {
+	if last == nil || len(batch) > 1 {
+		return false
+	}
+	gap := batch[0].queued.Sub(*last)
+	return gap >= 0 && gap < commitDelay/2
+}
+
 // announcingFSM tells the followers of a commit before the leader applies it, so that all apply it at the same time.
 type announcingFSM struct {
 	raft.BatchingFSM
@@ -49,7 +59,7 @@ type announcingFSM struct {
 
 // ApplyBatch implements raft.BatchingFSM.
 func (f announcingFSM) ApplyBatch(logs []*raft.Log) []any {
-	if f.c.quiet.Load() && f.c.trans.isLeader() {
+	if !f.c.echo.Load() && f.c.trans.isLeader() {
 		f.c.Announce("", logs[len(logs)-1].Index)
 	}
 	return f.BatchingFSM.ApplyBatch(logs)

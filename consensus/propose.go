@@ -326,8 +326,7 @@ func (c *Consensus) runProposer() {
 				break
 			}
 			began := time.Now()
-			last := c.lastBatch.Load()
-			c.quiet.Store(last == nil || began.Sub(*last) >= quietGap)
+			c.echo.Store(isEcho(batch, c.lastBatch.Load()))
 			c.proposeBatch(batch)
 			c.lastBatch.Store(new(time.Now()))
 			if len(batch) >= lightLoad && distance < farQuorum {

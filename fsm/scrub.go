@@ -38,7 +38,7 @@ func (f *FSM) VerifyContent(ctx context.Context, r *engine.Reader) error {
 
 // ScrubStep verifies the next part of the data and returns how many bytes it read. If done is true and err is nil, all
 // stored data matches its checksums and the digest. An error that matches kv.ErrCorruption means that some data does
-// not.
+// not. It must not be called concurrently, also not with Scrub.
 func (f *FSM) ScrubStep() (bytes int, done bool, err error) {
 	f.mu.Lock()
 	if f.scrub == nil {

@@ -27,18 +27,22 @@ type Scrub struct {
 	next   string
 	// recent contains the keys that changed while a page is being read. It is nil between pages.
 	recent map[string]struct{}
+
+	// All pages share this memory. Their garbage would make an idle node as big as a busy one.
+	records map[string]*mvcc.Record
+	slab    []mvcc.Record
+	values  []byte
 }
 
 // NewScrub starts a scrub of a database whose data set began at revision base.
 func NewScrub(e *engine.Engine, base kv.Revision) *Scrub {
-	return &Scrub{tables: e.ScrubTables(), digest: Digest{Base: base}}
+	return &Scrub{tables: e.ScrubTables(), digest: Digest{Base: base}, records: map[string]*mvcc.Record{}}
 }
 
-// Page has the records that one step has read.
+// Page describes the records that one step has read. It is valid until the next ReadPage.
 type Page struct {
-	Bytes   int
-	records map[string]*mvcc.Record
-	end     string // the first key that it lacks, empty if there is none
+	Bytes int
+	end   string // the first key that it lacks, empty if there is none
 }
 
 // Changed must be called for each key that a commit changes, never at the same time as BeginPage or AddPage.
@@ -79,8 +83,10 @@ func (s *Scrub) BeginPage() { s.recent = map[string]struct{}{} }
 
 // ReadPage reads and verifies the next records. Commits may go on meanwhile.
 func (s *Scrub) ReadPage(im *mvcc.Image) (p Page, err error) {
-	p.records = map[string]*mvcc.Record{}
+	clear(s.records)
+	s.slab, s.values = s.slab[:0], s.values[:0]
 	scan := im.Scan(kv.Range{Start: s.next}, false)
+	scan.Reused = new(mvcc.Record)
 	defer scan.Close()
 	for {
 		key, rec, err := scan.Next()
@@ -94,12 +100,20 @@ func (s *Scrub) ReadPage(im *mvcc.Image) (p Page, err error) {
 		if err := verifyRecord(im, key, rec); err != nil {
 			return p, err
 		}
-		if !rec.InPieces() {
-			rec.Value = slices.Clone(rec.Value)
-		}
-		p.records[key] = rec
+		s.records[key] = s.keep(*rec)
 		p.Bytes += len(key) + int(rec.Size) + 64
 	}
+}
+
+// keep returns a copy of rec that lasts until the next page.
+func (s *Scrub) keep(rec mvcc.Record) *mvcc.Record {
+	if len(rec.Value) > 0 {
+		s.values = append(s.values, rec.Value...)
+		rec.Value = s.values[len(s.values)-len(rec.Value):]
+	}
+	rec.Runs = slices.Clone(rec.Runs)
+	s.slab = append(s.slab, rec)
+	return &s.slab[len(s.slab)-1]
 }
 
 // AddPage adds a page to the digest, and reports whether it was the last one. It reads the keys that have changed since
@@ -109,11 +123,11 @@ func (s *Scrub) AddPage(p Page, im *mvcc.Image) (last bool, err error) {
 		if p.end != "" && key >= p.end {
 			continue
 		}
-		if p.records[key], err = im.Record(key); err != nil {
+		if s.records[key], err = im.Record(key); err != nil {
 			return false, err
 		}
 	}
-	for key, rec := range p.records {
+	for key, rec := range s.records {
 		s.replace(key, nil, rec)
 	}
 	s.next, s.recent = p.end, nil

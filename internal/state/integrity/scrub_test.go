@@ -6,6 +6,9 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -126,5 +129,32 @@ func TestScrubReadsAll(t *testing.T) {
 		if err := m.Scrub(context.Background()); !errors.Is(err, engine.ErrCorrupt) {
 			t.Errorf("%q: %v", text, err)
 		}
+	}
+}
+
+func TestScrubReusesTheMemoryOfItsPages(t *testing.T) {
+	m := testfsm.New(t)
+	const keys, valueBytes = 16_000, 500
+	for first := 0; first < keys; first += 1000 {
+		var ops []kv.Op
+		for i := first; i < first+1000; i++ {
+			ops = append(ops, put(strconv.Itoa(i), strings.Repeat("v", valueBytes)))
+		}
+		m.Write(ops...)
+	}
+	var allocated []uint64 // by each step that reads a whole page
+	for done := false; !done; {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		read, last, err := m.ScrubStep()
+		runtime.ReadMemStats(&after)
+		check.Must(t, err)
+		if done = last; read > 1<<20 {
+			allocated = append(allocated, after.TotalAlloc-before.TotalAlloc)
+		}
+	}
+	// Other goroutines allocate too, so the cheapest page counts.
+	if least := slices.Min(allocated[len(allocated)-4:]); least > 512<<10 {
+		t.Errorf("the pages of 1 MiB allocate %v bytes", allocated)
 	}
 }

@@ -282,6 +282,9 @@ func (c *Client) try(ctx context.Context, i int, r *request, limit time.Duration
 	if !v.again && a != nil && !v.foreign {
 		c.learn(i, a, r.forwarded)
 	}
+	if v.err.Code == kv.CodeStandby && !v.again { // another endpoint may lead to the cluster that takes writes
+		c.forget(i)
+	}
 	return a, v
 }
 

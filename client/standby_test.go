@@ -57,3 +57,15 @@ func TestSessionOutlastsASwitchButNotItsLease(t *testing.T) {
 		}
 	})
 }
+
+func TestNextWriteLeavesAStandby(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := inMemory(t, time.Minute, drained(standbyIn(kv.StandbyFollowing)), drained(respondWith(204, "")))
+		_, _ = c.Put(t.Context(), "k", nil, client.WriteOptions{}) // it may begin at either endpoint
+		for range 3 {
+			if _, err := c.Put(t.Context(), "k", nil, client.WriteOptions{}); err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
+}

@@ -119,6 +119,9 @@ func startMark(guard int, start int64) string {
 func (g *processGroup) sweep() bool {
 	g.signal(os.Kill)
 	g.session = 0
+	if os.Getpid() == 1 {
+		reapOrphans()
+	}
 	_, _ = fmt.Fprintln(g.orders, orderRest, 0) // it fails only if the guard is dead
 	for report := make([]byte, 1); ; {
 		if _, err := g.reports.Read(report); err != nil || report[0] == 0 {

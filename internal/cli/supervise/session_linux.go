@@ -63,6 +63,18 @@ func signalMember(pid, session int, s syscall.Signal) bool {
 	return !errors.Is(err, syscall.EPERM)
 }
 
+// reapOrphans collects the ended processes that jobs have left. The first process of a container inherits them, and
+// they would count against its limit of processes. The guards share this process's session, and each command leads
+// its own, so both are left to those who wait for them.
+func reapOrphans() {
+	own, _ := unix.Getsid(0) // it can't fail
+	for _, pid := range processes() {
+		if id, err := unix.Getsid(pid); err == nil && id != own && id != pid {
+			_, _ = syscall.Wait4(pid, nil, syscall.WNOHANG, nil) // it may still run, or have another parent
+		}
+	}
+}
+
 // processes returns the ids of all processes, or none if /proc is not mounted.
 func processes() (pids []int) {
 	dir, err := os.Open("/proc")

@@ -11,3 +11,6 @@ func killMarked(string) {}
 
 // signalSession reaches only the process group of the session's leader.
 func signalSession(id int, s syscall.Signal) { signalGroup(id, s) }
+
+// reapOrphans does nothing, because only Linux runs a worker as the first process of a container.
+func reapOrphans() {}

@@ -125,6 +125,9 @@ func (n *Node) registerState() {
 		_, vlog := n.store.Engine().Sizes()
 		return float64(vlog)
 	})
+	counter("sett_data_merges_total", "Full merges that the data store has completed since it was opened.", func() float64 {
+		return float64(n.fsm.Merges())
+	})
 	gauge("sett_log_bytes", "Bytes of the Raft log on disk.", func() float64 { return float64(n.logs.DiskBytes()) })
 	gauge("sett_other_bytes", "Bytes of other files in the data directory: a snapshot that is being installed, and data that was moved aside.", func() float64 {
 		return float64(disk{n}.Status().OtherBytes)

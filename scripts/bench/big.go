@@ -21,6 +21,7 @@ import (
 // bigOptions are the options of the measurements with much data.
 type bigOptions struct {
 	gigabytes, catchUp float64
+	replace, overwrite float64
 	valueBytes         int
 	memoryMiB          int
 	sample             time.Duration
@@ -29,8 +30,11 @@ type bigOptions struct {
 func (b *bigOptions) declare() {
 	flag.Float64Var(&b.gigabytes, "big", 0, "measure only one node with this many gigabytes, and with a tenth of them")
 	flag.Float64Var(&b.catchUp, "catch-up", 0, "measure only how a new node catches up with this many gigabytes; with -big, both use one load")
-	flag.IntVar(&b.valueBytes, "big-value-size", 4096, "with -big or -catch-up: bytes of a value")
-	flag.IntVar(&b.memoryMiB, "memory", 1024, "with -big or -catch-up: MiB of each node's control group, which needs root; 0 for none")
+	flag.Float64Var(&b.replace, "replace", 0, "measure only how a node with this many gigabytes is replaced under load")
+	flag.Float64Var(&b.overwrite, "overwrite", 0, "measure only the disk while this many gigabytes are overwritten")
+	const with = "with -big, -catch-up, -replace or -overwrite: "
+	flag.IntVar(&b.valueBytes, "big-value-size", 4096, with+"bytes of a value")
+	flag.IntVar(&b.memoryMiB, "memory", 1024, with+"MiB of each node's control group, which needs root; 0 for none")
 	flag.DurationVar(&b.sample, "sample", 0, "with -big: end each scan and backup after this time; 0 reads all data")
 }
 

@@ -16,6 +16,19 @@ type bigPeriod struct {
 	writes, events kubebench.Row
 	// anon, resident and disk are the most bytes that any node has had.
 	anon, resident, disk float64
+	work                 bigWork
+}
+
+// bigWork is the CPU time of all nodes, and the bytes that they have sent towards their disks.
+type bigWork struct {
+	cpu     time.Duration
+	written int64
+}
+
+func (c *cluster) bigWork() bigWork { return bigWork{cpuTime(c.pids()), c.writtenBytes()} }
+
+func (w bigWork) since(earlier bigWork) bigWork {
+	return bigWork{w.cpu - earlier.cpu, w.written - earlier.written}
 }
 
 type bigColumn struct {
@@ -32,12 +45,15 @@ func (c bigColumn) cell() string {
 }
 
 func (p bigPeriod) columns() []bigColumn {
+	writes := float64(max(p.writes.Ops, 1))
 	return []bigColumn{
 		{"updates", perSecond, p.writes.PerSecond},
 		{"write, median", nanoseconds, p.writes.P50 * 1e6}, {"write, p99", nanoseconds, tailOf(p.writes)},
 		{"event, median", nanoseconds, p.events.P50 * 1e6}, {"event, p99", nanoseconds, tailOf(p.events)},
 		{"event, longest", nanoseconds, p.events.Max * 1e6},
 		{"anonymous memory", mebibytes, p.anon}, {"resident memory", mebibytes, p.resident}, {"disk", mebibytes, p.disk},
+		{"CPU for a write", nanoseconds, float64(p.work.cpu) / writes},
+		{"bytes to the disks for a write", kilobytes, float64(p.work.written) / writes},
 	}
 }
 
@@ -96,26 +112,30 @@ func (o options) runBigCluster(ctx context.Context, s store) (whole bigPeriod, e
 	fmt.Print("\n", markdownHead(append([]string{s.name, "errors"}, mapped(whole.columns(), func(c bigColumn) string { return c.name })...)...))
 	cfg := c.kubeConfig(o.scale)
 	cfg.Rows, cfg.Pods, cfg.Rate, cfg.Duration = []string{kubebench.Big}, o.pods, o.rate, o.bigCluster
+	last := c.bigWork()
+	created := last
 	cfg.Report = func(r kubebench.Row) {
 		sample()
 		mu.Lock()
 		defer mu.Unlock()
 		label := fmt.Sprintf("until %.0f s", r.Until)
+		total := c.bigWork()
+		now.work = total.since(last)
 		switch {
 		case r.Name == "big/write": // the events of the period follow
 			now.writes = r
 			return
 		case r.Name == "big/create":
-			now.writes, label = r, fmt.Sprintf("creating %d pods", r.Ops)
+			now.writes, label, created = r, fmt.Sprintf("creating %d pods", r.Ops), total
 		case r.Until > 0:
 			now.events = r
 			whole.raise(now.anon, now.resident, now.disk)
 		default:
-			whole.writes, whole.events = now.writes, r
+			whole.writes, whole.events, whole.work = now.writes, r, total.since(created)
 			now, label = whole, "all periods"
 		}
 		fmt.Print(markdownRow(append([]string{label, fmt.Sprint(now.writes.Errors)}, mapped(now.columns(), bigColumn.cell)...)...))
-		now = bigPeriod{}
+		now, last = bigPeriod{}, total
 	}
 	if err := kubebench.Run(ctx, cfg, kubebench.Big); err != nil {
 		return whole, fmt.Errorf("%s: %w\nthe last output of its first node:\n%s", s.name, err, c.nodes[0].Tail(5))

@@ -77,7 +77,7 @@ func main() {
 	flag.BoolVar(&o.tails, "p99", false, "with -etcd or -against: run each row that has a p99 for the 30 s that it needs")
 	flag.DurationVar(&o.bigCluster, "big-cluster", 0, "measure only the big cluster for this time: on Sett, and then on the store of -etcd or -against")
 	flag.IntVar(&o.pods, "pods", 150_000, "with -big-cluster: pods of 10 to 20 KB")
-	flag.IntVar(&o.rate, "rate", 1000, "with -big-cluster: updates a second")
+	flag.IntVar(&o.rate, "rate", 1000, "with -big-cluster, -replace or -overwrite: updates a second")
 	flag.IntVar(&o.memoryKeys, "memory-keys", 1_000_000, "keys of the part memory")
 	flag.DurationVar(&o.memorySpan, "memory-duration", 15*time.Second, "least length of a load of the part memory")
 	flag.IntVar(&o.rounds, "rounds", 3, "number of rounds for each side of a comparison")
@@ -89,7 +89,8 @@ func main() {
 	flag.IntVar(&o.disk, "disk", 0, "measure only disk use while this many megabytes are put, overwritten and deleted")
 	flag.StringVar(&o.tuning, "tuning", "", "measure only one node with each of these settings: lines of flags of sett serve, separated by |; the first line, usually empty, is the base")
 	flag.Parse()
-	if flag.NArg() > 0 || min(o.rounds, o.keys, o.memoryKeys, o.nodes, o.pods, o.rate) < 1 || o.scale <= 0 || o.duration <= 0 || o.valueBytes < 0 {
+	if flag.NArg() > 0 || min(o.rounds, o.keys, o.memoryKeys, o.nodes, o.pods, o.rate, o.big.valueBytes) < 1 ||
+		o.scale <= 0 || o.duration <= 0 || o.valueBytes < 0 {
 		fmt.Fprintln(os.Stderr, "bench: want only flags, and positive numbers; -h lists the flags")
 		os.Exit(2)
 	}
@@ -144,6 +145,8 @@ func run(ctx context.Context, o options) error {
 		{o.bigCluster <= 0 && o.stores()[1].path != "", measureParts}, // parts.go has its table
 		{o.secure, measureSecure},
 		{o.big.gigabytes != 0 || o.big.catchUp != 0, measureBig},
+		{o.big.replace > 0, measureReplace},
+		{o.big.overwrite > 0, measureOverwrites},
 		{o.tuning != "", measureTuning},
 		{o.dataKeys > 0, onThreeNodes(site.measureData)},
 		{o.disk > 0, onThreeNodes(site.measureDisk)},

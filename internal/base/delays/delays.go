@@ -3,7 +3,9 @@ package delays
 
 import (
 	"cmp"
+	"context"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/settkv/sett/internal/base/feature"
@@ -14,17 +16,26 @@ import (
 // maxNotedQueues bounds the memory of a Check.
 const maxNotedQueues = 4096
 
-// Check finds delayed jobs among keys. A delay alone does not count, because older programs may have keys of their own
-// in its directory. The zero value is ready for use.
+// Check finds delayed jobs among items. A delay alone does not count, because older programs may have keys of their own
+// in its directory. The zero value is for a cluster that lacks delays.
 type Check struct {
 	first map[string]string // by queue: the directory of its jobs or of its delays, whichever came first
+	// hasDelays, if not nil, asks the cluster.
+	hasDelays func() bool
 }
 
-// Note takes the next key, and returns an error once a queue has both a job and a delay. waits tells whether the value
-// is empty and expires in the future.
-func (c *Check) Note(key string, waits bool) error {
-	queue, directory, _ := jobkey.Split(key)
-	if directory != jobkey.Jobs && (directory != jobkey.Idle || !waits) {
+// Asking returns a Check that calls describe once if it finds a delayed job. So a bulk load stays a single request.
+func Asking(ctx context.Context, describe func(context.Context) (kv.ClusterInfo, error)) *Check {
+	return &Check{hasDelays: sync.OnceValue(func() bool {
+		info, err := describe(ctx)
+		return err != nil || info.FeatureLevel >= feature.Delays // a proxy may pass only the load
+	})}
+}
+
+// Note takes the next item, and returns an error once a queue has both a job and a running delay.
+func (c *Check) Note(it *kv.Item) error {
+	queue, directory, _ := jobkey.Split(it.Key)
+	if directory != jobkey.Jobs && (directory != jobkey.Idle || !waits(it)) {
 		return nil
 	}
 	switch first, known := c.first[queue]; {
@@ -33,11 +44,16 @@ func (c *Check) Note(key string, waits bool) error {
 			c.first = map[string]string{} // in the order of the keys, the earlier queues have ended
 		}
 		c.first[strings.Clone(queue)] = strings.Clone(directory)
-	case first != directory:
+	case first != directory && (c.hasDelays == nil || !c.hasDelays()):
 		return kv.NotApplied(kv.CodeConflict, "the queue %.256q has delayed jobs, which a cluster below feature "+
 			"level 5 would hand out at once; upgrade the cluster, or wait until they are due", queue)
 	}
 	return nil
+}
+
+// waits reports whether it is empty, and will end. In etcd's format, a lease stands for the expiry.
+func waits(it *kv.Item) bool {
+	return len(it.Value) == 0 && (it.Lease != 0 || it.ExpiresAt.After(time.Now()))
 }
 
 // Checked returns b, which fails at the first delayed job if a cluster of the feature level would not delay it. Only
@@ -46,13 +62,12 @@ func Checked(b kv.Backup, r kv.Range, level uint64) kv.Backup {
 	if level >= feature.Delays {
 		return b
 	}
-	return &checkedBackup{Backup: b, keys: r, now: time.Now()}
+	return &checkedBackup{Backup: b, keys: r}
 }
 
 type checkedBackup struct {
 	kv.Backup
 	keys  kv.Range
-	now   time.Time
 	check Check
 	err   error
 }
@@ -62,7 +77,7 @@ func (b *checkedBackup) Next() bool {
 		return false
 	}
 	if e := b.Entry(); !e.Deleted && b.keys.Contains(e.Item.Key) {
-		b.err = b.check.Note(e.Item.Key, len(e.Item.Value) == 0 && e.Item.ExpiresAt.After(b.now))
+		b.err = b.check.Note(&e.Item)
 	}
 	return b.err == nil
 }

@@ -3,28 +3,30 @@ package delays
 import (
 	"strconv"
 	"testing"
+	"time"
+
+	"github.com/settkv/sett/kv"
 )
 
+func waiting(key string) kv.Item { return kv.Item{Key: key, ExpiresAt: time.Now().Add(time.Hour)} }
+
 func TestOnlyAQueueWithAJobAndARunningDelayIsRejected(t *testing.T) {
-	type key struct {
-		name  string
-		waits bool
-	}
-	delay, job := key{"q/_idle/1", true}, key{"q/_jobs/1", false}
+	delay, job := waiting("q/_idle/1"), kv.Item{Key: "q/_jobs/1"}
 	for name, c := range map[string]struct {
-		keys     []key
+		items    []kv.Item
 		rejected bool
 	}{
-		"in the order of the keys":        {[]key{delay, job}, true},
-		"a delay in a later file":         {[]key{job, {"z", false}, delay}, true},
-		"a delay that has ended":          {[]key{{delay.name, false}, job}, false},
-		"own keys beside another queue":   {[]key{job, {"workers/_idle/1", true}, {"workers/_idle/2", true}}, false},
-		"a job that is empty and expires": {[]key{{job.name, true}, {"q/_jobs/2", true}}, false},
+		"in the order of the keys":      {[]kv.Item{delay, job}, true},
+		"a delay in a later file":       {[]kv.Item{job, {Key: "z"}, delay}, true},
+		"a delay in etcd's format":      {[]kv.Item{{Key: delay.Key, Lease: 7}, job}, true},
+		"a delay that has ended":        {[]kv.Item{{Key: delay.Key, ExpiresAt: time.Unix(1, 0)}, job}, false},
+		"own keys beside another queue": {[]kv.Item{job, waiting("workers/_idle/1"), waiting("workers/_idle/2")}, false},
+		"empty jobs that expire":        {[]kv.Item{waiting(job.Key), waiting("q/_jobs/2")}, false},
 	} {
 		var check Check
 		var err error
-		for i := 0; i < len(c.keys) && err == nil; i++ {
-			err = check.Note(c.keys[i].name, c.keys[i].waits)
+		for i := 0; i < len(c.items) && err == nil; i++ {
+			err = check.Note(&c.items[i])
 		}
 		if (err != nil) != c.rejected {
 			t.Errorf("%s: %v", name, err)
@@ -35,8 +37,8 @@ func TestOnlyAQueueWithAJobAndARunningDelayIsRejected(t *testing.T) {
 func TestCheckHasBoundedMemory(t *testing.T) {
 	var c Check
 	for i := range 3 * maxNotedQueues {
-		queue := strconv.Itoa(i)
-		if c.Note(queue+"/_idle/1", true) != nil || c.Note(queue+"/_jobs/1", false) == nil || len(c.first) > maxNotedQueues {
+		delay, job := waiting(strconv.Itoa(i)+"/_idle/1"), kv.Item{Key: strconv.Itoa(i) + "/_jobs/1"}
+		if c.Note(&delay) != nil || c.Note(&job) == nil || len(c.first) > maxNotedQueues {
 			t.Fatalf("queue %d is misjudged, or %d queues are too many", i, len(c.first))
 		}
 	}

@@ -19,6 +19,11 @@ func TestDelayedJobsStayOutOfAnOlderCluster(t *testing.T) {
 	saved, exported := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "export")
 	newer.sett("backup", saved)
 	must(t, os.WriteFile(exported, []byte(newer.sett("export")+"\n"), 0o600))
+	indented, badger, etcd := exported+".indented", exported+".bak", exported+".db"
+	lines := newer.sett("export")
+	must(t, os.WriteFile(indented, []byte(strings.ReplaceAll(lines, `,"`, ",\n  \"")), 0o600))
+	newer.sett("export", "--format", "badger", badger)
+	newer.sett("export", "--format", "etcd", etcd)
 
 	release, _ := startSingle(t, pathOf(t, lastRelease.binary))
 	held, h := startSingle(t, this, holdFlags...)
@@ -26,7 +31,7 @@ func TestDelayedJobsStayOutOfAnOlderCluster(t *testing.T) {
 		c.client = this
 		for _, args := range [][]string{
 			{"restore", saved}, {"import", saved}, {"restore", "--prefix", "mail/", saved},
-			{"import", exported}, {"restore", exported},
+			{"import", exported}, {"restore", exported}, {"import", indented}, {"import", badger}, {"restore", etcd},
 		} {
 			if _, err := output(c.command(args...)); err == nil || !strings.Contains(err.Error(), "has delayed jobs") {
 				t.Errorf("sett %q: %v", args, err)

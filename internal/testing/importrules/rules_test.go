@@ -185,6 +185,7 @@ var ours = map[string][]string{
 	"internal/transfer/badger": {
 		"client", "internal/transfer", "internal/transfer/badger/badgerdir", "internal/transfer/badger/badgerfile",
 		"internal/transfer/format", "internal/transfer/scratch", "kv", "wire",
+		"internal/base/delays",
 	},
 	"internal/transfer/badger/badgerdir": {"internal/base/files", "internal/storage/dbdir", "internal/storage/table"},
 	// Writes snapshots in the format of etcd.

@@ -7,6 +7,7 @@ import (
 	"iter"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/base/delays"
 	"github.com/settkv/sett/internal/transfer"
 	"github.com/settkv/sett/internal/transfer/badger/badgerfile"
 	"github.com/settkv/sett/kv"
@@ -27,7 +28,7 @@ func (s *Source) Load(ctx context.Context, cl *client.Client) (transfer.Changes,
 
 func (s *Source) load(ctx context.Context, cl *client.Client) (transfer.Changes, error) {
 	var res transfer.Changes
-	loaded, err := cl.LoadChanges(ctx, s.puts(ctx, &res.Skipped))
+	loaded, err := cl.LoadChanges(ctx, s.puts(ctx, delays.Asking(ctx, cl.Cluster), &res.Skipped))
 	res.Loaded, res.Revision = loaded.Applied, loaded.Revision
 	if err != nil {
 		return res, err
@@ -40,13 +41,17 @@ func (s *Source) load(ctx context.Context, cl *client.Client) (transfer.Changes,
 }
 
 // puts yields the keys that are kept, in order, and counts the skipped ones.
-func (s *Source) puts(ctx context.Context, skipped *uint64) iter.Seq2[client.Change, error] {
+func (s *Source) puts(ctx context.Context, check *delays.Check, skipped *uint64) iter.Seq2[client.Change, error] {
 	return func(yield func(client.Change, error) bool) {
 		err := s.walk(ctx, "import", func(m *badgerfile.Merge) error {
 			if m.Newest.Gone(s.checkedAt) {
 				return nil
 			}
-			switch e, kept, err := s.entry(ctx, m); {
+			e, kept, err := s.entry(ctx, m)
+			if err == nil && kept {
+				err = check.Note(&e.Item)
+			}
+			switch {
 			case err != nil:
 				return err
 			case !kept:

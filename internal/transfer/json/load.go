@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/base/delays"
 	"github.com/settkv/sett/internal/transfer"
 	"github.com/settkv/sett/internal/transfer/json/dump"
 	"github.com/settkv/sett/kv"
@@ -32,10 +33,11 @@ func (s *Source) Load(ctx context.Context, cl *client.Client) (transfer.Changes,
 
 // load loads lines. If they were converted, its errors name the entries of the input.
 func load(ctx context.Context, cl *client.Client, lines *dump.Reader, o dump.Options) (client.LoadResult, error) {
+	guarded := &delayGuard{lines: lines, check: delays.Asking(ctx, cl.Cluster)}
 	if !lines.Converts() {
-		return cl.Import(ctx, guardDelays(ctx, cl, lines), client.ImportOptions{Partial: o.Partial})
+		return cl.Import(ctx, guarded, client.ImportOptions{Partial: o.Partial})
 	}
-	res, err := cl.Load(ctx, lines)
+	res, err := cl.Load(ctx, guarded)
 	if err != nil { // the upload may still read lines, so Err must not be called
 		if e := kv.AsError(err); e.Line != 0 {
 			err = transfer.BadData(fmt.Errorf("%w; entries loaded before it: %d", atEntry(*e), e.Applied))

@@ -18,6 +18,15 @@ const probeTimeout = 3 * time.Second
 // force makes this cluster take writes, unless the other one responds. A standby without a copy shares no data with its
 // source, so force only ends its following.
 func (f *Follower) force(ctx context.Context) error {
+	err := f.update(ctx, func(r *pair.Record) error {
+		if r.IsStandby() {
+			r.NoteAddresses(f.self())
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
 	for {
 		rec := f.record()
 		// The follower may change the record meanwhile, for example because it has learned of a sibling.

@@ -161,6 +161,15 @@ func united(first, second []Sibling) (all []Sibling) {
 
 func byID(a, b Sibling) int { return strings.Compare(a.ID, b.ID) }
 
+// NoteAddresses ends the enrolment of the standby self if its source has stored none of its endpoints. Another copy of
+// its disks would not know where to look for it.
+func (r *Record) NoteAddresses(self Sibling) {
+	i, known := slices.BinarySearchFunc(r.Siblings, self, byID)
+	if known && len(without(self.Endpoints, r.Siblings[i].Endpoints)) == len(self.Endpoints) {
+		r.Enrolled = false
+	}
+}
+
 // NoteForce prepares r for a forced switch, before the cluster leaves its phase.
 //
 // Invariant (one writer): a standby that may have unknown siblings does not look healthy as a writer.

@@ -37,7 +37,8 @@ const (
 
 var findings = map[Situation]kv.Finding{
 	Unconfirmed: finding.New(finding.Unconfirmed, "", "this cluster was forced, and its source could not name its "+
-		"other standbys; if one of those was switched too, BOTH CLUSTERS TAKE WRITES",
+		"other standbys, or never saw it at these addresses; if another standby or a copy of its disks was switched too, "+
+		"BOTH CLUSTERS TAKE WRITES",
 		"if another standby takes writes, stop all its members, and keep their data; then run sett standby confirm"),
 	Unidentified: finding.New(finding.OldSource, "", "a server at the old source's endpoints has no quorum, rejects the "+
 		"stored credentials, or fails the TLS handshake; if it is the old source, BOTH CLUSTERS MAY TAKE WRITES",

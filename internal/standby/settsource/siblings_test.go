@@ -142,3 +142,18 @@ func TestOnlyOneCopyOfAStandbyReplacesTheSource(t *testing.T) {
 	c.steps(kv.SwitchForget, kv.SwitchForce)
 	b.awaitProblem(pair.SiblingWrites.Advice())
 }
+
+func TestCopiesThatTheSourceNeverSawAreUnconfirmed(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	dir := t.TempDir()
+	a, west := start(t), start(t, func(c *config.Config, _ *node.Options) { c.DataDir = dir })
+	a.put("k", "v")
+	var down atomic.Bool
+	west.follow(a, a.breakable(&down))
+	down.Store(true)
+	for _, s := range west.cloned(dir) {
+		s.steps(kv.SwitchForce)
+		s.awaitProblem(pair.Unconfirmed.Advice())
+	}
+}

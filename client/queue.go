@@ -110,7 +110,7 @@ func (q Queue) AddJob(ctx context.Context, value []byte, o JobOptions) (id strin
 //
 // After an error with an unknown outcome, a job may be claimed all the same. It returns when o.TTL ends. With o.Lease,
 // Take waits a second for its release, which goes on in the background for some more. If the outcome is still unknown,
-// only the end of the lease frees the job for certain.
+// only the end of the lease frees the job for certain. A job that returns in these ways has used up an attempt.
 func (q Queue) Take(ctx context.Context, o TakeOptions) (kv.Job, error) {
 	// A request that waits must go alone, so a busy client first tries in a batch.
 	for began, try := time.Now(), q.c.batcher.busy(); ctx.Err() == nil; try = false {

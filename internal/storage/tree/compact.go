@@ -235,7 +235,7 @@ func (t *Tree) compactSlice(in *opened, j job, c compaction, b *table.Builder) (
 	}
 	alone := len(c.upper) == 1 && len(c.lower) == 0
 	if alone && (j.mayMove || in.isTidy(c.upper[0])) && c.upper[0].CompressionType() == out.compression() {
-		out.tables, out.traits = c.upper, []traits{in.traitsOf(c.upper[0])}
+		out.tables, out.tidy = c.upper, []bool{in.isTidy(c.upper[0])}
 		c.upper[0].IncrRef()
 	} else {
 		err = out.merge(&c, b)
@@ -261,7 +261,7 @@ func (o *output) merge(c *compaction, b *table.Builder) (err error) {
 	// The scan doesn't report its error to the Tree. compact does that, after the files are no longer written.
 	scan := &table.Scan{Reader: o.in.reader}
 	o.spared = o.in.spare(c, scan)
-	from := o.in.withoutDead(*c, scan).entries(scan)
+	from := c.entries(scan)
 	defer from.Close()
 	err = o.write(c.keys.of(from), b)
 	return cmp.Or(scan.Err, err)

@@ -29,12 +29,11 @@ type output struct {
 	packed options.CompressionType
 
 	tables []*sst.Table
-	traits []traits // of each table
+	tidy   []bool // for each table
 
 	// The table that is being written has so many bytes of keys and values, and perhaps garbage.
 	bytes   int64
 	garbage bool
-	keys    keyList // only of a tail
 
 	stint stint
 }
@@ -67,9 +66,6 @@ func (o *output) write(from y.Iterator, b *table.Builder) (err error) {
 		}
 		if drop {
 			continue
-		}
-		if o.flushes && o.level > 0 && !older {
-			o.keys.add(key)
 		}
 		o.bytes += int64(len(key) + len(v.Value))
 		o.garbage = o.garbage || older || v.Meta&badgerhook.DeletedBit != 0
@@ -129,7 +125,7 @@ func (o *output) endTable(b *table.Builder) error {
 		o.tables = append(o.tables, t)
 		full := o.in.options.MaxTableSize
 		enough := o.bytes >= full/2 || o.flushes && o.bytes >= full/tailShare
-		o.traits = append(o.traits, traits{tidy: o.level > 0 && !o.garbage && enough, keys: o.keys.end()})
+		o.tidy = append(o.tidy, o.level > 0 && !o.garbage && enough)
 	}
 	o.bytes, o.garbage = 0, false
 	return err
@@ -157,7 +153,7 @@ func (in *opened) commit(replaced []*sst.Table, outputs ...*output) error {
 	var changes []*pb.ManifestChange
 	for _, t := range replaced {
 		changes = append(changes, &pb.ManifestChange{Op: pb.ManifestChange_DELETE, Id: t.ID()})
-		delete(in.traits, t.ID())
+		delete(in.tidy, t.ID())
 	}
 	for _, o := range outputs {
 		for i, t := range o.tables {
@@ -165,7 +161,7 @@ func (in *opened) commit(replaced []*sst.Table, outputs ...*output) error {
 				Op: pb.ManifestChange_CREATE, Id: t.ID(), Level: uint32(o.level),
 				KeyId: t.KeyID(), EncryptionAlgo: pb.EncryptionAlgo_aes, Compression: uint32(t.CompressionType()),
 			})
-			in.traits[t.ID()] = o.traits[i]
+			in.tidy[t.ID()] = o.tidy[i]
 		}
 	}
 	if in.manifestErr == nil {

@@ -17,20 +17,12 @@ import (
 //
 // Only the process that wrote a table knows that it is tidy. After a start, each table is rewritten once more.
 
-// traits are what the writer of a table knows about it. They are zero for a table of an earlier process.
-type traits struct {
-	tidy bool
-	keys keySum // zero unless the table is a tail
-}
-
-func (in *opened) traitsOf(t *sst.Table) traits {
+// isTidy reports whether t is known to be tidy.
+func (in *opened) isTidy(t *sst.Table) bool {
 	in.changing.Lock()
 	defer in.changing.Unlock()
-	return in.traits[t.ID()]
+	return in.tidy[t.ID()]
 }
-
-// isTidy reports whether t is known to be tidy.
-func (in *opened) isTidy(t *sst.Table) bool { return in.traitsOf(t).tidy }
 
 // isSmall reports whether a compaction should join t with its neighbour, even if they don't overlap. Otherwise a series
 // that grows slowly would get a file from each compaction.

@@ -262,7 +262,7 @@ type opened struct {
 
 	changing    sync.Mutex // held while the manifest changes; guards the fields below
 	manifestErr error
-	traits      map[uint64]traits // by the id of the table
+	tidy        map[uint64]bool // by the id of the table
 }
 
 // treeLevel is a level with the lock of its compactions.
@@ -275,7 +275,7 @@ type treeLevel struct {
 }
 
 func newOpened(db *badger.DB, reader *table.Reader) *opened {
-	in := &opened{badger: db, db: badgerhook.Attach(db), reader: reader, traits: map[uint64]traits{}}
+	in := &opened{badger: db, db: badgerhook.Attach(db), reader: reader, tidy: map[uint64]bool{}}
 	in.options = in.db.Options()
 	in.wake = [2]chan struct{}{make(chan struct{}, 1), make(chan struct{}, 1)}
 	for _, l := range in.db.Levels() {

@@ -125,7 +125,7 @@ func (n *Node) registerState() {
 		_, vlog := n.store.Engine().Sizes()
 		return float64(vlog)
 	})
-	counter("sett_data_merges_total", "Full merges that the data store has completed since it was opened.", func() float64 {
+	counter("sett_data_merges_total", "Full merges of the data store since it was opened.", func() float64 {
 		return float64(n.fsm.Merges())
 	})
 	gauge("sett_log_bytes", "Bytes of the Raft log on disk.", func() float64 { return float64(n.logs.DiskBytes()) })

@@ -126,12 +126,14 @@ func (o options) runBigCluster(ctx context.Context, s store) (whole bigPeriod, e
 			now.writes = r
 			return
 		case r.Name == "big/create":
-			now.writes, label, created = r, fmt.Sprintf("creating %d pods", r.Ops), total
+			now.writes, label = r, fmt.Sprintf("creating %d pods", r.Ops)
+			created = total
 		case r.Until > 0:
 			now.events = r
 			whole.raise(now.anon, now.resident, now.disk)
 		default:
-			whole.writes, whole.events, whole.work = now.writes, r, total.since(created)
+			whole.writes, whole.events = now.writes, r
+			whole.work = total.since(created)
 			now, label = whole, "all periods"
 		}
 		fmt.Print(markdownRow(append([]string{label, fmt.Sprint(now.writes.Errors)}, mapped(now.columns(), bigColumn.cell)...)...))

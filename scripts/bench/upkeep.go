@@ -128,10 +128,12 @@ func diskUseOf(ctx context.Context, n *procs.Node) (u diskUse, err error) {
 func measureOverwrites(ctx context.Context, o options) error {
 	return o.withOverwrites(ctx, 1, o.big.overwrite, func(c *cluster, node *client.Client) error {
 		first, err := diskUseOf(ctx, c.nodes[0])
-		now, highest, began, compacted := first, first, time.Now(), time.Now()
+		now, highest := first, first
+		began, compacted := time.Now(), time.Now()
 		for err == nil && now.merges < first.merges+2 && sleep.For(ctx, time.Second) {
 			merges := now.merges
-			if now, err = diskUseOf(ctx, c.nodes[0]); now.disk > highest.disk {
+			now, err = diskUseOf(ctx, c.nodes[0])
+			if now.disk > highest.disk {
 				highest = now
 			}
 			if now.merges > merges {
@@ -141,9 +143,9 @@ func measureOverwrites(ctx context.Context, o options) error {
 				compacted, err = time.Now(), compactHistory(ctx, node)
 			}
 		}
-		fmt.Printf("%g GB: the disk had %d MiB after the load, and at most %d MiB; the sizing allows %d MiB for the %.0f MiB "+
-			"of data and history at that time\n", o.big.overwrite, first.disk>>20, highest.disk>>20, highest.allowed()>>20,
-			highest.needed/(1<<20))
+		fmt.Printf("%g GB: the disk had %d MiB after the load, and at most %d MiB; the sizing allows %d MiB "+
+			"for the %.0f MiB of data and history at that time\n",
+			o.big.overwrite, first.disk>>20, highest.disk>>20, highest.allowed()>>20, highest.needed/(1<<20))
 		if highest.disk > highest.allowed() {
 			err = errors.Join(err, errors.New("the disk has exceeded the sizing"))
 		}

@@ -45,8 +45,8 @@ type SiblingSource interface {
 	TakesWrites(ctx context.Context, p Probe) bool
 }
 
-// Probe means the cluster ID, unless its leader advertises one of the endpoints Except. Those tell a cluster from a copy
-// of its disks, even if an earlier address still leads to it.
+// Probe means the cluster ID, unless its leader advertises one of the endpoints Except. Those tell a cluster from a
+// copy of its disks, even if an earlier address still leads to it.
 type Probe struct {
 	ID     string
 	Except []string

@@ -123,7 +123,8 @@ func (s *Scrub) AddPage(p Page, im *mvcc.Image) (last bool, err error) {
 		if p.end != "" && key >= p.end {
 			continue
 		}
-		if s.records[key], err = im.Record(key); err != nil {
+		s.records[key], err = im.Record(key)
+		if err != nil {
 			return false, err
 		}
 	}

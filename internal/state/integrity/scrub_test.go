@@ -149,7 +149,8 @@ func TestScrubReusesTheMemoryOfItsPages(t *testing.T) {
 		read, last, err := m.ScrubStep()
 		runtime.ReadMemStats(&after)
 		check.Must(t, err)
-		if done = last; read > 1<<20 {
+		done = last
+		if read > 1<<20 {
 			allocated = append(allocated, after.TotalAlloc-before.TotalAlloc)
 		}
 	}

@@ -64,7 +64,7 @@ func (im *Image) CountKeys(ctx context.Context, queue, directory string) (n uint
 	return n, cmp.Or(it.Err(), ctx.Err())
 }
 
-// EachKey calls visit with up to n keys of the newest revision, beginning at from. It returns the key at which to go on.
+// EachKey calls visit with up to n keys of the newest revision, beginning at from. next is the key after them.
 func (im *Image) EachKey(from string, n int, visit func(key string)) (next string, more bool, err error) {
 	start, end := im.State.Set.currentRange(kv.Range{Start: from})
 	it := im.Reader.Scan(engine.ScanOptions{Start: start, End: end, KeysOnly: true})

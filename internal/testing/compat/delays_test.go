@@ -19,7 +19,8 @@ func TestDelayedJobsStayOutOfAnOlderCluster(t *testing.T) {
 	saved, exported := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "export")
 	newer.sett("backup", saved)
 	must(t, os.WriteFile(exported, []byte(newer.sett("export")+"\n"), 0o600))
-	indented, badger, etcd := exported+".indented", exported+".bak", exported+".db"
+	indented := exported + ".indented"
+	badger, etcd := exported+".bak", exported+".db"
 	lines := newer.sett("export")
 	must(t, os.WriteFile(indented, []byte(strings.ReplaceAll(lines, `,"`, ",\n  \"")), 0o600))
 	newer.sett("export", "--format", "badger", badger)

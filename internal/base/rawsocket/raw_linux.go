@@ -95,8 +95,12 @@ func (c *conn) Write(p []byte) (written int, err error) {
 	}
 	c.out.mu.Lock()
 	defer c.out.mu.Unlock()
-	for n := 0; written < len(p) && err == nil; written += n {
-		n, err = c.transferLocked(&c.out, p[written:])
+	for written < len(p) {
+		n, err := c.transferLocked(&c.out, p[written:])
+		if err != nil {
+			return written, err
+		}
+		written += n
 	}
-	return written, err
+	return written, nil
 }

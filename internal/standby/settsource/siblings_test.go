@@ -101,6 +101,18 @@ func TestSiblingWithAnotherAuthorityGetsNoToken(t *testing.T) {
 	}
 }
 
+// startStandbyToClone returns a standby and its data directory. Its source is lost while down is set.
+func startStandbyToClone(t *testing.T, down *atomic.Bool) (west *site, dir string) {
+	long.Test(t)
+	t.Parallel()
+	dir = t.TempDir()
+	east := start(t)
+	west = start(t, func(c *config.Config, _ *node.Options) { c.DataDir = dir })
+	east.put("k", "v")
+	west.follow(east, east.breakable(down))
+	return west, dir
+}
+
 // cloned stops s, and starts two nodes at new addresses on copies of its data directory dir.
 func (s *site) cloned(dir string) (clones [2]*site) {
 	check.Must(s.t, s.node.Shutdown(s.t.Context()))
@@ -113,13 +125,8 @@ func (s *site) cloned(dir string) (clones [2]*site) {
 }
 
 func TestOnlyOneCopyOfAStandbyReplacesTheSource(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	dir := t.TempDir()
-	a, west := start(t), start(t, func(c *config.Config, _ *node.Options) { c.DataDir = dir })
-	a.put("k", "v")
 	var down atomic.Bool
-	west.follow(a, a.breakable(&down))
+	west, dir := startStandbyToClone(t, &down)
 	clones := west.cloned(dir)
 	b, c := clones[0], clones[1]
 	await(t, func() error {
@@ -144,13 +151,8 @@ func TestOnlyOneCopyOfAStandbyReplacesTheSource(t *testing.T) {
 }
 
 func TestCopiesThatTheSourceNeverSawAreUnconfirmed(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	dir := t.TempDir()
-	a, west := start(t), start(t, func(c *config.Config, _ *node.Options) { c.DataDir = dir })
-	a.put("k", "v")
 	var down atomic.Bool
-	west.follow(a, a.breakable(&down))
+	west, dir := startStandbyToClone(t, &down)
 	down.Store(true)
 	for _, s := range west.cloned(dir) {
 		s.steps(kv.SwitchForce)

@@ -108,10 +108,12 @@ $(GOLANGCI): scripts/tools/go.mod
 test: ## the quick tests of every package, as a newcomer runs them
 	$(GO) test ./...
 
-# Many tests wait more than they work, so three packages run at a time. Those of real processes need the machine to themselves.
+# Many tests wait more than they work, so three packages run at a time. Those of whole clusters have timers that other
+# packages' compiles and syncs would exceed, so each gets the machine to itself.
 test-long: ## all tests at their full size; some need root
 	packages=$$($(GO) list $(PACKAGES)) || exit; status=0; \
-	for group in "$$(echo "$$packages" | grep -v /faulttest)" "$$(echo "$$packages" | grep /faulttest)"; do \
+	for group in "$$(echo "$$packages" | grep -v -e /testcluster -e /faulttest)" \
+		"$$(echo "$$packages" | grep /testcluster)" "$$(echo "$$packages" | grep /faulttest)"; do \
 		[ -z "$$group" ] || TEST_LONG=1 $(GO) test -count=1 -p 3 -timeout 30m -run '$(RUN)' $$group || status=1; \
 	done; exit $$status
 

@@ -28,7 +28,7 @@ func TestLateSnapshotTakesNothingBack(t *testing.T) {
 // tryLateSnapshot returns false if it could not send the same snapshot twice.
 func tryLateSnapshot(t *testing.T) bool {
 	const late = 8 * time.Second
-	c := Start(t, 3, 1)
+	c := startSteady(t, 3, 1) // in a later term, raft would reject the late snapshot by itself
 	leader := c.Leader()
 	victim := c.except(leader)[0]
 	must(t, victim.Stop())

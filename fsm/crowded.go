@@ -8,7 +8,7 @@ import (
 
 	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/jobkey"
-	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/mvcc"
 	"github.com/settkv/sett/kv"
 )
@@ -46,11 +46,7 @@ func (b *batch) noteCrowded(v *view, queue, directory string) error {
 		return err
 	}
 	m.crowded = appendLast(m.crowded, strings.Clone(queue), jobkey.MaxCrowded)
-	var e codec.Encoder
-	for _, name := range m.crowded {
-		e.Text(name)
-	}
-	b.set(metaCrowded, e.Buf)
+	b.set(metaCrowded, command.AppendQueues(nil, m.crowded))
 	return nil
 }
 

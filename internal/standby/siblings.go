@@ -85,7 +85,7 @@ func (f *Follower) checkRival(ctx context.Context, w pair.Watch, endpoint string
 	if !f.takesWrites(ctx, w, endpoint) {
 		return nil
 	}
-	if w.ID == f.self().ID {
+	if w.ID == f.cfg.Cluster.ID(kv.SourceSett) {
 		return refuse("this cluster and the one at %s come from the same disks, and that one takes writes already: "+
 			"stop all of its members first. If it has other clients, run sett standby forget", endpoint)
 	}
@@ -96,7 +96,7 @@ func (f *Follower) checkRival(ctx context.Context, w pair.Watch, endpoint string
 
 // watchedRivals returns the rivals of a cluster that takes writes.
 func (f *Follower) watchedRivals(rec pair.Record) []pair.Watch {
-	if rec.Phase != kv.StandbyNone {
+	if rec.Phase != kv.StandbyNone || len(rec.Watches) == 0 { // each status asks, and self lists the members
 		return nil
 	}
 	return rec.Rivals(f.self())

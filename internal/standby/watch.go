@@ -76,7 +76,7 @@ func (f *Follower) watch(ctx context.Context, rec pair.Record, w pair.Watch, end
 			case ctx.Err() == nil && f.warnings.Allow("fence"):
 				f.log.Warn("the old source could not be fenced; retrying", "other", w.ID, "error", err)
 			}
-		} else if !told && rec.ShouldSupersede(f.self().ID, w, s) {
+		} else if !told && rec.ShouldSupersede(f.cfg.Cluster.ID(kv.SourceSett), w, s) {
 			err := f.fenceOld(ctx, rec, w, endpoint)
 			told = err == nil || errors.Is(err, kv.ErrConflict) || errors.Is(err, kv.ErrForbidden)
 		}

@@ -7,8 +7,11 @@ import (
 )
 
 // EncodeDeepQueues returns a command of KindDeepQueues.
-func EncodeDeepQueues(queues []string) []byte {
-	e := codec.Encoder{Buf: []byte{KindDeepQueues}}
+func EncodeDeepQueues(queues []string) []byte { return AppendQueues([]byte{KindDeepQueues}, queues) }
+
+// AppendQueues appends a list of names, for DecodeQueues.
+func AppendQueues(dst []byte, queues []string) []byte {
+	e := codec.Encoder{Buf: dst}
 	for _, name := range queues {
 		e.Text(name)
 	}

@@ -45,7 +45,7 @@ func (*Chain) Close() {}
 
 // Read implements transfer.Source. The entries are kv.BackupFiles.
 func (c *Chain) Read(ctx context.Context, use func(kv.Backup) error) error {
-	return c.read(ctx, io.Discard, func(b *backup.Reader) error { return use(b) })
+	return c.WriteBackup(ctx, io.Discard, use)
 }
 
 // WriteBackup is like Read, and writes the decrypted and decompressed files to w meanwhile. That verifies them on the

@@ -18,10 +18,10 @@ func TestDelayedJobsStayOutOfAnOlderCluster(t *testing.T) {
 	newer.sett("queue", "add", "mail", "job", "--delay", "1h")
 	saved, exported := filepath.Join(t.TempDir(), "backup"), filepath.Join(t.TempDir(), "export")
 	newer.sett("backup", saved)
-	must(t, os.WriteFile(exported, []byte(newer.sett("export")+"\n"), 0o600))
+	lines := newer.sett("export")
+	must(t, os.WriteFile(exported, []byte(lines+"\n"), 0o600))
 	indented := exported + ".indented"
 	badger, etcd := exported+".bak", exported+".db"
-	lines := newer.sett("export")
 	must(t, os.WriteFile(indented, []byte(strings.ReplaceAll(lines, `,"`, ",\n  \"")), 0o600))
 	newer.sett("export", "--format", "badger", badger)
 	newer.sett("export", "--format", "etcd", etcd)

@@ -173,12 +173,8 @@ func TestCanceledTakeLeavesNoJobWithItsLease(t *testing.T) {
 	must(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	transport.cancel = cancel
-	_, err = cl.Queue("q").Take(ctx, client.TakeOptions{Lease: lease.ID})
-	if !errors.Is(err, context.Canceled) {
-		t.Fatalf("the canceled take: %v", err)
-	}
 	o := client.TakeOptions{TTL: time.Hour}
-	if kv.AsError(err).Outcome == kv.OutcomeUnknown { // on a slow disk, the release ends in the background
+	if !canceledTake(ctx, t, cl.Queue("q"), lease.ID) {
 		o.Wait = time.Minute
 	}
 	var took []string
@@ -187,9 +183,28 @@ func TestCanceledTakeLeavesNoJobWithItsLease(t *testing.T) {
 		must(t, err)
 		took = append(took, job.ID)
 	}
-	if o.Wait == 0 && took[0] != added.Ops[0].JobID() {
-		t.Errorf("took %q, but the first job is %s", took, added.Ops[0].JobID())
+	if o.Wait != 0 {
+		slices.Sort(took)
 	}
+	if want := []string{added.Ops[0].JobID(), added.Ops[1].JobID()}; !slices.Equal(took, want) {
+		t.Errorf("took %q, want %q", took, want)
+	}
+}
+
+// canceledTake makes a take that ctx cancels, and reports whether it is withdrawn already. Only a take that has waited
+// its whole second for that, as on a slow disk, may have an unknown outcome.
+func canceledTake(ctx context.Context, t *testing.T, q client.Queue, lease kv.LeaseID) (withdrawn bool) {
+	t.Helper()
+	began := time.Now()
+	_, err := q.Take(ctx, client.TakeOptions{Lease: lease})
+	if !errors.Is(err, context.Canceled) {
+		t.Fatalf("the canceled take: %v", err)
+	}
+	withdrawn = kv.AsError(err).Outcome == kv.OutcomeNotApplied
+	if !withdrawn && time.Since(began) < time.Second {
+		t.Fatalf("the canceled take has not waited for its withdrawal: %v", err)
+	}
+	return withdrawn
 }
 
 // lateTake is a transport that keeps a copy of the first take, whose caller then gives up.
@@ -226,10 +241,7 @@ func TestCanceledTakeThatArrivesLateGetsNoJob(t *testing.T) {
 	defer cl.Close()
 	lease, err := cl.Grant(t.Context(), time.Hour, client.OnceOptions{})
 	must(t, err)
-	_, err = cl.Queue("q").Take(ctx, client.TakeOptions{Lease: lease.ID})
-	if !errors.Is(err, context.Canceled) {
-		t.Fatalf("the canceled take: %v", err)
-	}
+	canceledTake(ctx, t, cl.Queue("q"), lease.ID)
 	select {
 	case <-transport.usedUp:
 	case <-time.After(time.Minute):

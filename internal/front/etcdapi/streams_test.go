@@ -88,6 +88,14 @@ func TestWritesBeyondTheBacklogAreRejected(t *testing.T) {
 	}
 }
 
+// openStreams opens n streams in bursts that leave room for their first calls, which count while they are in flight.
+func openStreams(t *testing.T, n int, open func(context.Context, int) error) {
+	t.Helper()
+	for ; n > 0; n /= 2 {
+		burst(t, n-n/2, open)
+	}
+}
+
 func TestStreamsOfRenewalsFitTheMemory(t *testing.T) {
 	long.Test(t)
 	const memoryBytes, fitting = 144 << 20, 3189 // of 26 KiB in 81 MiB, beside the connection
@@ -100,7 +108,7 @@ func TestStreamsOfRenewalsFitTheMemory(t *testing.T) {
 		_ = stream.Send(&pb.LeaseKeepAliveRequest{ID: 1}) // Recv returns the error
 		return errorOf(stream.Recv())
 	}
-	burst(t, fitting, renew)
+	openStreams(t, fitting, renew)
 	if err := renew(ctx, 0); status.Code(err) != codes.Unavailable {
 		t.Errorf("one stream more: %v", err)
 	}
@@ -119,7 +127,7 @@ func TestWatchesLeaveStreamsForRenewals(t *testing.T) {
 		_ = stream.Send(&pb.WatchRequest{RequestUnion: create}) // Recv returns the error
 		return errorOf(stream.Recv())
 	}
-	burst(t, fitting, watch)
+	openStreams(t, fitting, watch)
 	if err := watch(ctx, 0); status.Code(err) != codes.Unavailable {
 		t.Errorf("one stream more: %v", err)
 	}

@@ -43,24 +43,32 @@ func (c standbyCluster) ID(kind kv.SourceKind) string {
 func (c standbyCluster) Level() uint64 { return c.n.fsm.Info().Level }
 
 func (c standbyCluster) Endpoints() (all []string) {
-	scheme := "http://"
-	if c.n.clientTLS != nil {
-		scheme = "https://"
-	}
 	members := c.n.fsm.Records()
 	if leader, ok := c.n.cluster.Leader(); ok && len(members) == 0 { // a new cluster records them a moment later
 		members = append(members, kv.MemberRecord{HTTPAddr: leader.HTTPAddr})
 	}
 	for _, m := range members {
-		switch {
-		case m.Removed || m.HTTPAddr == "":
-		case strings.Contains(m.HTTPAddr, "://"):
-			all = append(all, m.HTTPAddr)
-		default:
-			all = append(all, scheme+m.HTTPAddr)
+		if !m.Removed && m.HTTPAddr != "" {
+			all = append(all, c.endpoint(m.HTTPAddr))
 		}
 	}
 	return all
+}
+
+func (c standbyCluster) LeaderEndpoint() string {
+	leader, _ := c.n.cluster.Leader()
+	return c.endpoint(leader.HTTPAddr)
+}
+
+// endpoint returns the URL of an advertised address.
+func (c standbyCluster) endpoint(addr string) string {
+	switch {
+	case strings.Contains(addr, "://"):
+		return addr
+	case c.n.clientTLS != nil:
+		return "https://" + addr
+	}
+	return "http://" + addr
 }
 
 func (c standbyCluster) Leads() (bool, <-chan struct{}) {

@@ -24,6 +24,8 @@ type Cluster interface {
 	// Level returns the cluster's feature level, and Endpoints the URLs that its members advertise.
 	Level() uint64
 	Endpoints() []string
+	// LeaderEndpoint returns the URL that the leader advertises now. Endpoints has it only a moment after a move.
+	LeaderEndpoint() string
 	// Leads reports whether this node leads. The channel is closed when that may have changed.
 	Leads() (bool, <-chan struct{})
 	// LeaderStatus returns the Status of the leader's Follower.

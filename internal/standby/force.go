@@ -20,7 +20,7 @@ const probeTimeout = 3 * time.Second
 func (f *Follower) force(ctx context.Context) error {
 	err := f.update(ctx, func(r *pair.Record) error {
 		if r.IsStandby() {
-			r.NoteAddresses(f.self())
+			r.NoteAddress(f.self().ID, f.cfg.Cluster.LeaderEndpoint())
 		}
 		return nil
 	})

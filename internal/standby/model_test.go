@@ -292,6 +292,8 @@ func (w *world) ID(kv.SourceKind) string { return "standby" }
 
 func (w *world) Endpoints() []string { return []string{"own"} }
 
+func (w *world) LeaderEndpoint() string { return "own" }
+
 func (w *world) Level() uint64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -161,11 +161,12 @@ func united(first, second []Sibling) (all []Sibling) {
 
 func byID(a, b Sibling) int { return strings.Compare(a.ID, b.ID) }
 
-// NoteAddresses ends the enrolment of the standby self if its source has stored none of its endpoints. Another copy of
-// its disks would not know where to look for it.
-func (r *Record) NoteAddresses(self Sibling) {
-	i, known := slices.BinarySearchFunc(r.Siblings, self, byID)
-	if known && len(without(self.Endpoints, r.Siblings[i].Endpoints)) == len(self.Endpoints) {
+// NoteAddress ends the enrolment of the standby id if its source has not stored the endpoint of its leader. Another
+// copy of its disks would not know where to look for it. The other members don't count, because one that has not
+// started in this copy is still listed at its earlier address.
+func (r *Record) NoteAddress(id, leader string) {
+	i, known := slices.BinarySearchFunc(r.Siblings, Sibling{ID: id}, byID)
+	if known && !slices.Contains(r.Siblings[i].Endpoints, leader) {
 		r.Enrolled = false
 	}
 }

@@ -128,7 +128,7 @@ func (u *unwrapper) readManifest() (err error) {
 		p := cmp.Or(u.protected, new(manifest.Protection))
 		*p, err = manifest.Skip(u.in, *p)
 	} else if m, err = manifest.Read(u.in); err == nil {
-		err = cmp.Or(m.ReadAuthors(u.in), m.ReadStandby(u.in))
+		err = cmp.Or(m.ReadAuthors(u.in), m.ReadSource(u.in))
 		u.found(m)
 	}
 	if err == nil {

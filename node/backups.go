@@ -117,7 +117,7 @@ func (s backupStore) Backup(ctx context.Context) (kv.Backup, error) {
 
 func (s backupStore) Manifest(b kv.Backup) (manifest.Manifest, error) {
 	m, err := s.n.fsm.Backups().Manifest(b)
-	m.Standby = s.isStandby()
+	s.noteLag(&m)
 	return m, err
 }
 
@@ -137,6 +137,6 @@ func (s backupStore) Journal(since kv.Revision) (b manifest.Backup, more bool, e
 		return b, false, err
 	}
 	j, err := s.n.fsm.Backups().Open(backupstream.Options{Node: s.n.cfg.ID, Since: since, Journal: true})
-	j.Manifest.Standby = s.isStandby()
+	s.noteLag(&j.Manifest)
 	return j.WithManifest(), j.More, err
 }

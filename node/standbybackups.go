@@ -1,16 +1,30 @@
 package node
 
 import (
+	"cmp"
 	"sync"
 	"time"
 
 	"github.com/settkv/sett/backup/schedule"
+	"github.com/settkv/sett/internal/storage/manifest"
 	"github.com/settkv/sett/kv"
 )
 
-func (s backupStore) isStandby() bool {
+// noteLag adds to the manifest of a standby's backup when the standby was last far behind.
+func (s backupStore) noteLag(m *manifest.Manifest) {
 	record, _, _ := s.n.fsm.Standby()
-	return record.IsStandby()
+	if !record.IsStandby() || s.n.replica.Load() == nil { // the follower comes with the replica
+		return
+	}
+	offset := time.Until(s.Now())
+	behind := s.n.follower.LastBehind()
+	for _, t := range []*time.Time{&behind.First, &behind.Last} {
+		if !t.IsZero() {
+			*t = t.Add(offset)
+		}
+	}
+	m.Source = cmp.Or(m.Source, new(manifest.Source))
+	m.Source.Behind = behind
 }
 
 // sourceTime bounds the time up to which a standby's backups restore the cluster that takes writes. A backup of 12:00

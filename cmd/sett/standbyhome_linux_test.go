@@ -183,20 +183,29 @@ func TestRestoreOfAMomentAtWhichTheStandbyLagged(t *testing.T) {
 	west.do("standby switch --yes", "put k mistake")
 	west.await("snapshot verify DIR", "up to revision 4,")
 	other := newOperator(t, west.dir)
-	const warning = "backups of a standby"
-	other.run("restore DIR --dry-run --at "+pause, exitDone, warning+", which had received revision 2 ")
-	west.do("put k later")
-	west.await("snapshot verify DIR", "up to revision 5,")
-	switched := time.Now().Format(time.RFC3339Nano)
-	west.do("put k last")
-	west.await("snapshot verify DIR", "up to revision 6,")
-	for _, right := range []struct {
-		into operator
-		line string
-	}{{other, "restore DIR --dry-run --at " + switched}, {west, "restore DIR --yes --at " + pause}} {
-		if out := right.into.run(right.line, exitDone, "(?s).*")[0]; strings.Contains(out, warning) {
-			t.Errorf("%s warns of a standby: %s", right.line, out)
-		}
-	}
+	other.do("restore DIR --yes --at " + pause)
+	other.run("get k", exitDone, "^new")
+	west.do("restore DIR --yes --at " + pause)
 	west.run("get k", exitDone, "^new")
+}
+
+func TestRestoreRefusesAMomentThatNeverReachedTheStandby(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	east, west := newOperator(t, ""), newSavingOperator(t, t.TempDir())
+	east.do("put k old")
+	var cut atomic.Bool
+	line := lineTo(east, &cut)
+	west.do("standby follow --from " + line.URL)
+	west.await("snapshot verify DIR", "revision 2")
+	cut.Store(true)
+	line.CloseClientConnections()
+	east.do("put k new", "get k")
+	moment := time.Now().Format(time.RFC3339Nano)
+	west.await("standby status -o json", `"lag_seconds": ?([6-9]|\d\d)`)
+	west.run("backup --now", exitOther, "standby") // it saves the data all the same
+	other := newOperator(t, west.dir)
+	other.run("restore DIR --yes --at "+moment, exitOther, "was behind its source.*--revision 2")
+	other.do("restore DIR --yes --revision 2")
+	other.run("get k", exitDone, "^old")
 }

@@ -131,7 +131,7 @@ func (f *Follower) run(ctx context.Context) {
 	watchers.Go(func() { f.watchAll(turn, rec) })
 	watchers.Go(func() { f.witness(turn, rec) })
 
-	f.view.begin(rec)
+	f.view.begin(rec, f.store.Age())
 	switch {
 	case !rec.IsStandby():
 		f.closeSource()

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/settkv/sett/internal/base/daytime"
 	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/internal/base/sleep"
@@ -62,6 +63,12 @@ func (f *Follower) Status() kv.StandbyStatus {
 	}
 	st.Problem = sentences(st.Problem, describe(st.Findings, isGrave))
 	return st
+}
+
+// LastBehind returns the last span in which this node saw its standby far behind. It has no end while that lasts.
+func (f *Follower) LastBehind() daytime.Span {
+	_, rev, _ := f.store.Record()
+	return f.view.lastBehind(rev)
 }
 
 // State summarizes the Status without naming keys or addresses. It is zero in a sound cluster that takes writes.

@@ -6,12 +6,16 @@ import (
 	"sync"
 	"time"
 
+	"github.com/settkv/sett/internal/base/daytime"
 	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/kv"
 )
 
 // maxHeads bounds the heads that the standby has not reached. Leaving some out only overstates the lag.
 const maxHeads = 1024
+
+// notableLag is the lag from which a standby's backups record that changes were late.
+const notableLag = 5 * time.Second
 
 // head says that the source had no revision above rev at a time.
 type head struct {
@@ -40,12 +44,17 @@ type view struct {
 	found  []kv.Finding
 	// fenced is when this node learned that its cluster is fenced.
 	fenced time.Time
+	// had is the time of the newest revision when the job began, and behind the last ended span of notable lag.
+	had    time.Time
+	behind daytime.Span
 }
 
-// begin forgets the last job. It keeps the lag, which a change of the leader must not reset.
-func (v *view) begin(rec pair.Record) {
+// begin forgets the last job. It keeps the lag, which a change of the leader must not reset. age is that of the newest
+// revision.
+func (v *view) begin(rec pair.Record, age time.Duration) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	v.had = time.Now().Add(-age)
 	v.problems, v.copies = [tasks]problem{}, false
 	v.writer = ""
 	if rec.Phase != kv.StandbyFenced {
@@ -102,10 +111,31 @@ func (v *view) sawHead(asked time.Time, rev, own kv.Revision) {
 func (v *view) reachLocked(own kv.Revision) {
 	v.heads = slices.DeleteFunc(v.heads, func(h head) bool {
 		if h.rev <= own && h.at.After(v.current) {
+			v.behind = v.behindLocked(time.Now())
 			v.current = h.at
 		}
 		return h.rev <= own
 	})
+}
+
+// lastBehind returns the last span of notable lag of a standby at revision own. It has no end while it lasts.
+func (v *view) lastBehind(own kv.Revision) daytime.Span {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.reachLocked(own)
+	return v.behindLocked(time.Time{})
+}
+
+// behindLocked returns behind, or the span that lasts now with the given end.
+func (v *view) behindLocked(end time.Time) daytime.Span {
+	first := slices.MaxFunc([]time.Time{v.current, v.had}, time.Time.Compare)
+	if time.Since(first) <= notableLag {
+		return v.behind
+	}
+	if first.Before(v.behind.Last) { // the standby is still catching up
+		first = v.behind.First
+	}
+	return daytime.Span{First: first, Last: end}
 }
 
 // lag returns the age of the oldest change that a standby at revision own may lack. Only a response lowers it.

@@ -2,6 +2,7 @@ package backupstream
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/settkv/sett/internal/base/daytime"
 	"github.com/settkv/sett/internal/base/feature"
@@ -57,27 +58,40 @@ func (o *Opener) planJournal(im *mvcc.Image, opts Options) (m manifest.Manifest,
 	if err != nil {
 		return m, err
 	}
-	m.Ticks = ticks
+	m.Ticks = ticks.arrived
+	if !opts.forStandby && !slices.Equal(ticks.made, ticks.arrived) {
+		m.Source = &manifest.Source{Ticks: ticks.made}
+	}
 	m.Authors, err = authorsAfter(im, opts.Since)
 	return m, err
 }
 
-// advance moves im to the last revision of the journal that begins after im's revision. It returns the ticks.
-func (o *Opener) advance(im *mvcc.Image, maxBytes uint64) (ticks []manifest.Tick, err error) {
-	add := func(rev kv.Revision, a kv.Attribution) {
-		if ms := codec.Millis(a.Time); ms != 0 && (ticks == nil || ms > ticks[len(ticks)-1].Millis) {
-			ticks = append(ticks, manifest.Tick{From: rev, Millis: ms})
-		}
+// journalTicks has the times of a journal's revisions. They differ for those that a standby has copied from Sett.
+type journalTicks struct{ arrived, made []manifest.Tick }
+
+func (t *journalTicks) add(rev kv.Revision, arrived, made kv.Attribution) {
+	t.arrived, t.made = withTick(t.arrived, rev, arrived), withTick(t.made, rev, made)
+}
+
+func withTick(ticks []manifest.Tick, rev kv.Revision, a kv.Attribution) []manifest.Tick {
+	if ms := codec.Millis(a.Time); ms != 0 && (ticks == nil || ms > ticks[len(ticks)-1].Millis) {
+		return append(ticks, manifest.Tick{From: rev, Millis: ms})
 	}
+	return ticks
+}
+
+// advance moves im to the last revision of the journal that begins after im's revision. It returns the ticks.
+func (o *Opener) advance(im *mvcc.Image, maxBytes uint64) (ticks journalTicks, err error) {
 	since := im.Rev
 	times := o.r.Attributions(im)
+	made, madeErr := times.Of(since)
 	times.Arrivals = true
 	base, err := times.Of(since)
-	if err != nil {
-		return nil, err
+	if err := cmp.Or(madeErr, err); err != nil {
+		return ticks, err
 	}
 	if !base.Approximate {
-		add(since, base)
+		ticks.add(since, base, made)
 	}
 	blocks := im.ReadBlocks(since + 1)
 	defer blocks.Close()
@@ -85,14 +99,14 @@ func (o *Opener) advance(im *mvcc.Image, maxBytes uint64) (ticks []manifest.Tick
 	for !im.Newest() && im.Rev-since < journalRevisions && (first == nil || last.Written-first.Written < maxBytes) {
 		last, err = blocks.Next()
 		if last == nil {
-			return nil, cmp.Or(err, mvcc.ErrMissing(im.Rev+1))
+			return ticks, cmp.Or(err, mvcc.ErrMissing(im.Rev+1))
 		}
 		if len(last.Changes) == 0 {
-			add(max(last.From, since+1), last.Arrival(last.Last))
+			ticks.add(max(last.From, since+1), last.Arrival(last.Last), last.Attribution(last.Last))
 		}
 		for i := range last.Changes {
 			if rev := last.Changes[i].Rev; rev > since {
-				add(rev, last.Arrival(rev))
+				ticks.add(rev, last.Arrival(rev), last.Attribution(rev))
 			}
 		}
 		first, im.Rev = cmp.Or(first, last), last.Last

@@ -69,9 +69,7 @@ func (as Authors) write(w io.Writer) error {
 		}
 		last = a.from
 	}
-	b = framing.Seal(b)
-	_, err := w.Write(append(binary.LittleEndian.AppendUint32([]byte(authorsMagic), uint32(len(b))), b...))
-	return err
+	return writeFrame(w, authorsMagic, framing.Seal(b))
 }
 
 func (a Author) appendTo(b []byte) []byte {

@@ -43,8 +43,9 @@ type Manifest struct {
 	Applied  uint64
 	// Corrections were made by Time. The expiry times of the backup have their Skew.
 	Corrections daytime.Corrections
-	// Standby is set if a standby has saved the backup. Its times are then those at which the changes arrived there.
-	Standby bool
+	// Source is set if a standby has saved the backup, or has copied some of its changes. The other times are then
+	// those at which the changes arrived there.
+	Source *Source
 }
 
 // Backup is a backup with its manifest.
@@ -84,11 +85,35 @@ type Quota struct {
 
 // FirstAfter returns the first revision that was made after t. ok is false if the ticks have none.
 func (m *Manifest) FirstAfter(t time.Time) (rev kv.Revision, ok bool) {
-	i := sort.Search(len(m.Ticks), func(i int) bool { return int64(m.Ticks[i].Millis) > t.UnixMilli() })
-	if i == len(m.Ticks) {
-		return 0, false
+	tick, ok := TickAfter(m.Ticks, t)
+	return tick.From, ok
+}
+
+// TickAfter returns the first of the ticks after t, if there is one.
+func TickAfter(ticks []Tick, t time.Time) (tick Tick, ok bool) {
+	i := sort.Search(len(ticks), func(i int) bool { return int64(ticks[i].Millis) > t.UnixMilli() })
+	if i == len(ticks) {
+		return tick, false
 	}
-	return m.Ticks[i].From, true
+	return ticks[i], true
+}
+
+func appendTicks(b []byte, ticks []Tick) []byte {
+	b = binary.AppendUvarint(b, uint64(len(ticks)))
+	var last Tick
+	for _, t := range ticks {
+		b, last = binary.AppendUvarint(binary.AppendUvarint(b, uint64(t.From-last.From)), t.Millis-last.Millis), t
+	}
+	return b
+}
+
+func decodeTicks(d *framing.Decoder) (ticks []Tick) {
+	var t Tick
+	for n := d.Uvarint(); n > 0 && !d.Bad; n-- {
+		t = Tick{t.From + kv.Revision(d.Uvarint()), t.Millis + d.Uvarint()}
+		ticks = append(ticks, t)
+	}
+	return ticks
 }
 
 // Continues reports whether the backup can continue another one, in which rev was the newest revision at the time t. It can't if
@@ -101,26 +126,27 @@ func (m *Manifest) Continues(rev kv.Revision, t time.Time) bool {
 // Write writes the manifest's frame to w. docs/reference/backup-format.md describes the format.
 func (m *Manifest) Write(w io.Writer) error {
 	b := format.Begin()
-	for _, n := range []uint64{uint64(m.Time.UnixMilli()), m.Applied, m.SetupSum, uint64(len(m.Ticks))} {
+	for _, n := range []uint64{uint64(m.Time.UnixMilli()), m.Applied, m.SetupSum} {
 		b = binary.AppendUvarint(b, n)
 	}
-	var last Tick
-	for _, t := range m.Ticks {
-		b, last = binary.AppendUvarint(binary.AppendUvarint(b, uint64(t.From-last.From)), t.Millis-last.Millis), t
-	}
+	b = appendTicks(b, m.Ticks)
 	setup, err := json.Marshal(m.Setup)
 	if err != nil {
 		return fmt.Errorf("encode the tokens, policies, quotas and settings: %w", err)
 	}
 	b = framing.Seal(appendCorrections(append(b, setup...), m.Corrections))
-	_, err = w.Write(append(binary.LittleEndian.AppendUint32([]byte(Magic), uint32(len(b))), b...))
-	if err != nil {
+	if err := writeFrame(w, Magic, b); err != nil {
 		return err
 	}
 	if err := m.Authors.write(w); err != nil {
 		return err
 	}
-	return m.writeStandby(w)
+	return m.Source.write(w)
+}
+
+func writeFrame(w io.Writer, magic string, content []byte) error {
+	_, err := w.Write(append(binary.LittleEndian.AppendUint32([]byte(magic), uint32(len(content))), content...))
+	return err
 }
 
 // frameSize reads the head of a skippable frame, and returns the size of its content.
@@ -168,11 +194,7 @@ func decode(sealed []byte) (*Manifest, error) {
 	}
 	d := framing.Decoder{Rest: b}
 	m := &Manifest{Time: time.UnixMilli(int64(d.Uvarint())).UTC(), Applied: d.Uvarint(), SetupSum: d.Uvarint()}
-	var t Tick
-	for n := d.Uvarint(); n > 0 && !d.Bad; n-- {
-		t = Tick{t.From + kv.Revision(d.Uvarint()), t.Millis + d.Uvarint()}
-		m.Ticks = append(m.Ticks, t)
-	}
+	m.Ticks = decodeTicks(&d)
 	if d.Bad {
 		return nil, errors.New("malformed manifest")
 	}

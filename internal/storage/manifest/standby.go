@@ -2,26 +2,67 @@ package manifest
 
 import (
 	"bufio"
+	"bytes"
+	"encoding/binary"
 	"io"
+	"time"
+
+	"github.com/settkv/sett/internal/base/daytime"
+	"github.com/settkv/sett/internal/storage/framing"
+	"github.com/settkv/sett/kv"
 )
 
-// standbyFrame follows the manifest and the authors in a standby's backup. It is a skippable frame of zstd without
-// content, so older versions pass over it.
-const standbyFrame = "\x5b\x2a\x4d\x18\x00\x00\x00\x00"
+// sourceMagic begins the frame of a Source, which follows the manifest and the authors. It is another skippable frame
+// of zstd, so older versions pass over it.
+const sourceMagic = "\x5b\x2a\x4d\x18"
 
-func (m *Manifest) writeStandby(w io.Writer) (err error) {
-	if m.Standby {
-		_, err = io.WriteString(w, standbyFrame)
-	}
-	return err
+var sourceFormat = framing.Format{Magic: "SETTSRCE", Version: 1, Name: "times of the source"}
+
+// Source says how the times in a standby's backup relate to those at its source.
+type Source struct {
+	// Ticks has the times at which a source of Sett has made the revisions of a journal. etcd does not tell them.
+	Ticks []Tick
+	// Behind is the last span of cluster time in which the standby was far behind. It has no end while that lasts.
+	Behind daytime.Span
 }
 
-// ReadStandby sets m.Standby, if its frame is next in r.
-func (m *Manifest) ReadStandby(r *bufio.Reader) error {
-	head, err := r.Peek(len(standbyFrame))
-	m.Standby = string(head) == standbyFrame
-	if m.Standby {
-		_, err = r.Discard(len(head))
+// write writes the frame, unless s is nil. docs/reference/backup-format.md describes the format.
+func (s *Source) write(w io.Writer) error {
+	if s == nil {
+		return nil
 	}
-	return err
+	b := sourceFormat.Begin()
+	for _, t := range []time.Time{s.Behind.First, s.Behind.Last} {
+		b = binary.AppendUvarint(b, uint64(max(t.UnixMilli(), 0)))
+	}
+	return writeFrame(w, sourceMagic, framing.Seal(appendTicks(b, s.Ticks)))
+}
+
+// ReadSource sets m.Source, if its frame is next in r.
+func (m *Manifest) ReadSource(r *bufio.Reader) error {
+	head, err := r.Peek(len(sourceMagic))
+	if string(head) != sourceMagic {
+		return err
+	}
+	var sealed bytes.Buffer
+	if err := copyFrame(&sealed, r); err != nil || sealed.Len() == 0 {
+		return err
+	}
+	b, err := sourceFormat.Unseal(sealed.Bytes())
+	if err != nil {
+		return kv.Errorf(kv.CodeInvalidArgument, "backup is corrupt: %v", err)
+	}
+	d := framing.Decoder{Rest: b}
+	s := new(Source)
+	for _, t := range []*time.Time{&s.Behind.First, &s.Behind.Last} {
+		if ms := d.Uvarint(); ms != 0 {
+			*t = time.UnixMilli(int64(ms)).UTC()
+		}
+	}
+	s.Ticks = decodeTicks(&d)
+	if d.Bad {
+		return kv.Errorf(kv.CodeInvalidArgument, "backup is corrupt: malformed times of the source")
+	}
+	m.Source = s
+	return nil
 }

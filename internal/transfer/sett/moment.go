@@ -1,7 +1,6 @@
 package sett
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -71,15 +70,13 @@ func FindMoment(ctx context.Context, address string, m Moment, secret *backup.Se
 	if err != nil {
 		return nil, err
 	}
-	var late string
-	c.Plan, late, err = clusters.withLateChanges(ctx, c.archive, c.Plan)
+	c.Plan, err = clusters.withLateChanges(ctx, c.archive, c.Plan)
 	if err == nil && c.Warning == "" {
 		c.Warning, err = clusters.checkOtherSite(ctx, c.archive, c.Plan)
 	}
 	if err != nil {
 		return nil, err
 	}
-	c.Warning = cmp.Or(c.Warning, late)
 	full := c.Plan.Full.Name()
 	c.files = []transfer.File{{Name: input.Printable(full), Open: c.Plan.OpenFull}}
 	if c.Plan.Journals() > 0 {

@@ -57,43 +57,20 @@ func skippedBefore(rev kv.Revision, at time.Time) bool {
 	return restoredRevision < rev && rev <= kv.Revision(max(clock, 0))
 }
 
-// withLateChanges extends p by the changes that were made by the moment, but reached a standby later. Its backups have
-// the times of arrival, and only its history has those of the source. Without that history it returns a warning.
-func (c chooser) withLateChanges(
-	ctx context.Context, a *archive.Archive, p *archive.Plan,
-) (_ *archive.Plan, warning string, err error) {
+// withLateChanges extends p by the changes that were made by the moment, but reached a standby later.
+func (c chooser) withLateChanges(ctx context.Context, a *archive.Archive, p *archive.Plan) (*archive.Plan, error) {
 	if c.At.IsZero() || c.Revision != 0 {
-		return p, "", nil
+		return p, nil
 	}
-	switch had, known, err := c.sourceRevision(ctx, a); {
-	case err != nil:
-		return nil, "", err
-	case known && had > p.End.Revision:
-		p, err = a.PlanRevision(ctx, had)
-		return p, "", inArchive(err)
-	case known || !a.WasStandby(ctx, p.At):
-		return p, "", nil
+	rev, err := a.MadeBy(ctx, p)
+	if err != nil {
+		return nil, fmt.Errorf("%w, so changes from before --at may be missing: use the source's backups, or take what "+
+			"had arrived with --revision %d", err, p.End.Revision)
 	}
-	return p, fmt.Sprintf("these are the backups of a standby, which had received revision %d by the time of --at; "+
-		"if it lagged or was cut off, its source's last changes before that time are missing: use the source's backups, "+
-		"or choose with --revision", p.End.Revision), nil
-}
-
-// sourceRevision returns the revision that was the newest one at the moment, by the times of a source of Sett. It is
-// known only if the running cluster has saved a, and has copied the changes around that time.
-func (c chooser) sourceRevision(ctx context.Context, a *archive.Archive) (rev kv.Revision, known bool, err error) {
-	if a.Cluster != c.into.id {
-		return 0, false, nil
+	if rev > p.End.Revision {
+		p, err = a.PlanRevision(ctx, rev)
 	}
-	had, exact, err := c.into.revisionAt(ctx, c.At)
-	if err != nil || !exact {
-		return 0, false, err
-	}
-	st, err := c.into.client.Standby(ctx)
-	if errors.Is(err, kv.ErrInternal) { // an old node lacks the route
-		return 0, false, nil
-	}
-	return had, st.Kind == kv.SourceSett, err
+	return p, inArchive(err)
 }
 
 // gapAfter returns the revisions on both sides of the first gap after rev. They are 0 if there is none.

@@ -41,7 +41,7 @@ func (f File) receiptName() string {
 
 // PutReceipt stores the receipt of f. Call it before f becomes visible, so that a crash leaves no file without one.
 func (s Series) PutReceipt(ctx context.Context, f File, r Receipt) error {
-	r.Manifest.Authors, r.Manifest.Standby = nil, false
+	r.Manifest.Authors, r.Manifest.Source = nil, nil
 	if r.Manifest.Setup != nil {
 		r.Manifest.Setup = &manifest.Setup{}
 	}

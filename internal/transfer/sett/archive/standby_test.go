@@ -1,0 +1,73 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/internal/base/daytime"
+	"github.com/settkv/sett/internal/storage/manifest"
+	"github.com/settkv/sett/kv"
+)
+
+// saved is a file of the second at. Its revisions after base have arrived in that second.
+type saved struct {
+	at        int64
+	base, rev kv.Revision
+	source    *manifest.Source
+}
+
+// source returns the Source of a standby that was behind from first to last, and whose revisions from 6 on were made
+// in the given seconds.
+func source(first, last int64, made ...uint64) *manifest.Source {
+	second := func(n int64) (t time.Time) {
+		if n != 0 {
+			t = time.Unix(n, 0)
+		}
+		return t
+	}
+	s := &manifest.Source{Behind: daytime.Span{First: second(first), Last: second(last)}}
+	for i, at := range made {
+		s.Ticks = append(s.Ticks, manifest.Tick{From: kv.Revision(6 + i), Millis: 1000 * at})
+	}
+	return s
+}
+
+func TestMomentInTheBackupsOfAStandby(t *testing.T) {
+	t.Parallel()
+	const refused = 0
+	healthy := saved{50, 4, 5, source(0, 0)}
+	for name, c := range map[string]struct {
+		files []saved // around second 100, at which revision 5 was the newest one to have arrived
+		want  kv.Revision
+	}{
+		"no standby":                    {[]saved{{50, 4, 5, nil}, {200, 5, 8, nil}}, 5},
+		"no later file":                 {[]saved{healthy}, 5},
+		"late changes of Sett":          {[]saved{healthy, {200, 5, 8, source(60, 200, 70, 100, 101)}}, 7},
+		"only late changes of Sett":     {[]saved{healthy, {200, 5, 7, source(60, 200, 70, 80)}}, 7},
+		"still catching up with Sett":   {[]saved{healthy, {200, 5, 7, source(60, 0, 70, 80)}}, refused},
+		"cut off for good":              {[]saved{healthy, {200, 5, 5, source(60, 0)}}, refused},
+		"cut off after the moment":      {[]saved{healthy, {200, 5, 5, source(150, 0)}}, 5},
+		"cut off, and then forced":      {[]saved{{90, 5, 5, source(60, 0)}, {200, 900, 901, nil}}, refused},
+		"cut off, and then repaired":    {[]saved{{90, 5, 5, source(60, 0)}, {200, 5, 6, source(60, 200, 150)}}, 5},
+		"etcd, followed closely":        {[]saved{healthy, {101, 5, 8, source(0, 0)}}, 5},
+		"etcd, after an earlier outage": {[]saved{healthy, {101, 5, 8, source(10, 20)}}, 5},
+		"late changes of etcd":          {[]saved{healthy, {200, 5, 8, source(60, 200)}}, refused},
+		"etcd was idle in the outage":   {[]saved{healthy, {300, 5, 8, source(60, 200)}}, 5},
+	} {
+		a, heads := new(Archive), map[File]*manifest.Manifest{}
+		for _, s := range c.files {
+			f := File{Base: s.base, Revision: s.rev, Time: time.Unix(s.at, 0)}
+			a.journals, heads[f] = append(a.journals, f), &manifest.Manifest{Source: s.source}
+			if s.rev > s.base {
+				heads[f].Ticks = []manifest.Tick{{From: s.base + 1, Millis: uint64(1000 * s.at)}}
+			}
+		}
+		a.head = func(_ context.Context, f File) (Point, *manifest.Manifest, error) { return Point{}, heads[f], nil }
+		got, err := a.MadeBy(t.Context(), &Plan{At: time.Unix(100, 0), End: Point{Revision: 5}})
+		if got != c.want || errors.Is(err, ErrBehind) != (c.want == refused) {
+			t.Errorf("%s: revision %d, want %d: %v", name, got, c.want, err)
+		}
+	}
+}

@@ -130,3 +130,8 @@ func (t *timeline) since(rev kv.Revision, now time.Time) (time.Duration, error) 
 	}
 	return max(now.Sub(a.Time), 0), nil
 }
+
+// DelayedQueue returns a queue with a job that is not due at the cluster time now, or "". It is for this module.
+func (f *FSM) DelayedQueue(now time.Time) (string, error) {
+	return readOne(f, func(im *mvcc.Image) (string, error) { return im.DelayedQueue(codec.Millis(now)) })
+}

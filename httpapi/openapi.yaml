@@ -2021,7 +2021,7 @@ paths:
               properties:
                 step: {enum: [check, drain, promote, abort, force, unfence, forget, confirm]}
                 back: {$ref: "#/components/schemas/StandbySource"}
-                allow_unfit: {type: boolean, description: lets check and drain pass although the standby can't replace its source}
+                allow_unfit: {type: boolean, description: lets a step pass although the standby can't replace its source}
       responses:
         "200": {$ref: "#/components/responses/Standby"}
         "307": {$ref: "#/components/responses/Redirect"}

@@ -149,5 +149,6 @@ type Switch struct {
 	// and SwitchDrain need it.
 	Back *StandbySource `json:"back,omitzero"`
 	// AllowUnfit lets those two steps pass although the standby has other ports, logins or backups than its source.
+	// It also lets SwitchForce pass although the standby's feature level frees delayed jobs.
 	AllowUnfit bool `json:"allow_unfit,omitzero"`
 }

@@ -94,6 +94,14 @@ func (s standbyStore) Age() time.Duration {
 	return 0
 }
 
+func (s standbyStore) DelayedQueue() (string, error) {
+	now, ok := s.r.fsm.ClusterTime()
+	if !ok {
+		now = time.Now()
+	}
+	return s.r.fsm.DelayedQueue(now)
+}
+
 func (s standbyStore) HasRevoked(t kv.Token) bool { return s.r.fsm.HasRevoked(t.Hash) }
 
 func (s standbyStore) KeptCopy() kv.Revision { return s.r.fsm.LastReplaced() }

@@ -53,7 +53,7 @@ So never use --force for a drill.`,
 	flags.Var((*nonEmpty)(&s.line), "run", "shell command to run while neither cluster takes writes")
 	flags.BoolVar(&s.abort, "abort", false, "end an unfinished switch, and give the source its writes back")
 	flags.BoolVar(&s.force, "force", false, "take writes although the other cluster is lost, with its last writes")
-	flags.BoolVar(&s.allowUnfit, "allow-unfit", false, "switch although ports, logins or backups differ from the source")
+	flags.BoolVar(&s.allowUnfit, "allow-unfit", false, "switch although the standby lacks some of the source's setup")
 	flags.BoolVarP(&s.yes, "yes", "y", false, "don't ask; needed without a terminal")
 	s.back.add(cmd, "back", "URLs at which the source's nodes reach this cluster, comma separated")
 	cmd.RunE = func(*cobra.Command, []string) error {

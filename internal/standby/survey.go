@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"time"
 
+	"github.com/settkv/sett/internal/base/delays"
 	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/finding"
 	"github.com/settkv/sett/internal/base/pair"
@@ -54,13 +55,18 @@ func (j *job) survey(ctx context.Context) error {
 	return j.done(func(r *pair.Record) { r.Traits = &s.Traits })
 }
 
-// ifFit takes the step s, and fails if that begins a planned switch to a standby that can't replace its source.
+// ifFit takes the step s, and fails if that begins a switch to a standby that can't replace its source.
 func (f *Follower) ifFit(ctx context.Context, s kv.Switch, step action) error {
 	verdict := func() error {
 		if rec := f.record(); rec.Phase == kv.StandbyFollowing && !s.AllowUnfit {
 			return mayReplace(rec.Source.Kind, f.view.lacks())
 		}
 		return nil
+	}
+	if s.Step == kv.SwitchForce && !s.AllowUnfit {
+		if err := f.checkDelays(); err != nil {
+			return err
+		}
 	}
 	if s.Step == kv.SwitchDrain {
 		if err := cmp.Or(f.renewProof(ctx, s.Back), verdict()); err != nil {
@@ -71,4 +77,17 @@ func (f *Follower) ifFit(ctx context.Context, s kv.Switch, step action) error {
 		return err
 	}
 	return verdict() // the check has renewed the findings
+}
+
+// checkDelays returns an error if this standby has copied delayed jobs that it would hand out at once. In a planned
+// switch, the source checks that.
+func (f *Follower) checkDelays() error {
+	if rec := f.record(); !rec.IsStandby() || f.cfg.Cluster.Level() >= feature.Delays {
+		return nil
+	}
+	queue, err := f.store.DelayedQueue()
+	if err != nil || queue == "" {
+		return err
+	}
+	return refuse("%s. If they may run now, give --allow-unfit", kv.AsError(delays.Refusal(queue)).Msg)
 }

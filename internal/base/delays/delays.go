@@ -4,6 +4,7 @@ package delays
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"strings"
 	"sync"
 	"time"
@@ -20,15 +21,15 @@ const maxNotedQueues = 4096
 // in its directory. The zero value is for a cluster that lacks delays.
 type Check struct {
 	first map[string]string // by queue: the directory of its jobs or of its delays, whichever came first
-	// hasDelays, if not nil, asks the cluster.
-	hasDelays func() bool
+	// level, if not nil, asks the cluster for its feature level.
+	level func() (uint64, error)
 }
 
 // Asking returns a Check that calls describe once if it finds a delayed job. So a bulk load stays a single request.
 func Asking(ctx context.Context, describe func(context.Context) (kv.ClusterInfo, error)) *Check {
-	return &Check{hasDelays: sync.OnceValue(func() bool {
+	return &Check{level: sync.OnceValues(func() (uint64, error) {
 		info, err := describe(ctx)
-		return err != nil || info.FeatureLevel >= feature.Delays // a proxy may pass only the load
+		return info.FeatureLevel, err
 	})}
 }
 
@@ -44,11 +45,49 @@ func (c *Check) Note(it *kv.Item) error {
 			c.first = map[string]string{} // in the order of the keys, the earlier queues have ended
 		}
 		c.first[strings.Clone(queue)] = strings.Clone(directory)
-	case first != directory && (c.hasDelays == nil || !c.hasDelays()):
-		return kv.NotApplied(kv.CodeConflict, "the queue %.256q has delayed jobs, which a cluster below feature "+
-			"level 5 would hand out at once; upgrade the cluster, or wait until they are due", queue)
+	case first != directory:
+		return c.judge(queue)
 	}
 	return nil
+}
+
+// NoteOps is like Note for the puts among ops.
+func (c *Check) NoteOps(ops []kv.Op) error {
+	for i := range ops {
+		op := &ops[i]
+		if op.Kind != kv.OpPut {
+			continue
+		}
+		it := kv.Item{Key: op.Key, Value: op.Value, ExpiresAt: op.ExpiresAt}
+		if op.TTL > 0 {
+			it.ExpiresAt = time.Now().Add(op.TTL)
+		}
+		if err := c.Note(&it); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// judge returns an error for a queue with delayed jobs, unless the cluster is known to keep them waiting.
+func (c *Check) judge(queue string) error {
+	if c.level == nil {
+		return Refusal(queue)
+	}
+	switch level, err := c.level(); {
+	case err != nil:
+		return fmt.Errorf("the queue %.256q has delayed jobs, which need feature level 5, and the cluster did not "+
+			"tell its level: %w", queue, err)
+	case level < feature.Delays:
+		return Refusal(queue)
+	}
+	return nil
+}
+
+// Refusal returns the error for a queue with delayed jobs.
+func Refusal(queue string) error {
+	return kv.NotApplied(kv.CodeConflict, "the queue %.256q has delayed jobs, which a cluster below feature "+
+		"level 5 would hand out at once; upgrade the cluster, or wait until they are due", queue)
 }
 
 // waits reports whether it is empty, and will end. In etcd's format, a lease stands for the expiry.

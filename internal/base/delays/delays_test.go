@@ -1,6 +1,9 @@
 package delays
 
 import (
+	"context"
+	"errors"
+	"io"
 	"strconv"
 	"testing"
 	"time"
@@ -41,5 +44,13 @@ func TestCheckHasBoundedMemory(t *testing.T) {
 		if c.Note(&delay) != nil || c.Note(&job) == nil || len(c.first) > maxNotedQueues {
 			t.Fatalf("queue %d is misjudged, or %d queues are too many", i, len(c.first))
 		}
+	}
+}
+
+func TestUnknownLevelRejectsDelayedJobs(t *testing.T) {
+	c := Asking(t.Context(), func(context.Context) (kv.ClusterInfo, error) { return kv.ClusterInfo{}, io.EOF })
+	delay, job := waiting("q/_idle/1"), kv.Item{Key: "q/_jobs/1"}
+	if first, second := c.Note(&delay), c.Note(&job); first != nil || !errors.Is(second, io.EOF) {
+		t.Errorf("the delay: %v; its job: %v", first, second)
 	}
 }

@@ -42,6 +42,8 @@ type Store interface {
 	KeptCopy() kv.Revision
 	// Age returns the time since the newest revision was made, or 0 if that is unknown.
 	Age() time.Duration
+	// DelayedQueue returns a queue with a job that is not due, or "".
+	DelayedQueue() (string, error)
 
 	// Keys returns the keys at the newest revision in their order. It may leave out those before start. Its header has
 	// the revision and the number of all keys.

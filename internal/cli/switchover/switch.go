@@ -277,7 +277,7 @@ func (o *Operator) Force(ctx context.Context) (Result, error) {
 	if err := o.Confirm(ctx); err != nil {
 		return Result{}, err
 	}
-	now, err := o.step(ctx, kv.Switch{Step: kv.SwitchForce})
+	now, err := o.step(ctx, kv.Switch{Step: kv.SwitchForce, AllowUnfit: o.AllowUnfit})
 	if err == nil && now.Problem != "" {
 		o.say("%s", now.Problem)
 	}

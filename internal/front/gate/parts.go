@@ -8,6 +8,8 @@ import (
 	"errors"
 	"log/slog"
 
+	"github.com/settkv/sett/internal/base/delays"
+	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/kv"
 )
 
@@ -65,8 +67,13 @@ func (s Session) Load(read func(apply Apply) error) error {
 	return s.write("", nil, func() error {
 		s.c.in.paced = true
 		var last kv.TxnResult
+		var jobs delays.Check
 		err := read(func(ctx context.Context, ops []kv.Op) (err error) {
-			if err = s.c.g.Stopping(); err == nil {
+			err = s.c.g.Stopping()
+			if err == nil && s.FeatureLevel() < feature.Delays {
+				err = jobs.NoteOps(ops)
+			}
+			if err == nil {
 				last, err = s.part(ctx, ops, kv.Idempotency{})
 			}
 			return err

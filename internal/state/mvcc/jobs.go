@@ -2,9 +2,11 @@ package mvcc
 
 import (
 	"cmp"
+	"math"
 
 	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/base/jobkey"
+	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/kv"
 )
 
@@ -64,6 +66,23 @@ func (im *Image) EachJob(queue string, visit func(id string, rec *Record, s JobS
 		}
 	}
 	return jobs.err
+}
+
+// DelayedQueue returns a queue with a job that is not due at the cluster time now, or "". It ignores the feature level,
+// and reads only keys that expire.
+func (im *Image) DelayedQueue(now uint64) (found string, err error) {
+	err = im.EachExpired(codec.Never, math.MaxInt, func(key string, expires uint64) error {
+		queue, directory, id := jobkey.Split(key)
+		if found != "" || directory != jobkey.Idle || expires <= now {
+			return nil
+		}
+		job, err := im.Record(queue + jobkey.Jobs + id)
+		if job != nil {
+			found = queue
+		}
+		return err
+	})
+	return found, err
 }
 
 // DelayEnded returns the revision at which the last delay of a job has ended, or 0 if the history has none.

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/settkv/sett/client"
 )
 
 func TestDelayedJobsStayOutOfAnOlderCluster(t *testing.T) {
@@ -48,8 +50,40 @@ func TestDelayedJobsStayOutOfAnOlderCluster(t *testing.T) {
 	if r := held.request(http.MethodPut, h.URL+"/v1/snapshot", string(file)); !r.Has("has delayed jobs") {
 		t.Errorf("a restore without the command: %v", r)
 	}
+	must(t, loadOverHTTP(t, n.URL, lines))
+	if err := loadOverHTTP(t, h.URL, lines); err == nil || !strings.Contains(err.Error(), "has delayed jobs") {
+		t.Errorf("a bulk load without the command: %v", err)
+	}
 	newer.sett("restore", saved)
 	newer.sett("import", exported)
+}
+
+func loadOverHTTP(t *testing.T, url, lines string) error {
+	t.Helper()
+	c, err := client.New(client.Config{Endpoints: []string{url}})
+	must(t, err)
+	defer c.Close()
+	_, err = c.Load(t.Context(), strings.NewReader(lines))
+	return err
+}
+
+func TestForcedSwitchFreesDelayedJobsOnlyOnRequest(t *testing.T) {
+	needCompat(t)
+	t.Parallel()
+	this := pathOf(t, thisVersion.binary)
+	east, e := startSingle(t, this)
+	east.awaitLevel(e, thisLevel)
+	east.sett("queue", "add", "mail", "job", "--delay", "1h")
+	west, w := startSingle(t, this, holdFlags...)
+	west.awaitLevel(w, lastRelease.level)
+	west.sett("standby", "follow", "--from", e.URL)
+	east.stop(e)
+	force := []string{"standby", "switch", "--force", "--yes"}
+	if _, err := output(west.command(force...)); err == nil || !strings.Contains(err.Error(), "has delayed jobs") {
+		t.Fatalf("sett %q: %v", force, err)
+	}
+	west.sett(append(force, "--allow-unfit")...)
+	west.sett("put", "k", "v")
 }
 
 func TestDeepQueueOfTheLastReleaseIsListed(t *testing.T) {

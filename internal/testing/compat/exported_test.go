@@ -24,6 +24,7 @@ var newNames = map[string]string{
 	"replica.Config.NewFollower": "a replica gets all its parts in Open, and the follower needs its store",
 
 	"fsm.FSM.CountJobs":         "replica serves the status of a queue",
+	"fsm.FSM.DelayedQueue":      "replica refuses a forced switch that would free delayed jobs",
 	"fsm.FSM.FindDeepQueues":    "the leader's jobs complete the list of queues after an upgrade",
 	"fsm.FSM.Queues":            "replica serves the list of queues, and node their gauges",
 	"fsm.FSM.Shrinks":           "replica admits a worker's results on a nearly full disk",

@@ -2,7 +2,6 @@ package remote
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,7 +11,6 @@ import (
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/delays"
-	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/internal/transfer"
 	"github.com/settkv/sett/internal/transfer/format"
 	"github.com/settkv/sett/kv"
@@ -118,7 +116,7 @@ func (u upload) write(ctx context.Context, w io.Writer) (err error) {
 	return u.beforeSwitch(ctx)
 }
 
-// checked adds the checks that a node of version 0.2.0 lacks. A proxy may have withheld the level.
+// checked adds the checks that a node of version 0.2.0 lacks. The level is 0 if a proxy has withheld it.
 func (u upload) checked(b kv.Backup) kv.Backup {
-	return delays.Checked(b, kv.Range{}, cmp.Or(u.plan.To.Cluster.FeatureLevel, feature.Highest))
+	return delays.Checked(b, kv.Range{}, u.plan.To.Cluster.FeatureLevel)
 }

@@ -130,7 +130,7 @@ func (s standbyStore) pack(revisions []pair.Revision) (body []byte, n int, err e
 
 // inClusterTime converts the times of day in r.
 func (s standbyStore) inClusterTime(r pair.Revision) *pair.Revision {
-	skew(s.r.fsm.Corrections().Offset()).store(&r.By.Time)
+	r.By.Time = s.r.fsm.Corrections().ClusterTime(r.By.Time)
 	if d := s.r.skew(); d != 0 {
 		r.Changes = slices.Clone(r.Changes)
 		for i := range r.Changes {

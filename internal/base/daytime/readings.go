@@ -79,6 +79,15 @@ func (cs Corrections) Readings(t, begin, now time.Time) []time.Time {
 	return timesOf(append(skipped, counted)...)
 }
 
+// ClusterTime returns the newest of the Readings of t. The zero time stays zero.
+func (cs Corrections) ClusterTime(t time.Time) time.Time {
+	if at := Shift(t, -cs.Offset()); t.IsZero() || at.UnixMilli() >= cs.Newest().From {
+		return at
+	}
+	times := cs.Readings(t, time.Time{}, time.UnixMilli(cs.Newest().From))
+	return times[len(times)-1]
+}
+
 // skips reports whether the clocks jumped over the time of day ms, by seconds, between the period before and p.
 func (p period) skips(before period, ms int64) bool {
 	return p.offset-before.offset >= minSkew.Milliseconds() && ms < p.first+min(p.offset, p.counted)

@@ -202,10 +202,11 @@ func TestRestoreRefusesAMomentThatNeverReachedTheStandby(t *testing.T) {
 	line.CloseClientConnections()
 	east.do("put k new", "get k")
 	moment := time.Now().Format(time.RFC3339Nano)
-	west.await("standby status -o json", `"lag_seconds": ?([6-9]|\d\d)`)
-	west.run("backup --now", exitOther, "standby") // it saves the data all the same
 	other := newOperator(t, west.dir)
+	other.await("restore DIR --dry-run --at "+moment, "was behind its source")
 	other.run("restore DIR --yes --at "+moment, exitOther, "was behind its source.*--revision 2")
 	other.do("restore DIR --yes --revision 2")
 	other.run("get k", exitDone, "^old")
+	cut.Store(false)
+	other.await("restore DIR --dry-run --at "+moment, "is revision 3:")
 }

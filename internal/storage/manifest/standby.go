@@ -26,6 +26,11 @@ type Source struct {
 	Behind daytime.Span
 }
 
+// IsBehind reports whether the standby is far behind as it saves the backup. s may be nil.
+func (s *Source) IsBehind() bool {
+	return s != nil && !s.Behind.First.IsZero() && s.Behind.Last.IsZero()
+}
+
 // write writes the frame, unless s is nil. docs/reference/backup-format.md describes the format.
 func (s *Source) write(w io.Writer) error {
 	if s == nil {

@@ -67,10 +67,15 @@ func (c chooser) withLateChanges(ctx context.Context, a *archive.Archive, p *arc
 		return nil, fmt.Errorf("%w, so changes from before --at may be missing: use the source's backups, or take what "+
 			"had arrived with --revision %d", err, p.End.Revision)
 	}
-	if rev > p.End.Revision {
-		p, err = a.PlanRevision(ctx, rev)
+	if rev == p.End.Revision {
+		return p, nil
 	}
-	return p, inArchive(err)
+	late, err := a.PlanRevision(ctx, rev)
+	if err != nil {
+		return nil, inArchive(err)
+	}
+	late.End.Time = p.At // instead of the time of arrival
+	return late, nil
 }
 
 // gapAfter returns the revisions on both sides of the first gap after rev. They are 0 if there is none.

@@ -72,7 +72,7 @@ func (s *lateSearch) endsWith(f File, m *manifest.Manifest) bool {
 	}
 	span := m.Source.Behind
 	began := !span.First.IsZero() && span.First.Before(s.at)
-	if began && span.Last.IsZero() {
+	if began && m.Source.IsBehind() {
 		s.behind = true
 		return false
 	}

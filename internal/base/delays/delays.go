@@ -87,7 +87,7 @@ func (c *Check) judge(queue string) error {
 // Refusal returns the error for a queue with delayed jobs.
 func Refusal(queue string) error {
 	return kv.NotApplied(kv.CodeConflict, "the queue %.256q has delayed jobs, which a cluster below feature "+
-		"level 5 would hand out at once; upgrade the cluster, or wait until they are due", queue)
+		"level 5 would hand out at once; upgrade the cluster, or copy the data after they are due", queue)
 }
 
 // waits reports whether it is empty, and will end. In etcd's format, a lease stands for the expiry.

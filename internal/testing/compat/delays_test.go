@@ -56,6 +56,9 @@ func TestDelayedJobsStayOutOfAnOlderCluster(t *testing.T) {
 	}
 	newer.sett("restore", saved)
 	newer.sett("import", exported)
+	if _, err := output(newer.command("import", etcd)); err == nil || !strings.Contains(err.Error(), "are leases") {
+		t.Errorf("an import that would skip the delay: %v", err)
+	}
 }
 
 func loadOverHTTP(t *testing.T, url, lines string) error {

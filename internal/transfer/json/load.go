@@ -21,8 +21,12 @@ func (s *Source) Load(ctx context.Context, cl *client.Client) (transfer.Changes,
 			return transfer.Changes{}, err
 		}
 	}
-	res, err := load(ctx, cl, s.lines, s.o.Options)
+	guarded := &delayGuard{lines: s.lines, check: delays.Asking(ctx, cl.Cluster)}
+	res, err := load(ctx, cl, guarded, s.lines, s.o.Options)
 	s.end()
+	if cause := guarded.rejected.Load(); cause != nil {
+		return transfer.Changes{}, fmt.Errorf("%w; the keys before that job may have been loaded", *cause)
+	}
 	if err != nil {
 		return transfer.Changes{}, err
 	}
@@ -31,9 +35,10 @@ func (s *Source) Load(ctx context.Context, cl *client.Client) (transfer.Changes,
 	return transfer.Changes{Loaded: loaded, Skipped: res.SkippedLeased, Revision: res.Revision}, nil
 }
 
-// load loads lines. If they were converted, its errors name the entries of the input.
-func load(ctx context.Context, cl *client.Client, lines *dump.Reader, o dump.Options) (client.LoadResult, error) {
-	guarded := &delayGuard{lines: lines, check: delays.Asking(ctx, cl.Cluster)}
+// load loads lines, which it reads through guarded. If they were converted, its errors name the entries of the input.
+func load(
+	ctx context.Context, cl *client.Client, guarded io.Reader, lines *dump.Reader, o dump.Options,
+) (client.LoadResult, error) {
 	if !lines.Converts() {
 		return cl.Import(ctx, guarded, client.ImportOptions{Partial: o.Partial})
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/settkv/sett/internal/base/jobkey"
 	"github.com/settkv/sett/internal/transfer/merge/compare"
 	"github.com/settkv/sett/kv"
 )
@@ -53,10 +54,31 @@ type pair struct {
 	kind compare.Kind
 }
 
+// leasedDelays finds delayed jobs in etcd's format, where a lease stands for the expiry. A merge skips leased keys, so
+// those jobs would be free at once.
+type leasedDelays struct{ queue string }
+
+// note takes the entries in the order of their keys, in which a queue's delays precede its jobs.
+func (d *leasedDelays) note(e *compare.Entry) error {
+	switch queue, directory, _ := jobkey.Split(e.Key); {
+	case e.Deleted:
+	case directory == jobkey.Idle && e.Lease != 0 && e.ValueBytes == 0:
+		d.queue = queue
+	case directory == jobkey.Jobs && queue == d.queue:
+		return kv.NotApplied(kv.CodeConflict, "the queue %.256q has delayed jobs whose delays are leases, which an "+
+			"import skips; use sett restore, with --prefix for a part, or import a backup or a JSON export", queue)
+	}
+	return nil
+}
+
 // compareNamed compares the keys that the source names, and reads no others.
 func (r *run) compareNamed(ctx context.Context) error {
 	b := batch[*pair]{send: r.comparePairs}
+	var delays leasedDelays
 	err := r.index.Each(func(e *compare.Entry) error {
+		if err := delays.note(e); err != nil {
+			return err
+		}
 		r.result.Compared++
 		switch {
 		case r.base.covers(e) && !r.canCompare(e):

@@ -10,7 +10,10 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// noteLag adds to the manifest of a standby's backup when the standby was last far behind.
+// saveSlack is the time that a standby may need for a file of changes, with a change of its leader.
+const saveSlack = 15 * time.Second
+
+// noteLag adds to the manifest of a standby's backup when the standby was last far behind, and when it saves again.
 func (s backupStore) noteLag(m *manifest.Manifest) {
 	record, _, _ := s.n.fsm.Standby()
 	if !record.IsStandby() || s.n.replica.Load() == nil { // the follower comes with the replica
@@ -25,6 +28,9 @@ func (s backupStore) noteLag(m *manifest.Manifest) {
 	}
 	m.Source = cmp.Or(m.Source, new(manifest.Source))
 	m.Source.Behind = behind
+	if interval := s.n.cfg.BackupChangesInterval; interval > 0 { // one step advances the clock, and the next one saves
+		m.Source.Due = s.Now().Add(manifest.Heartbeat + 2*interval + saveSlack)
+	}
 }
 
 // sourceTime bounds the time up to which a standby's backups restore the cluster that takes writes. A backup of 12:00

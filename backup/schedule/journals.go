@@ -57,7 +57,7 @@ type journalist struct {
 	keys    string       // the fingerprint of the keys in the last step
 	release func()       // of the history after last
 	logged  time.Time    // when the current outage was last logged
-	behind  *bool        // whether last says that a standby is behind; nil if this node has not written last
+	role    role         // in the journal that this node has written last
 
 	unreadable streak
 	renewal    renewal
@@ -213,7 +213,7 @@ func (j *journalist) extend(ctx context.Context, evenIdle bool) (more bool, err 
 	tip := archive.Point{Revision: b.Header().Revision, Time: b.Manifest.Time}
 	later := tip.Time.After(j.last.Time)
 	byOther := j.setup == 0 && j.last.Setup && !later // another leader has saved this very moment
-	if j.lagHasChanged(b.Manifest.Source) {
+	if roleOf(b.Manifest.Source).needsFile(j.role, now.Sub(j.last.Time)) {
 		evenIdle = true
 		if !later && j.cfg.AdvanceClock != nil { // for the next step
 			j.cfg.AdvanceClock(ctx)
@@ -234,12 +234,6 @@ func (j *journalist) extend(ctx context.Context, evenIdle bool) (more bool, err 
 	j.hold(tip.Revision)
 	j.advance(tip, began.Add(-max(now.Sub(tip.Time), 0)))
 	return more, nil
-}
-
-// lagHasChanged reports whether the target may not know yet that this standby has fallen behind, or has caught up. A
-// standby that is cut off has no changes, and would look idle to a restore.
-func (j *journalist) lagHasChanged(s *manifest.Source) bool {
-	return s != nil && (j.behind == nil || *j.behind != s.IsBehind())
 }
 
 // next opens the journal that continues the last one.
@@ -271,7 +265,6 @@ func (j *journalist) resume(ctx context.Context, t *transfer) error {
 	j.located = true
 	if last.Name() != j.last.Name() {
 		j.last, j.setup = last, 0
-		j.behind = nil
 		j.chain.jump()
 	}
 	return nil
@@ -290,7 +283,7 @@ func (j *journalist) save(ctx context.Context, t *transfer, b manifest.Backup) e
 	}
 	if err == nil {
 		j.last, j.setup = f, b.Manifest.SetupSum
-		j.behind = new(b.Manifest.Source.IsBehind())
+		j.role = roleOf(b.Manifest.Source)
 		j.located = true
 		j.hold(h.Revision)
 	}

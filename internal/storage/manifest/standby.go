@@ -24,7 +24,13 @@ type Source struct {
 	Ticks []Tick
 	// Behind is the last span of cluster time in which the standby was far behind. It has no end while that lasts.
 	Behind daytime.Span
+	// Due is the cluster time by which a standby saves its next file, even without changes. It is zero if the cluster
+	// is no standby any more, or saves no changes.
+	Due time.Time
 }
+
+// Heartbeat is how often an idle standby saves a file of changes.
+const Heartbeat = time.Minute
 
 // IsBehind reports whether the standby is far behind as it saves the backup. s may be nil.
 func (s *Source) IsBehind() bool {
@@ -37,7 +43,7 @@ func (s *Source) write(w io.Writer) error {
 		return nil
 	}
 	b := sourceFormat.Begin()
-	for _, t := range []time.Time{s.Behind.First, s.Behind.Last} {
+	for _, t := range []time.Time{s.Behind.First, s.Behind.Last, s.Due} {
 		b = binary.AppendUvarint(b, uint64(max(t.UnixMilli(), 0)))
 	}
 	return writeFrame(w, sourceMagic, framing.Seal(appendTicks(b, s.Ticks)))
@@ -59,7 +65,7 @@ func (m *Manifest) ReadSource(r *bufio.Reader) error {
 	}
 	d := framing.Decoder{Rest: b}
 	s := new(Source)
-	for _, t := range []*time.Time{&s.Behind.First, &s.Behind.Last} {
+	for _, t := range []*time.Time{&s.Behind.First, &s.Behind.Last, &s.Due} {
 		if ms := d.Uvarint(); ms != 0 {
 			*t = time.UnixMilli(int64(ms)).UTC()
 		}

@@ -11,7 +11,7 @@ import (
 )
 
 // ErrBehind is the error for a moment whose data the backups of a standby can't tell.
-var ErrBehind = errors.New("these are the backups of a standby that was behind its source at that time")
+var ErrBehind = errors.New("these are the backups of a standby that was behind its source or down at that time")
 
 // MadeBy returns the newest revision that was made by the moment of p. In a standby's backups that may be beyond the
 // plan's end, because their times are those of arrival. For example, a put of 09:00 arrives at 09:10, when a cut line
@@ -32,7 +32,7 @@ func (a *Archive) MadeBy(ctx context.Context, p *Plan) (kv.Revision, error) {
 			break
 		}
 	}
-	if s.behind {
+	if s.behind || s.overdue {
 		return 0, ErrBehind
 	}
 	return s.rev, nil
@@ -53,11 +53,13 @@ type lateSearch struct {
 	// arrival is when the first change after the moment arrived whose time at the source is unknown.
 	arrival time.Time
 	behind  bool // changes may be missing
+	overdue bool // the last file has promised another one before the moment
 }
 
 // endsWith takes the next file, and reports whether later ones can tell no more.
 func (s *lateSearch) endsWith(f File, m *manifest.Manifest) bool {
 	passed := !f.Time.Before(s.at)
+	s.overdue = m.Source != nil && !m.Source.Due.IsZero() && m.Source.Due.Before(s.at)
 	if m.Source == nil {
 		return passed
 	}

@@ -38,12 +38,16 @@ func TestMomentInTheBackupsOfAStandby(t *testing.T) {
 	t.Parallel()
 	const refused = 0
 	healthy := saved{50, 4, 5, source(0, 0)}
+	stopped := saved{10, 4, 5, &manifest.Source{Due: time.Unix(90, 0)}}
 	for name, c := range map[string]struct {
 		files []saved // around second 100, at which revision 5 was the newest one to have arrived
 		want  kv.Revision
 	}{
 		"no standby":                    {[]saved{{50, 4, 5, nil}, {200, 5, 8, nil}}, 5},
 		"no later file":                 {[]saved{healthy}, 5},
+		"the next file is not due":      {[]saved{{50, 4, 5, &manifest.Source{Due: time.Unix(110, 0)}}}, 5},
+		"down for good":                 {[]saved{stopped}, refused},
+		"down, and then caught up":      {[]saved{stopped, {200, 5, 7, source(60, 200, 70, 150)}}, 6},
 		"late changes of Sett":          {[]saved{healthy, {200, 5, 8, source(60, 200, 70, 100, 101)}}, 7},
 		"only late changes of Sett":     {[]saved{healthy, {200, 5, 7, source(60, 200, 70, 80)}}, 7},
 		"still catching up with Sett":   {[]saved{healthy, {200, 5, 7, source(60, 0, 70, 80)}}, refused},

@@ -125,10 +125,10 @@ func (r *backupRecorder) allMembers(ctx context.Context, test func(kv.NodeReport
 	return len(reports) > 0 && !slices.ContainsFunc(reports, func(m kv.NodeReport) bool { return !test(m) })
 }
 
-// advanceClock makes the leader write the record again before a full backup. A file has the time of the last log entry,
+// AdvanceClock makes the leader write the record again before it saves a file. That has the time of the last log entry,
 // and a chain includes the journals with the time of its full backup. Without a new entry, an idle cluster could not
 // leave behind a journal that has other keys.
-func (s backupStore) advanceClock(ctx context.Context) {
+func (s backupStore) AdvanceClock(ctx context.Context) {
 	record, kept := s.n.fsm.BackupRecord()
 	_, leads := s.n.consensus.Ready()
 	if !kept || !leads {

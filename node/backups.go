@@ -111,7 +111,7 @@ func (s backupStore) OnDuty(ctx context.Context, number uint64) bool {
 }
 
 func (s backupStore) Backup(ctx context.Context) (kv.Backup, error) {
-	s.advanceClock(ctx)
+	s.AdvanceClock(ctx)
 	return s.n.replica.Load().Own().Backup(ctx, kv.BackupQuery{}, &kv.Trace{})
 }
 

@@ -44,7 +44,6 @@ func (n *Node) openBackups(c schedule.Config) {
 	if c.Target != nil {
 		c.Store, c.Keys = m.store, m.store
 		c.History, c.Describer = m.store, m.store
-		c.AdvanceClock = m.store.advanceClock
 		n.backups = schedule.Open(c)
 	}
 	n.monitor = m

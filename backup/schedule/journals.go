@@ -22,6 +22,9 @@ type History interface {
 	Journal(since kv.Revision) (b manifest.Backup, more bool, err error)
 }
 
+// clock is a History that can give its next journal a later time, although nothing has changed.
+type clock interface{ AdvanceClock(ctx context.Context) }
+
 // Describer gives full backups their times, users and settings. Only this module can implement it.
 type Describer interface {
 	// Manifest returns the manifest of an open result of Store.Backup.
@@ -215,8 +218,8 @@ func (j *journalist) extend(ctx context.Context, evenIdle bool) (more bool, err 
 	byOther := j.setup == 0 && j.last.Setup && !later // another leader has saved this very moment
 	if roleOf(b.Manifest.Source).needsFile(j.role, now.Sub(j.last.Time)) {
 		evenIdle = true
-		if !later && j.cfg.AdvanceClock != nil { // for the next step
-			j.cfg.AdvanceClock(ctx)
+		if c, can := j.cfg.History.(clock); can && !later { // for the next step
+			c.AdvanceClock(ctx)
 		}
 	}
 	if tip.Revision != j.last.Revision || b.Manifest.SetupSum != j.setup && !byOther || evenIdle && later {

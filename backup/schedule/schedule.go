@@ -44,8 +44,6 @@ type Config struct {
 	// ChangesInterval, if not 0, is how often the leader saves the changes in History.
 	ChangesInterval time.Duration
 	History         History
-	// AdvanceClock, if not nil, lets the next journal have a later time although nothing has changed.
-	AdvanceClock func(context.Context)
 	// Describer is required with History.
 	Describer Describer
 	// Keys, if not nil, takes the place of Secret.

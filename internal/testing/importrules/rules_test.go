@@ -101,7 +101,9 @@ var ours = map[string][]string{
 	// Sorts keys in a temporary database.
 	"internal/transfer/scratch/tempindex": {"engine", "internal/base/files", "internal/transfer/scratch"},
 	// Keeps a standby equal to its source, and switches their roles.
-	"internal/standby": {"kv", "internal/base/seldom", "internal/base/sleep", "internal/base/sourcetls"},
+	"internal/standby": {
+		"kv", "internal/base/delays", "internal/base/seldom", "internal/base/sleep", "internal/base/sourcetls",
+	},
 	// Assembles a node from all other packages.
 	"node": {
 		"backup", "backup/schedule", "backup/target", "cluster", "config", "consensus", "engine", "fsm", "httpapi",
@@ -153,6 +155,7 @@ var ours = map[string][]string{
 	// The limits, the rules and the audit log of all front ends.
 	"internal/front/gate": {
 		"backup", "internal/base/backend", "internal/base/budget", "internal/base/expect", "internal/base/seldom",
+		"internal/base/delays",
 		"internal/base/undo", "internal/front/listener", "internal/front/top", "internal/storage/manifest",
 		"internal/transfer", "internal/transfer/badger/badgerfile", "internal/transfer/etcd/etcdauth",
 		"internal/transfer/etcd/etcdfile", "internal/transfer/format", "kv",

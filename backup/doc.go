@@ -1,5 +1,6 @@
-// Package backup defines the format of backup files. A file has a header, one entry for each key, and an end record; its
-// body is a Badger backup stream, so plain Badger can load it. docs/reference/backup-format.md has the details.
+// Package backup defines the format of backup files. A file has a header, one entry for each key, and an end record. The
+// entries are a Badger backup stream. Badger can load that stream, but not the whole file.
+// docs/reference/backup-format.md has the details.
 //
 // A full backup holds all keys at one revision. An incremental backup holds the changes after the revision of an earlier
 // backup. A chain is a full backup followed by its incremental backups, concatenated in order. Each file

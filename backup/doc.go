@@ -1,5 +1,5 @@
-// Package backup defines the format of backup files. A file has a header, one entry for each key, and an end record. The
-// entries are a Badger backup stream. Badger can load that stream, but not the whole file.
+// Package backup defines the format of backup files. A file has a header, one entry for each key, and an end record.
+// The entries are a Badger backup stream. Badger can load that stream, but not the whole file.
 // docs/reference/backup-format.md has the details.
 //
 // A full backup holds all keys at one revision. An incremental backup holds the changes after the revision of an earlier

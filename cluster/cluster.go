@@ -255,6 +255,7 @@ type Cluster struct {
 	joins     joinResults
 	margin    recentMargin
 	callers   callers
+	clones    clones
 }
 
 type rejection struct {
@@ -281,12 +282,13 @@ func Open(ctx context.Context, cfg Config) (*Cluster, error) {
 		return nil, fmt.Errorf("open gossip: %w", err)
 	}
 	c.gossip = g
+	c.watchClones()
 
 	var run context.Context
 	run, c.cancel = context.WithCancel(context.Background())
 	for _, loop := range []func(context.Context){
 		g.runJoin, g.runUpdates, g.runMoves, g.runOwnName, c.runHasten, c.form.run, c.recon.run, c.runRemovalCheck, c.runDiagnosis,
-		c.runReservations, c.runLone, c.runRestoreCheck, c.runCallerCheck,
+		c.runReservations, c.runLone, c.runRestoreCheck, c.runCallerCheck, c.runCloneCheck,
 	} {
 		c.wg.Go(func() { loop(run) })
 	}

@@ -25,8 +25,8 @@ type finding struct {
 	cluster string
 	// recovered is true if the server itself has moved to that cluster, which only sett node recover does.
 	recovered bool
-	// twin is another process that runs as the examining server, or nil.
-	twin *identity
+	// keptOut is set for the examining server if another process runs or ran in its place. It has the remedy.
+	keptOut string
 }
 
 const (
@@ -51,8 +51,9 @@ const (
 func (c *Cluster) examine(ctx context.Context, s kv.Server) finding {
 	f := finding{name: c.nameOf(s.ID), voter: s.Voter, up: s.ID == c.cfg.ServerID}
 	if f.up {
-		if twin, found := c.gossip.twin(ctx); found {
-			f.twin = &twin
+		f.keptOut = c.whyKeptOut()
+		if twin := c.otherProcess(ctx, s.ID, c.cfg.RaftAddr, s.Addr); twin != nil { // also if no witness responds
+			f.keptOut = twinText(twin)
 		}
 		return f
 	}
@@ -109,10 +110,8 @@ func diagnose(findings []finding) diagnosis {
 	var causes, remedies []string
 	foreign, recovered := false, ""
 	for _, f := range findings {
-		if t := f.twin; t != nil {
-			return diagnosis{text: fmt.Sprintf("another node runs as the same server %s: %s (raft %s, gossip %s). One of the two is a "+
-				"clone, with a copy of the other's data directory. If the other one is ready, stop this one, and start it with an empty "+
-				"data directory and another id. Don't recover the cluster", t.ServerID, t.ID, t.RaftAddr, t.GossipAddr)}
+		if f.keptOut != "" {
+			return diagnosis{text: f.keptOut}
 		}
 		if f.recovered {
 			recovered = f.cause

@@ -18,7 +18,8 @@ import (
 // This file checks both addresses, and accepts the new one at once if the server runs there and no longer at the old one.
 //
 // Invariant (one identity, one log): if a server responds at both addresses, a copy of its data directory runs. The other
-// nodes then stay with the process that they know, because the copy lacks the entries and votes of that process.
+// nodes then stay with the process that their Raft configuration names, or else with the one that they know, because the
+// copy lacks the entries and votes of that process. clones.go keeps the copy itself out.
 
 // place is where a process listens.
 type place struct{ gossip, raft string }
@@ -95,18 +96,27 @@ func (g *gossip) checkMove(ctx context.Context, m move) {
 	switch {
 	case !responds:
 	case m.server != g.c.cfg.ServerID && g.hasLeft(ctx, m):
-		g.setMove(m, moveConfirmed)
-		// Join twice. The first exchange triggers NotifyConflict, which stores the new address. The second tells the
-		// server the incarnation number of its last run; its messages are ignored until it exceeds that number.
-		for range 2 {
-			if _, err := g.list().Join([]string{m.to.gossip}); err != nil {
-				return // the next message about the server repeats the check
-			}
-		}
+		g.confirm(m)
 	case g.runsAt(ctx, m.server, m.from) && g.runsAt(ctx, m.server, m.to):
-		g.setMove(m, moveOfCopy)
-		g.c.log.Error("two processes run as the same server, so one has a copy of the other's data directory: stop the one that started last, and give it an empty data directory and another id",
+		g.c.log.Error("two processes run as the same server, so one has a copy of the other's data directory: stop the copy, and give it an empty data directory and another id",
 			"node", m.name, "server", m.server, "addr", m.from.gossip, "other_addr", m.to.gossip)
+		if s, _ := g.c.server(m.server); s.Addr == m.to.raft && s.Addr != m.from.raft && m.server != g.c.cfg.ServerID {
+			g.confirm(m)
+		} else {
+			g.setMove(m, moveOfCopy)
+		}
+	}
+}
+
+// confirm makes gossip take the new address of a move.
+func (g *gossip) confirm(m move) {
+	g.setMove(m, moveConfirmed)
+	// Join twice. The first exchange triggers NotifyConflict, which stores the new address. The second tells the
+	// server the incarnation number of its last run; its messages are ignored until it exceeds that number.
+	for range 2 {
+		if _, err := g.list().Join([]string{m.to.gossip}); err != nil {
+			return // the next message about the server repeats the check
+		}
 	}
 }
 
@@ -129,7 +139,7 @@ func (g *gossip) hasLeft(ctx context.Context, m move) bool {
 		}
 		close(vacant)
 	})
-	id, err := g.identityAt(call, m.from)
+	id, err := g.c.identityAt(call, m.from.raft)
 	switch {
 	case err == nil:
 		return id.ServerID != m.server || id.GossipAddr == m.to.gossip
@@ -152,13 +162,13 @@ func (g *gossip) accepts(ctx context.Context, addr string) bool {
 
 // runsAt reports whether a process confirms that it is the server and that p is its place.
 func (g *gossip) runsAt(ctx context.Context, server string, p place) bool {
-	id, err := g.identityAt(ctx, p)
+	id, err := g.c.identityAt(ctx, p.raft)
 	return err == nil && id.ServerID == server && id.GossipAddr == p.gossip
 }
 
-func (g *gossip) identityAt(ctx context.Context, p place) (id identity, err error) {
+func (c *Cluster) identityAt(ctx context.Context, raftAddr string) (id identity, err error) {
 	// A call that names the server could use an open connection to its other place.
-	err = g.c.call(ctx, peer.Target{Addr: p.raft}, get(pathIdentity), &id)
+	err = c.call(ctx, peer.Target{Addr: raftAddr}, get(pathIdentity), &id)
 	return id, err
 }
 
@@ -171,28 +181,23 @@ func (g *gossip) ping(server, addr string) bool {
 	return err == nil
 }
 
-// twin returns another process that runs as this server, if there is one. It asks at the server's address in the Raft
-// configuration, and where gossip has found a copy.
-func (g *gossip) twin(ctx context.Context) (identity, bool) {
+// twin returns another process that gossip has found to run as this server, if that still responds.
+func (g *gossip) twin(ctx context.Context) *identity {
 	cfg := &g.c.cfg
-	var places []place
-	if s, ok := g.c.server(cfg.ServerID); ok && s.Addr != cfg.RaftAddr {
-		places = append(places, place{raft: s.Addr})
-	}
+	var addrs []string
 	g.mu.RLock()
 	for m, state := range g.moves {
 		if m.server == cfg.ServerID && state == moveOfCopy {
-			places = append(places, m.to)
+			addrs = append(addrs, m.to.raft)
 		}
 	}
 	g.mu.RUnlock()
-	for _, p := range places {
-		// An old address may still lead to this process.
-		if id, err := g.identityAt(ctx, p); err == nil && id.ServerID == cfg.ServerID && id.RaftAddr != cfg.RaftAddr {
-			return id, true
+	for _, addr := range addrs {
+		if id := g.c.otherProcess(ctx, cfg.ServerID, cfg.RaftAddr, addr); id != nil {
+			return id
 		}
 	}
-	return identity{}, false
+	return nil
 }
 
 // redirect ends this node's connections to the former place of a server that gossip has just found at p. was is its former

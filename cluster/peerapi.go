@@ -19,6 +19,7 @@ import (
 // The calls between nodes: JSON over HTTP, on the connections of package peer.
 const (
 	pathIdentity   = "/identity"
+	pathAddress    = "/address"
 	pathFormation  = "/formation/"
 	pathAdopt      = "/adopt"
 	pathRefused    = "/refused"
@@ -50,6 +51,9 @@ type identity struct {
 	GossipAddr  string `json:"gossip_addr"`
 	Nonvoter    bool   `json:"nonvoter"`
 	Version     string `json:"version"`
+	HasLeader   bool   `json:"has_leader,omitempty"`
+	// KeepsOut is true if the node takes no entries, because another process runs or ran as its server.
+	KeepsOut bool `json:"keeps_out,omitempty"`
 	// Promise is the first configuration to which the node has promised itself, nil if there is none.
 	Promise *promise `json:"promise,omitempty"`
 	// Application is nil unless the node has a token and no cluster.
@@ -114,6 +118,7 @@ func (c *Cluster) handler() http.Handler {
 	}
 	handle(mux, "POST "+pathRemoved, members, c.onRemoved)
 	handle(mux, "POST "+pathMembership, members, c.onMembership)
+	handle(mux, "POST "+pathAddress, members, c.onAddress)
 	handle(mux, "GET "+pathClock, members, func(context.Context, empty) (clockResponse, error) {
 		return clockResponse{UnixNano: c.cfg.WallClock().UnixNano()}, nil
 	})
@@ -199,12 +204,16 @@ func (c *Cluster) identity() identity {
 		ServerID: cfg.ServerID, ID: cfg.Name, ClusterID: d.ClusterID, Promise: d.Promise, ClusterName: cfg.ClusterName, RaftAddr: cfg.RaftAddr,
 		HTTPAddr: cfg.HTTPAddr, GossipAddr: c.GossipAddr(), Nonvoter: cfg.Nonvoter, Version: cfg.Version,
 		Application: c.application(), EtcdMember: c.etcdMember(), UsedNumbers: c.usedNumbers(),
+		HasLeader: cfg.Consensus.Leader() != "", KeepsOut: c.clones.refuses(),
 	}
 }
 
 func (c *Cluster) ownStatus() Status {
 	s := c.cfg.Status()
 	s.Version, s.Run = c.cfg.Version, c.run
+	if c.clones.refuses() { // no comparison may discard its data, or that of others for its sake
+		s.Digests, s.Revision, s.RevisionIndex = nil, 0, 0
+	}
 	return s
 }
 

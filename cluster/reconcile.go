@@ -179,6 +179,12 @@ func (r *reconciler) exec(ctx context.Context, w *world, s step) error {
 		if id.RaftAddr != s.peer.RaftAddr {
 			return fmt.Errorf("it says its raft address is %s", id.RaftAddr)
 		}
+		if id.KeepsOut {
+			return errors.New("it has a copy of the server's data directory, and keeps out of the cluster")
+		}
+		if c.staysAtListedAddr(ctx, s.peer.target()) {
+			return errRunsTwice
+		}
 		return c.apply(ctx, w, s)
 	case stepInvite, stepReplace:
 		// Gossip carries only a part of what the rules need, so they run again with the node's own response.

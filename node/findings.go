@@ -41,6 +41,7 @@ func (n *Node) facts() finding.Node {
 		Discovery: *n.cluster.Discovery(),
 		Backups:   record.Target != "" || n.cfg.BackupTarget != "", DiskFull: disk{n}.Full(),
 	}
+	f.Clone, f.CloneServes = n.cluster.Clone()
 	if n.opts.WallClock != nil {
 		f.Now = n.opts.WallClock()
 	}

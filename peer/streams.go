@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/settkv/sett/kv"
@@ -30,7 +31,11 @@ type Streams struct {
 	openOnce  sync.Once
 	closeOnce sync.Once
 
-	inward int // connections that count towards limit. Guarded by port.mu
+	vet atomic.Pointer[func(context.Context, Target) error] // see VetWith
+
+	// Guarded by port.mu:
+	inward              int // connections that count towards limit
+	barredIn, barredOut bool
 }
 
 var _ net.Listener = (*Streams)(nil)
@@ -78,6 +83,26 @@ func (s *Streams) Close() error {
 	return nil
 }
 
+// VetWith makes Dial call vet after each handshake, and fail with its error.
+func (s *Streams) VetWith(vet func(ctx context.Context, to Target) error) { s.vet.Store(&vet) }
+
+// Bar closes the connections in the given directions, and refuses new ones until a later call allows them. Inward
+// connections are those that other nodes open.
+func (s *Streams) Bar(inward, outward bool) {
+	s.port.mu.Lock()
+	s.barredIn, s.barredOut = inward, outward
+	s.port.mu.Unlock()
+	s.port.closeWhere(func(c *conn) bool { return c.streams == s && s.barsLocked(c.counted) })
+}
+
+func (s *Streams) barsLocked(inward bool) bool { return inward && s.barredIn || !inward && s.barredOut }
+
+func (s *Streams) barsDials() bool {
+	s.port.mu.Lock()
+	defer s.port.mu.Unlock()
+	return s.barredOut
+}
+
 // Connected reports whether server has an open connection of the kind to this node.
 func (s *Streams) Connected(server string) bool {
 	s.port.mu.Lock()
@@ -90,7 +115,7 @@ func (s *Streams) Connected(server string) bool {
 	return false
 }
 
-// own adds c to s. It fails if s is closed, or if another node has opened c and the limit is reached.
+// own adds c to s. It fails if s is closed or bars c, or if another node has opened c and the limit is reached.
 func (s *Streams) own(c *conn, inward bool) error {
 	s.port.mu.Lock()
 	defer s.port.mu.Unlock()
@@ -98,6 +123,9 @@ func (s *Streams) own(c *conn, inward bool) error {
 	case <-s.closing:
 		return net.ErrClosed
 	default:
+	}
+	if s.barsLocked(inward) {
+		return errBarred
 	}
 	if inward && s.inward >= s.limit {
 		return errFull
@@ -115,6 +143,7 @@ func (s *Streams) own(c *conn, inward bool) error {
 var (
 	errNoCluster = errors.New("this node belongs to no cluster yet")
 	errFull      = errors.New("the other node has too many open connections of this kind")
+	errBarred    = errors.New("this node keeps out of its cluster; /readyz?verbose says why")
 )
 
 // Dial connects to a node and completes the handshake, within three seconds. If the address belongs to another
@@ -124,6 +153,9 @@ func (s *Streams) Dial(ctx context.Context, to Target) (net.Conn, error) {
 	h := hello{Kind: s.kind, Cluster: p.cfg.ClusterID(), From: p.cfg.ServerID, To: to.Server}
 	if h.Cluster == "" && !s.kind.anyNode() {
 		return nil, errNoCluster
+	}
+	if s.barsDials() {
+		return nil, errBarred
 	}
 	greeting, err := h.encode()
 	if err != nil {
@@ -142,13 +174,29 @@ func (s *Streams) Dial(ctx context.Context, to Target) (net.Conn, error) {
 			c.Conn = p.secure(nc, to.Addr, s.kind)
 		}
 		if err = s.shakeHands(ctx, c, greeting); err == nil {
-			return c, nil
+			return s.vetted(ctx, c)
 		}
 		if !p.cfg.DialPlain || !lacksTLS(c, err) {
 			return nil, err
 		}
 		p.warn("another node has no TLS yet; connecting to it in plain text", "address", to.Addr)
 	}
+}
+
+// vetted returns a connection that this node has opened, unless the function of VetWith fails or calls Bar.
+func (s *Streams) vetted(ctx context.Context, c *conn) (net.Conn, error) {
+	var err error
+	if vet := s.vet.Load(); vet != nil {
+		err = (*vet)(ctx, c.to)
+	}
+	if s.barsDials() {
+		err = errBarred
+	}
+	if err != nil {
+		_ = c.Close()
+		return nil, err
+	}
+	return c, nil
 }
 
 // shakeHands completes the handshake of a connection that this node has opened. It closes c if that fails.

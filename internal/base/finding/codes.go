@@ -37,6 +37,7 @@ const (
 	VoterGone    kv.FindingCode = "voter-gone"
 	LinkBroken   kv.FindingCode = "link-broken"
 	OtherCluster kv.FindingCode = "other-cluster"
+	Cloned       kv.FindingCode = "node-cloned"
 	DiskFull     kv.FindingCode = "disk-full"
 	DataDiffers  kv.FindingCode = "data-differs"
 
@@ -53,7 +54,7 @@ var gravities = map[kv.Gravity][]kv.FindingCode{
 	},
 	kv.GravityWarning: {
 		SecureDiffers, CertInvalid, ClientCAExpired, SplitsCluster, NodeDown, NotReady, CannotServe, VoterGone,
-		LinkBroken, OtherCluster, DiskFull, BackupAtRisk, BackupDiffers, BackupWeakened, LevelPassed, TLSUnusable,
+		LinkBroken, OtherCluster, DiskFull, BackupAtRisk, BackupDiffers, BackupWeakened, LevelPassed, TLSUnusable, Cloned,
 	},
 	kv.GravityGrave: {DataDiffers, Split},
 }

@@ -44,6 +44,9 @@ type Node struct {
 	// Backups is set if the cluster or the node has a backup target.
 	Backups  bool
 	DiskFull bool
+	// Clone is the Raft address of another process that runs as the same server. CloneServes is set if both have a leader.
+	Clone       string
+	CloneServes bool
 }
 
 // OfNode returns the findings about a node, and those about its cluster that it knows by itself.
@@ -59,7 +62,7 @@ func OfNode(n Node) []kv.Finding {
 		list = append(list, New(NoBackup, "", "the cluster has no scheduled backups",
 			"set backup-target on all nodes, to a place outside their machines"))
 	}
-	return slices.Concat(list, n.formation(), n.otherClusters(), n.voters())
+	return slices.Concat(list, n.formation(), n.otherClusters(), n.clone(), n.voters())
 }
 
 // FullDisk returns the finding of a node that is short of space.
@@ -153,6 +156,20 @@ func (n Node) otherClusters() []kv.Finding {
 		"the join of "+n.ID+" leads to another cluster, with other data, at "+strings.Join(addrs, " and "),
 		"to make one cluster, stop the nodes of all but one, move their data directories away, and start them without "+
 			"bootstrap-expect; otherwise correct join")}
+}
+
+// clone reports a copy of a data directory that runs beside its original.
+func (n Node) clone() []kv.Finding {
+	switch {
+	case n.Clone == "":
+		return nil
+	case n.CloneServes:
+		return []kv.Finding{New(Split, n.ID,
+			"a copy of "+n.ID+" runs at "+n.Clone+" in a second cluster with the same id, and both clusters take writes",
+			"stop all nodes of one cluster, and keep their data directories if they have writes that you need")}
+	}
+	return []kv.Finding{New(Cloned, n.ID, "another process runs as "+n.ID+" at "+n.Clone+", and one has a copy of the other's data directory",
+		"stop the one that is not ready, and keep its data directory if it has taken writes")}
 }
 
 // voters checks that the quorum outlasts the loss of one machine.

@@ -38,6 +38,10 @@ var newNames = map[string]string{
 	"cluster.Config.DemoteDeadAfter": "the setting demote-dead-after",
 	"cluster.Cluster.SecureNode":     "a member without the setting must not open the cluster",
 
+	"peer.Streams.VetWith":  "cluster asks each server whether it knows another process as this one",
+	"peer.Streams.Bar":      "cluster keeps a copy of a data directory out of Raft",
+	"cluster.Cluster.Clone": "node reports a copy of its data directory as a finding",
+
 	"cluster.Cluster.Discovery":     "the status says whether a node would come back with an empty disk",
 	"fsm.FSM.Restores":              "replica serves GET /v1/cluster/restores",
 	"replica.Session.Restores":      "it serves GET /v1/cluster/restores",

@@ -1,0 +1,175 @@
+package testcluster
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/settkv/sett/internal/base/finding"
+	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/internal/testing/procs"
+	"github.com/settkv/sett/kv"
+)
+
+// cloned is a stopped cluster of three, and copies of the disks of its first two nodes at other addresses.
+type cloned struct {
+	*Cluster
+	originals, copies []*Node
+	third             *Node
+}
+
+// startCloned makes the copies. Their gossip finds the originals only if meet is set.
+func startCloned(t *testing.T, meet bool) cloned {
+	t.Helper()
+	c := Start(t, 3, 1)
+	put(t, c, c.Nodes[0], "old", "v")
+	sameContent(t, c)
+	for _, n := range c.Nodes {
+		must(t, n.Stop())
+	}
+	s := cloned{Cluster: c, originals: c.Nodes[:2:2], third: c.Nodes[2]}
+	gossip := procs.Addrs(t, 2)
+	for i, original := range s.originals {
+		n := &Node{ID: "copy-" + original.ID, cluster: c, cfg: original.cfg, log: &logBuffer{}, heartbeat: original.heartbeat}
+		n.cfg.DataDir += "-copy"
+		must(t, os.CopyFS(n.cfg.DataDir, os.DirFS(original.cfg.DataDir)))
+		n.cfg.HTTPAddr, n.cfg.HTTPAdvertise = n.ID+":80", n.ID+":80"
+		n.cfg.RaftAddr, n.cfg.RaftAdvertise = n.ID+":70", n.ID+":70"
+		n.cfg.GossipAddr, n.cfg.GossipAdvertise, n.cfg.Join = gossip[i], gossip[i], gossip
+		if meet {
+			n.cfg.Join = slices.Concat(gossip, original.cfg.Join)
+		}
+		s.copies = append(s.copies, n)
+	}
+	c.Nodes = append(c.Nodes, s.copies...)
+	return s
+}
+
+func (s cloned) start(nodes ...*Node) {
+	s.t.Helper()
+	for _, n := range nodes {
+		must(s.t, n.Start())
+	}
+}
+
+// awaitMoves waits until the Raft configuration of n has the addresses of both copies.
+func (s cloned) awaitMoves(n *Node) {
+	s.t.Helper()
+	s.Await(30*time.Second, "the new addresses at "+n.ID, func() error {
+		if servers := fmt.Sprint(n.Running().Consensus().Configuration()); strings.Count(servers, "copy-") != 2 {
+			return errors.New(servers)
+		}
+		return nil
+	})
+}
+
+// awaitKeptOut waits until each node has no leader, and gives the reason.
+func (s cloned) awaitKeptOut(reason string, nodes ...*Node) {
+	s.t.Helper()
+	for _, n := range nodes {
+		s.Await(30*time.Second, n.ID+" to keep out", func() error {
+			checks := fmt.Sprint(n.Running().Replica().Ready())
+			if n.Running().Consensus().Leader() != "" || !strings.Contains(checks, reason) {
+				return errors.New(checks)
+			}
+			return nil
+		})
+	}
+}
+
+func (s cloned) wantKey(n *Node, key string, status int) {
+	s.t.Helper()
+	if a := s.insist(n, Request{Method: http.MethodGet, Path: "/v1/kv/" + key}); a.Status != status {
+		s.t.Errorf("%s at %s: %s, want status %d", key, n.ID, a, status)
+	}
+}
+
+func (s cloned) awaitFinding(code kv.FindingCode, nodes ...*Node) {
+	s.t.Helper()
+	for _, n := range nodes {
+		s.Await(30*time.Second, string(code)+" at "+n.ID, func() error {
+			if list := *s.status(n).Findings; !slices.ContainsFunc(list, func(f kv.Finding) bool { return f.Code == code }) {
+				return fmt.Errorf("it has %v", list)
+			}
+			return nil
+		})
+	}
+}
+
+// Invariant (one identity, one log): the leader of two copies does not replicate to the original cluster's third node.
+func TestCopiesLeaveTheThirdNodeToTheOriginals(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	s := startCloned(t, false)
+	s.start(s.copies...)
+	s.awaitMoves(s.copies[0])
+	put(t, s.Cluster, s.copies[0], "staging", "v")
+	s.start(s.originals...)
+	put(t, s.Cluster, s.originals[0], "production", "v")
+	s.start(s.third)
+	s.awaitKeptOut("same server", s.copies...)
+	s.wantKey(s.third, "production", http.StatusOK)
+	s.wantKey(s.third, "staging", http.StatusNotFound)
+
+	// The copies must not take over while the originals restart, although they and the third node are a quorum.
+	for _, n := range s.originals {
+		must(t, n.Stop())
+	}
+	s.awaitKeptOut("the other nodes list that one", s.copies...)
+	for _, n := range s.copies {
+		must(t, n.Stop())
+	}
+	s.start(s.originals...)
+	s.Nodes = s.Nodes[:3]
+	put(t, s.Cluster, s.third, "after", "v")
+	sameContent(t, s.Cluster)
+	s.wantKey(s.third, "staging", http.StatusNotFound)
+}
+
+// Copies that have met the third node are the cluster, as after any move.
+func TestFormerDisksOfMovedNodesKeepOut(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	s := startCloned(t, true)
+	s.start(s.third, s.copies[0], s.copies[1])
+	s.awaitMoves(s.third)
+	put(t, s.Cluster, s.third, "moved", "v")
+	s.start(s.originals...)
+	s.awaitKeptOut("same server", s.originals...)
+	s.awaitFinding(finding.Cloned, s.copies...)
+	put(t, s.Cluster, s.copies[1], "after", "v")
+	s.wantKey(s.third, "moved", http.StatusOK)
+}
+
+// A copy that has never had a leader takes the place of its original once that stops.
+func TestFreshCopyFollowsItsOriginal(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	s := startCloned(t, true)
+	s.start(s.third, s.originals[0], s.originals[1])
+	put(t, s.Cluster, s.third, "new", "v")
+	s.start(s.copies[0])
+	s.awaitKeptOut("same server", s.copies[0])
+	must(t, s.originals[0].Stop())
+	s.Nodes = []*Node{s.copies[0], s.originals[1], s.third}
+	put(t, s.Cluster, s.copies[0], "after", "v")
+	sameContent(t, s.Cluster)
+}
+
+// Without the third node there is no witness, and both pairs take writes.
+func TestTwoPairsOfOneClusterAreAGraveFinding(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	s := startCloned(t, true)
+	s.start(s.copies...)
+	s.awaitMoves(s.copies[0])
+	put(t, s.Cluster, s.copies[0], "staging", "v")
+	s.start(s.originals...)
+	put(t, s.Cluster, s.originals[0], "production", "v")
+	s.awaitFinding(finding.Split, slices.Concat(s.originals, s.copies)...)
+}

@@ -185,6 +185,13 @@ func TestRestoreOfAMomentAtWhichTheStandbyLagged(t *testing.T) {
 	other := newOperator(t, west.dir)
 	other.do("restore DIR --yes --at " + pause)
 	other.run("get k", exitDone, "^new")
+	afterSwitch := time.Now().Format(time.RFC3339Nano)
+	west.do("put k later")
+	west.await("snapshot verify DIR", "up to revision 5,")
+	if out := other.run("restore DIR --yes --at "+afterSwitch, exitDone, "(?s).*")[0]; strings.Contains(out, "standby") {
+		t.Errorf("a moment after the switch is taken for a standby's: %s", out)
+	}
+	other.run("get k", exitDone, "^mistake")
 	west.do("restore DIR --yes --at " + pause)
 	west.run("get k", exitDone, "^new")
 }
@@ -203,7 +210,7 @@ func TestRestoreRefusesAMomentThatNeverReachedTheStandby(t *testing.T) {
 	east.do("put k new", "get k")
 	moment := time.Now().Format(time.RFC3339Nano)
 	other := newOperator(t, west.dir)
-	other.await("restore DIR --dry-run --at "+moment, "was behind its source")
+	// The standby does not know of its lag yet, so the command must wait for the file that shows it.
 	other.run("restore DIR --yes --at "+moment, exitOther, "was behind its source.*--revision 2")
 	other.do("restore DIR --yes --revision 2")
 	other.run("get k", exitDone, "^old")

@@ -8,14 +8,12 @@ import (
 
 	"github.com/settkv/sett/internal/base/daytime"
 	"github.com/settkv/sett/internal/base/pair"
+	"github.com/settkv/sett/internal/storage/manifest"
 	"github.com/settkv/sett/kv"
 )
 
 // maxHeads bounds the heads that the standby has not reached. Leaving some out only overstates the lag.
 const maxHeads = 1024
-
-// notableLag is the lag from which a standby's backups record that changes were late.
-const notableLag = 5 * time.Second
 
 // head says that the source had no revision above rev at a time.
 type head struct {
@@ -129,7 +127,7 @@ func (v *view) lastBehind(own kv.Revision) daytime.Span {
 // behindLocked returns behind, or the span that lasts now with the given end.
 func (v *view) behindLocked(end time.Time) daytime.Span {
 	first := slices.MaxFunc([]time.Time{v.current, v.had}, time.Time.Compare)
-	if time.Since(first) <= notableLag {
+	if time.Since(first) <= manifest.FarBehind {
 		return v.behind
 	}
 	if first.Before(v.behind.Last) { // the standby is still catching up

@@ -29,8 +29,12 @@ type Source struct {
 	Due time.Time
 }
 
-// Heartbeat is how often an idle standby saves a file of changes.
-const Heartbeat = time.Minute
+const (
+	// Heartbeat is how often an idle standby saves a file of changes.
+	Heartbeat = time.Minute
+	// FarBehind is the lag from which a standby notes in its files that it is behind.
+	FarBehind = 5 * time.Second
+)
 
 // IsBehind reports whether the standby is far behind as it saves the backup. s may be nil.
 func (s *Source) IsBehind() bool {

@@ -103,6 +103,7 @@ var ours = map[string][]string{
 	// Keeps a standby equal to its source, and switches their roles.
 	"internal/standby": {
 		"kv", "internal/base/delays", "internal/base/seldom", "internal/base/sleep", "internal/base/sourcetls",
+		"internal/storage/manifest",
 	},
 	// Assembles a node from all other packages.
 	"node": {
@@ -419,6 +420,7 @@ var ours = map[string][]string{
 		"internal/transfer/badger/badgerdir", "internal/transfer/etcd", "internal/transfer/etcd/etcdimport",
 		"internal/transfer/format", "internal/transfer/json", "internal/transfer/json/dump",
 		"internal/transfer/scratch", "internal/transfer/sett", "internal/transfer/sett/archive", "kv",
+		"internal/base/sleep",
 	},
 	"internal/transfer/merge/compare": {"engine", "internal/transfer/scratch/tempindex", "kv"},
 }

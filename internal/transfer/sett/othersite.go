@@ -63,6 +63,9 @@ func (c chooser) withLateChanges(ctx context.Context, a *archive.Archive, p *arc
 		return p, nil
 	}
 	rev, err := a.MadeBy(ctx, p)
+	if err != nil && !errors.Is(err, archive.ErrBehind) {
+		return nil, inArchive(err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%w, so changes from before --at may be missing: use the source's backups, or take what "+
 			"had arrived with --revision %d", err, p.End.Revision)

@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/transfer"
 	"github.com/settkv/sett/internal/transfer/badger"
 	"github.com/settkv/sett/internal/transfer/badger/badgerdir"
@@ -32,7 +34,7 @@ func (o *opener) findMoment(ctx context.Context) (c *sett.Chain, err error) {
 	m := o.Moment
 	m.Into, m.Rescue = o.Client, o.Options.Setup == transfer.WithSetup && o.Client != nil
 	if len(o.Addresses) == 1 && o.Format == format.Unknown {
-		c, err = sett.FindMoment(ctx, o.Addresses[0], m, o.Secret)
+		c, err = o.awaitMoment(ctx, m)
 	}
 	switch {
 	case errors.Is(err, archive.ErrFuture):
@@ -52,6 +54,28 @@ func (o *opener) findMoment(ctx context.Context) (c *sett.Chain, err error) {
 	o.warn(c.Warning)
 	c.Report = o.Report
 	return c, nil
+}
+
+// pendingPause is the pause between two listings of a target whose next file is awaited.
+const pendingPause = 2 * time.Second
+
+// awaitMoment is sett.FindMoment, but waits for a standby's next file if only that can tell the data of the moment.
+func (o *opener) awaitMoment(ctx context.Context, m sett.Moment) (*sett.Chain, error) {
+	for first := true; ; first = false {
+		began := time.Now()
+		c, err := sett.FindMoment(ctx, o.Addresses[0], m, o.Secret)
+		pending, ok := errors.AsType[*archive.PendingError](err)
+		if !ok || began.After(pending.Due) {
+			return c, err
+		}
+		if first {
+			o.Report.Note("waiting for the standby's next file, which shows whether it had all changes by then; " +
+				"it is due by " + pending.Due.Local().Format(time.TimeOnly))
+		}
+		if !sleep.For(ctx, pendingPause) {
+			return nil, ctx.Err()
+		}
+	}
 }
 
 // openDirectory opens the newest file of sett snapshot rolling, or a database of Badger.

@@ -13,29 +13,40 @@ import (
 // ErrBehind is the error for a moment whose data the backups of a standby can't tell.
 var ErrBehind = errors.New("these are the backups of a standby that was behind its source or down at that time")
 
+// PendingError is ErrBehind for a moment near or after a standby's last file. If the standby still runs, it saves a file
+// that tells more by the time of day Due.
+type PendingError struct{ Due time.Time }
+
+func (e *PendingError) Error() string { return ErrBehind.Error() }
+
+// Unwrap returns ErrBehind.
+func (e *PendingError) Unwrap() error { return ErrBehind }
+
 // MadeBy returns the newest revision that was made by the moment of p. In a standby's backups that may be beyond the
 // plan's end, because their times are those of arrival. For example, a put of 09:00 arrives at 09:10, when a cut line
 // is repaired. The journal of 09:10 then has its time at a source of Sett. With etcd it only shows the lag.
 //
-// It ignores a file that it can't read, unless the standby was behind. The plan reports those that it needs.
+// A file that it can't read is an error only if a standby's earlier files leave the moment open.
 func (a *Archive) MadeBy(ctx context.Context, p *Plan) (kv.Revision, error) {
 	s := lateSearch{at: p.At, rev: p.End.Revision}
 	for _, f := range a.filesFrom(p.At) {
 		if f.Base > s.rev && s.arrival.IsZero() { // a gap
-			break
+			return s.result(ErrBehind)
 		}
 		_, m, err := a.head(ctx, f)
-		if err != nil && f.Time.Before(p.At) {
-			continue
-		}
-		if err != nil || s.endsWith(f, m) {
-			break
+		switch {
+		case err != nil && f.Time.Before(p.At):
+		case err != nil:
+			return s.result(err)
+		case s.endsWith(f, m):
+			s.due = time.Time{}
+			return s.result(ErrBehind)
 		}
 	}
-	if s.behind || s.overdue {
+	if s.behind {
 		return 0, ErrBehind
 	}
-	return s.rev, nil
+	return s.result(&PendingError{a.TimeOfDay(s.due)})
 }
 
 // filesFrom returns the last file before the cluster time at and all later ones, in the order of their times.
@@ -53,15 +64,26 @@ type lateSearch struct {
 	// arrival is when the first change after the moment arrived whose time at the source is unknown.
 	arrival time.Time
 	behind  bool // changes may be missing
-	overdue bool // the last file has promised another one before the moment
+	// due is when the next file is due, if the last one is too early to show a lag at the moment. It is zero otherwise.
+	due time.Time
+}
+
+// result returns the revision, or the error open if the files leave it open.
+func (s *lateSearch) result(open error) (kv.Revision, error) {
+	if s.behind || !s.due.IsZero() {
+		return 0, open
+	}
+	return s.rev, nil
 }
 
 // endsWith takes the next file, and reports whether later ones can tell no more.
 func (s *lateSearch) endsWith(f File, m *manifest.Manifest) bool {
-	passed := !f.Time.Before(s.at)
-	s.overdue = m.Source != nil && !m.Source.Due.IsZero() && m.Source.Due.Before(s.at)
+	s.due = time.Time{}
 	if m.Source == nil {
-		return passed
+		return !f.Time.Before(s.at)
+	}
+	if !f.Time.After(s.at.Add(manifest.FarBehind)) {
+		s.due = m.Source.Due
 	}
 	if later, ok := manifest.TickAfter(m.Source.Ticks, s.at); ok {
 		s.rev, s.behind = max(s.rev, later.From-1), false

@@ -36,17 +36,26 @@ func source(first, last int64, made ...uint64) *manifest.Source {
 
 func TestMomentInTheBackupsOfAStandby(t *testing.T) {
 	t.Parallel()
-	const refused = 0
+	const refused, pending, unreadable = 0, 1, 2
+	due := func(second int64) *manifest.Source { return &manifest.Source{Due: time.Unix(second, 0)} }
+	broken, errBroken := new(manifest.Source), errors.New("broken")
 	healthy := saved{50, 4, 5, source(0, 0)}
-	stopped := saved{10, 4, 5, &manifest.Source{Due: time.Unix(90, 0)}}
+	stopped, running := saved{10, 4, 5, due(90)}, saved{50, 4, 5, due(130)}
 	for name, c := range map[string]struct {
 		files []saved // around second 100, at which revision 5 was the newest one to have arrived
 		want  kv.Revision
 	}{
 		"no standby":                    {[]saved{{50, 4, 5, nil}, {200, 5, 8, nil}}, 5},
-		"no later file":                 {[]saved{healthy}, 5},
-		"the next file is not due":      {[]saved{{50, 4, 5, &manifest.Source{Due: time.Unix(110, 0)}}}, 5},
-		"down for good":                 {[]saved{stopped}, refused},
+		"a former standby":              {[]saved{healthy}, 5},
+		"the next file is not due":      {[]saved{running}, pending},
+		"a file just after the moment":  {[]saved{running, {104, 5, 5, due(184)}}, pending},
+		"idle, and not behind later":    {[]saved{running, {110, 5, 5, due(190)}}, 5},
+		"switched after the moment":     {[]saved{running, {101, 5, 5, nil}}, 5},
+		"a gap after the moment":        {[]saved{running, {200, 900, 901, nil}}, refused},
+		"the next file is unreadable":   {[]saved{running, {110, 5, 6, broken}}, unreadable},
+		"a later file is unreadable":    {[]saved{running, {110, 5, 5, due(190)}, {170, 5, 6, broken}}, 5},
+		"unreadable, but no standby":    {[]saved{{50, 4, 5, nil}, {110, 5, 6, broken}}, 5},
+		"down for good":                 {[]saved{stopped}, pending},
 		"down, and then caught up":      {[]saved{stopped, {200, 5, 7, source(60, 200, 70, 150)}}, 6},
 		"late changes of Sett":          {[]saved{healthy, {200, 5, 8, source(60, 200, 70, 100, 101)}}, 7},
 		"only late changes of Sett":     {[]saved{healthy, {200, 5, 7, source(60, 200, 70, 80)}}, 7},
@@ -68,9 +77,20 @@ func TestMomentInTheBackupsOfAStandby(t *testing.T) {
 				heads[f].Ticks = []manifest.Tick{{From: s.base + 1, Millis: uint64(1000 * s.at)}}
 			}
 		}
-		a.head = func(_ context.Context, f File) (Point, *manifest.Manifest, error) { return Point{}, heads[f], nil }
+		a.head = func(_ context.Context, f File) (Point, *manifest.Manifest, error) {
+			if heads[f].Source == broken {
+				return Point{}, nil, errBroken
+			}
+			return Point{}, heads[f], nil
+		}
 		got, err := a.MadeBy(t.Context(), &Plan{At: time.Unix(100, 0), End: Point{Revision: 5}})
-		if got != c.want || errors.Is(err, ErrBehind) != (c.want == refused) {
+		switch p, isPending := errors.AsType[*PendingError](err); {
+		case isPending && p.Due.Equal(c.files[len(c.files)-1].source.Due):
+			got = pending
+		case errors.Is(err, errBroken):
+			got = unreadable
+		}
+		if got != c.want || errors.Is(err, ErrBehind) != (c.want <= pending) {
 			t.Errorf("%s: revision %d, want %d: %v", name, got, c.want, err)
 		}
 	}

@@ -224,6 +224,7 @@ func TestTxnWithoutJSONFormIsRejected(t *testing.T) {
 	c := dial(t, patience, n.URL)
 	for name, txn := range map[string]kv.Txn{
 		"previous":         {Then: []kv.Op{{Kind: kv.OpPut, Key: "a", Previous: true}}},
+		"time of expiry":   {Then: []kv.Op{{Kind: kv.OpPut, Key: "a", ExpiresAt: time.Unix(1<<32, 0)}}},
 		"limited delete":   {Then: []kv.Op{{Kind: kv.OpDeleteRange, Limit: 3}}},
 		"no kind":          {Else: []kv.Op{{Key: "a"}}},
 		"no comparison":    {If: []kv.Cond{{Key: "a", Target: kv.CondVersion}}},

@@ -85,12 +85,12 @@ standard output or a pipe.`,
 			}
 			s.Query.Replaced = old
 			if from != "" {
-				node, err := conn.surveyor(cl).DialMember(ctx, from)
+				node, newest, err := conn.surveyor(cl).DialMember(ctx, from)
 				if err != nil {
 					return err
 				}
 				defer node.Close()
-				s.Client, s.Query.Consistency, s.Query.MinRevision = node, kv.Stale, reading.Revision
+				s.Client, s.Query.Consistency, s.Query.MinRevision = node, kv.Stale, cmp.Or(reading.Revision, newest)
 			}
 			if isOutput(args[0]) {
 				_, err := s.To(ctx, a.out)

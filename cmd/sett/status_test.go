@@ -24,11 +24,16 @@ type viewer struct {
 	members             []string
 	removed             bool
 	removal             kv.Code // if set, the error of each removal
+	ahead               string  // a member with a later revision than the others
 }
 
 func (v viewer) start(t *testing.T) string {
 	status := func(id string) *kv.Status {
-		return &kv.Status{ID: id, ServerID: "s-" + id, Revision: 7, Keys: 3, Version: "v1"}
+		s := &kv.Status{ID: id, ServerID: "s-" + id, Revision: 7, Keys: 3, Version: "v1"}
+		if id == v.ahead {
+			s.Revision = 8
+		}
+		return s
 	}
 	view := wire.ClusterWithHealth{Health: &kv.ClusterHealth{Quorum: v.leader != ""}}
 	view.ID, view.Leader, view.Settings = v.cluster, v.leader, wire.NewSettings(kv.ClusterSettings{})
@@ -64,6 +69,8 @@ func (v viewer) start(t *testing.T) string {
 			refuse(v.removal, "the removal is refused")
 		case path == "/v1/pins":
 			refuse(kv.CodeForbidden, "the token lacks the permission members")
+		case path == "/v1/snapshot" && r.URL.Query().Get("min_revision") == "8":
+			refuse(kv.CodeConflict, "the minimum revision was not reached")
 		case path == "/v1/snapshot":
 			w.Header().Set("Content-Encoding", "zstd")
 			_, _ = backup.WriteCompressed(w, emptyBackup{})
@@ -97,6 +104,23 @@ func TestMembersBehindUnreachableAddressesAreHealthy(t *testing.T) {
 	for _, line := range []string{"snapshot rolling " + t.TempDir(), "snapshot save --from n2 -"} {
 		if r := settAt(t, line, n1); r.code == exitDone || !strings.Contains(r.stderr, "n2 is healthy") || strings.Contains(r.stderr, "remove") {
 			t.Errorf("%s: %+v", line, r)
+		}
+	}
+}
+
+func TestBackupFromANodeIsAsNewAsTheOtherMembers(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		leader, ahead, says string
+		saved               bool
+	}{
+		{"n2", "", "", true},
+		{"n2", "n2", "minimum revision was not reached", false},
+		{"", "", "n1 is not ready, so its data may be out of date", true},
+	} {
+		n1 := viewer{id: "n1", cluster: "c", leader: c.leader, members: []string{"n1", "n2", "n3"}, ahead: c.ahead}.start(t)
+		if r := settAt(t, "backup --from n1 -", n1); (r.code == exitDone) != c.saved || !strings.Contains(r.stderr, c.says) {
+			t.Errorf("%+v: exit code %d: %s", c, r.code, r.stderr)
 		}
 	}
 }

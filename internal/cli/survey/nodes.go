@@ -116,20 +116,28 @@ func (c *Surveyor) Members(ctx context.Context) ([]Node, error) {
 	return slices.CompactFunc(nodes, func(a, b Node) bool { return a.ID == b.ID }), nil
 }
 
-// DialMember returns a client for an endpoint at which the member id responds.
-func (c *Surveyor) DialMember(ctx context.Context, id string) (*client.Client, error) {
+// DialMember returns a client for an endpoint at which the member id responds, and the newest revision that any member
+// has. It warns if the member is not ready, because members that don't respond may have newer ones.
+func (c *Surveyor) DialMember(ctx context.Context, id string) (cl *client.Client, newest kv.Revision, err error) {
 	nodes, err := c.Members(ctx)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	i := slices.IndexFunc(nodes, func(n Node) bool { return n.ID == id })
 	if i < 0 {
-		return nil, kv.Errorf(kv.CodeNotFound, "the cluster has no member %q; see sett members", id)
+		return nil, 0, kv.Errorf(kv.CodeNotFound, "the cluster has no member %q; see sett members", id)
 	}
 	if err := nodes[i].Reachable(); err != nil {
-		return nil, kv.Errorf(kv.CodeNotReady, "%v", err)
+		return nil, 0, kv.Errorf(kv.CodeNotReady, "%v", err)
 	}
-	return c.Dial(nodes[i].Endpoint)
+	for _, n := range nodes {
+		newest = max(newest, n.Revision)
+	}
+	if n := nodes[i]; n.Health != Ready {
+		c.Warn([]string{fmt.Sprintf("node %s is not ready, so its data may be out of date: %s", id, n.Reason)})
+	}
+	cl, err = c.Dial(nodes[i].Endpoint)
+	return cl, newest, err
 }
 
 // Reachable returns an error with the cause and the remedy unless the node has responded to this client.

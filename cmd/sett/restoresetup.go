@@ -8,9 +8,9 @@ import (
 
 const setupHelp = `To replace a lost cluster, start empty nodes and restore its TARGET. With --with-setup its
 newest tokens, users, policies, quotas and settings come back before any key can be read.
-That fails in a cluster that has revoked a token. On a terminal, and in a secure cluster, it is
-the default if the cluster has never had a key, or if closed data would be open. With
---keys-only, the default otherwise, only keys change.`
+That fails in a cluster that has revoked a token. On a terminal, and for a TARGET in a secure
+cluster, it is the default if the cluster has never had a key, or if only the backup requires
+tokens. With --keys-only, the default otherwise, only keys change.`
 
 // setupFlags say whether a restore brings back tokens, users, policies, quotas and settings.
 type setupFlags struct{ with, keysOnly bool }

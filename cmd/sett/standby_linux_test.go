@@ -76,7 +76,7 @@ func TestStandbyFollowsAClosedClusterAndSwitches(t *testing.T) {
 	}
 	east.do("put k old")
 	for range 2 {
-		west.run("standby follow --from "+from, exitDone, "(?s)^following Sett .*closed like its source")
+		west.run("standby follow --from "+from, exitDone, "(?s)^following Sett .*requires tokens like its source")
 	}
 	west.run("health", exitOther, "state of the standby is unknown")
 	west.env = append(west.env, "SETT_TOKEN="+token)

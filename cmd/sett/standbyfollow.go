@@ -42,7 +42,7 @@ func (a *app) followCommand() *cobra.Command {
 		Short: "Make an empty cluster the standby of a live etcd, or of another cluster",
 		Long: `Make an empty cluster a standby, and wait for its first copy. Its nodes store the source's
 endpoints and credentials, and go on following after this command has ended. The standby
-gets the source's users and tokens, and is closed if the source is.
+gets the source's users and tokens, and requires tokens if the source does.
 
 Run it again to replace the endpoints and the credentials, to follow the cluster that has
 replaced the source, or to copy anew after a comparison has found a difference.`,
@@ -105,7 +105,7 @@ func (f *following) run(ctx context.Context, cl *client.Client, src kv.StandbySo
 		st, err := call()
 		closed := err != nil && kv.AsError(err).Code == kv.CodeUnauthenticated
 		if closed && cl != copied && cl.StandbyPhase() != kv.StandbyNone {
-			fmt.Fprintln(f.conn.app.err, "sett: the standby is closed like its source; use the source's tokens or users")
+			fmt.Fprintln(f.conn.app.err, "sett: the standby requires tokens like its source; use the source's tokens or users")
 			cl = copied
 			return call()
 		}

@@ -88,8 +88,8 @@ func TestPlan(t *testing.T) {
 		twists, steps string
 		says          string // a part of a warning, or of the refusal; "" means that there is no warning
 	}{
-		{Restore(), "", "keys", "closed data is now open"},
-		{Restore(), "prefix", "keys", "closed data will be open"},
+		{Restore(), "", "keys", "protected data is now open"},
+		{Restore(), "prefix", "keys", "protected data will be open"},
 		{Restore(), "open", "keys", ""},
 		{Restore(), "tokens", "keys", ""},
 		{Restore(), "file", "keys", "brings no tokens"},
@@ -136,8 +136,8 @@ func TestPlan(t *testing.T) {
 		{Restore(), "terminal tokens revoked", "keys", "don't come back: boss"},
 		{Restore(), "terminal tokens forbidden", "keys", ""},
 
-		{Import(), "", "keys", "closed data will be open"},
-		{Import(), "etcd", "keys", "closed data will be open"},
+		{Import(), "", "keys", "protected data will be open"},
+		{Import(), "etcd", "keys", "protected data will be open"},
 		{Import(), "export", "keys", ""},
 		{Import(), "badger", "keys", ""},
 
@@ -153,7 +153,7 @@ func TestPlan(t *testing.T) {
 
 		{NodeRestore(), "", all, ""},
 		{NodeRestore(), "encrypted", all, "plain text"},
-		{NodeRestore(), "keys-only", "keys", "closed data is now open"},
+		{NodeRestore(), "keys-only", "keys", "protected data is now open"},
 		{NodeRestore(), "with-setup file", refused, "only keys"},
 		{Takeover(), "etcd", "keys users", ""},
 		{Takeover(), "etcd loaded", "users", ""},

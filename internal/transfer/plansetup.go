@@ -172,7 +172,7 @@ func (p *Plan) keepRevocations() error {
 func (p *Plan) keepOwnSetup(why string, tokens []kv.Token) error {
 	text := "the cluster keeps its tokens, policies, quotas and settings, because " + why
 	if !p.To.RequiresTokens && p.From.Setup.RequiresTokens {
-		return errors.New(text + ". It needs no token, so the backup's closed data would be open: " +
+		return errors.New(text + ". It needs no token, so the backup's protected data would be open: " +
 			"run sett auth enable first, or give --keys-only")
 	}
 	p.Before.note(text)

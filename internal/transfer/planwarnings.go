@@ -106,21 +106,21 @@ func (p *Plan) warnIfOpen() {
 	case p.To.RequiresTokens || p.From.Unread || protected && p.Users != nil:
 		return
 	case protected:
-		cause = "the backup's cluster required tokens and this one does not, so its closed data"
+		cause = "the backup's cluster required tokens and this one does not, so its protected data"
 		remedy = p.wayWithSetup() + ", or run sett auth enable"
 	case p.Offline && !p.KeepRevisions:
 		p.After.note("the new cluster needs no token until sett auth enable, so its data is open")
 		return
 	case p.From.Format == format.Etcd && p.Setup == KeysOnly: // a running etcd is not asked for its users then
 		cause = "etcd's users and roles are left out and this cluster requires no tokens, so the data"
-		remedy = "if it was closed, run sett auth enable"
+		remedy = "if it was protected, run sett auth enable"
 	case s != nil || p.From.Header.ClusterID == p.To.Cluster.ID:
 		return
 	case p.Mode == Merge && p.From.Format != format.Sett: // a file of keys is no sign of a protected cluster
 		return
 	default:
 		cause = "the backup brings no tokens and this cluster requires none, so its data"
-		remedy = "if it was closed, run sett auth enable"
+		remedy = "if it was protected, run sett auth enable"
 	}
 	if p.Attended || p.DryRun || !p.Switches() { // single keys change before the end, which may never come
 		p.Before.warn(cause + " will be open to everybody; " + remedy)

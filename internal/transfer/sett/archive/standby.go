@@ -13,6 +13,10 @@ import (
 // ErrBehind is the error for a moment whose data the backups of a standby can't tell.
 var ErrBehind = errors.New("these are the backups of a standby that was behind its source or down at that time")
 
+// skippedRevisions is the least number that a forced switch skips. Its file looks like that of a planned switch otherwise,
+// but does not prove that all of the source's changes have arrived.
+const skippedRevisions = 1_000_000_000
+
 // PendingError is ErrBehind for a moment near or after a standby's last file. If the standby still runs, it saves a file
 // that tells more by the time of day Due.
 type PendingError struct{ Due time.Time }
@@ -33,11 +37,13 @@ func (a *Archive) MadeBy(ctx context.Context, p *Plan) (kv.Revision, error) {
 		if f.Base > s.rev && s.arrival.IsZero() { // a gap
 			return s.result(ErrBehind)
 		}
-		_, m, err := a.head(ctx, f)
+		end, m, err := a.head(ctx, f)
 		switch {
 		case err != nil && f.Time.Before(p.At):
 		case err != nil:
 			return s.result(err)
+		case !s.due.IsZero() && !f.Time.Before(p.At) && end.Revision >= s.rev+skippedRevisions:
+			return 0, ErrBehind
 		case s.endsWith(f, m):
 			s.due = time.Time{}
 			return s.result(ErrBehind)

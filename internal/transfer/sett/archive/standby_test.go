@@ -11,7 +11,8 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// saved is a file of the second at. Its revisions after base have arrived in that second.
+// saved is a file of the second at. Its revisions after base have arrived in that second. Without a base, it is a full
+// backup.
 type saved struct {
 	at        int64
 	base, rev kv.Revision
@@ -52,6 +53,10 @@ func TestMomentInTheBackupsOfAStandby(t *testing.T) {
 		"idle, and not behind later":    {[]saved{running, {110, 5, 5, due(190)}}, 5},
 		"switched after the moment":     {[]saved{running, {101, 5, 5, nil}}, 5},
 		"a gap after the moment":        {[]saved{running, {200, 900, 901, nil}}, refused},
+		"forced before it saw the lag":  {[]saved{running, {103, 5, 5e9, nil}}, refused},
+		"forced, and saved in full":     {[]saved{running, {103, 0, 5e9, nil}}, refused},
+		"switched, and saved in full":   {[]saved{running, {103, 0, 6, nil}, {104, 5, 6, nil}}, 5},
+		"forced after a later file":     {[]saved{running, {110, 5, 5, due(190)}, {113, 5, 5e9, nil}}, 5},
 		"the next file is unreadable":   {[]saved{running, {110, 5, 6, broken}}, unreadable},
 		"a later file is unreadable":    {[]saved{running, {110, 5, 5, due(190)}, {170, 5, 6, broken}}, 5},
 		"unreadable, but no standby":    {[]saved{{50, 4, 5, nil}, {110, 5, 6, broken}}, 5},
@@ -69,11 +74,17 @@ func TestMomentInTheBackupsOfAStandby(t *testing.T) {
 		"late changes of etcd":          {[]saved{healthy, {200, 5, 8, source(60, 200)}}, refused},
 		"etcd was idle in the outage":   {[]saved{healthy, {300, 5, 8, source(60, 200)}}, 5},
 	} {
-		a, heads := new(Archive), map[File]*manifest.Manifest{}
+		a, heads, ends := new(Archive), map[File]*manifest.Manifest{}, map[File]Point{}
 		for _, s := range c.files {
 			f := File{Base: s.base, Revision: s.rev, Time: time.Unix(s.at, 0)}
-			a.journals, heads[f] = append(a.journals, f), &manifest.Manifest{Source: s.source}
-			if s.rev > s.base {
+			if s.base == 0 {
+				f.Revision = 0
+				a.fulls = append(a.fulls, f)
+			} else {
+				a.journals = append(a.journals, f)
+			}
+			heads[f], ends[f] = &manifest.Manifest{Source: s.source}, Point{Revision: s.rev}
+			if f.Revision > f.Base {
 				heads[f].Ticks = []manifest.Tick{{From: s.base + 1, Millis: uint64(1000 * s.at)}}
 			}
 		}
@@ -81,7 +92,7 @@ func TestMomentInTheBackupsOfAStandby(t *testing.T) {
 			if heads[f].Source == broken {
 				return Point{}, nil, errBroken
 			}
-			return Point{}, heads[f], nil
+			return ends[f], heads[f], nil
 		}
 		got, err := a.MadeBy(t.Context(), &Plan{At: time.Unix(100, 0), End: Point{Revision: 5}})
 		switch p, isPending := errors.AsType[*PendingError](err); {

@@ -16,6 +16,7 @@ import (
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/backups"
+	"github.com/settkv/sett/internal/cli/survey"
 	"github.com/settkv/sett/internal/transfer"
 	"github.com/settkv/sett/internal/transfer/format"
 	settbackup "github.com/settkv/sett/internal/transfer/sett"
@@ -84,27 +85,39 @@ standard output or a pipe.`,
 				Secret: secret, Rate: perSecond, Progress: a.backupProgress,
 			}
 			s.Query.Replaced = old
+			var node survey.Member
 			if from != "" {
-				node, newest, err := conn.surveyor(cl).DialMember(ctx, from)
-				if err != nil {
+				if node, err = conn.surveyor(cl).DialMember(ctx, from); err != nil {
 					return err
 				}
-				defer node.Close()
-				s.Client, s.Query.Consistency, s.Query.MinRevision = node, kv.Stale, cmp.Or(reading.Revision, newest)
+				defer node.Client.Close()
+				s.Client, s.Query.Consistency, s.Query.MinRevision = node.Client, kv.Stale, cmp.Or(reading.Revision, node.Newest)
 			}
-			if isOutput(args[0]) {
-				_, err := s.To(ctx, a.out)
+			if err := conn.saveBackup(ctx, s, args[0], force); err != nil {
 				return err
 			}
-			r, err := s.ToFile(ctx, args[0], force)
-			if err != nil {
-				return err
+			if node.CutOff && reading.Revision == 0 && old == 0 {
+				return fmt.Errorf("the data is saved, but may be out of date: a majority of the voters does not respond, "+
+					"and may be taking writes without %s", input.Printable(from))
 			}
-			return conn.printResult(r, r.Revision, fmt.Sprintf("saved revision %d: %d entries", r.Revision, r.Keys))
+			return nil
 		})
 	}
 	addBackupNow(cmd, conn)
 	return cmd
+}
+
+// saveBackup saves to the file, or to standard output.
+func (c *connection) saveBackup(ctx context.Context, s backups.Save, file string, force bool) error {
+	if isOutput(file) {
+		_, err := s.To(ctx, c.app.out)
+		return err
+	}
+	r, err := s.ToFile(ctx, file, force)
+	if err != nil {
+		return err
+	}
+	return c.printResult(r, r.Revision, fmt.Sprintf("saved revision %d: %d entries", r.Revision, r.Keys))
 }
 
 // parseRate parses --rate. 0 means no limit.

@@ -25,6 +25,7 @@ type viewer struct {
 	removed             bool
 	removal             kv.Code // if set, the error of each removal
 	ahead               string  // a member with a later revision than the others
+	othersAt            string  // if set, the address of the other members, which don't respond to this one
 }
 
 func (v viewer) start(t *testing.T) string {
@@ -47,6 +48,9 @@ func (v viewer) start(t *testing.T) string {
 		view.Health.Nodes = append(view.Health.Nodes, kv.NodeReport{
 			ID: id, ServerID: "s-" + id, Responded: id != "gone", Status: status(id),
 		})
+		if i := len(view.Members) - 1; v.othersAt != "" && id != v.id {
+			view.Members[i].HTTPAddr, view.Health.Nodes[i] = v.othersAt, kv.NodeReport{ID: id, ServerID: "s-" + id, Problem: "silent"}
+		}
 	}
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Sett-Node", v.id)
@@ -110,16 +114,24 @@ func TestMembersBehindUnreachableAddressesAreHealthy(t *testing.T) {
 
 func TestBackupFromANodeIsAsNewAsTheOtherMembers(t *testing.T) {
 	t.Parallel()
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusGatewayTimeout)
+	}))
+	t.Cleanup(proxy.Close)
 	for _, c := range []struct {
-		leader, ahead, says string
-		saved               bool
+		leader, ahead, othersAt, says string
+		succeeds                      bool
 	}{
-		{"n2", "", "", true},
-		{"n2", "n2", "minimum revision was not reached", false},
-		{"", "", "n1 is not ready, so its data may be out of date", true},
+		{"n2", "", "", "", true},
+		{"n2", "n2", "", "minimum revision was not reached", false},
+		{"", "", "", "n1 is not ready, so its data may be out of date", true},
+		{"", "", faultnet.DeadAddr(t), "n1 is not ready, so its data may be out of date", true},
+		{"", "", proxy.URL, "the data is saved, but may be out of date", false},
+		{"n2", "", proxy.URL, "the data is saved, but may be out of date", false},
 	} {
-		n1 := viewer{id: "n1", cluster: "c", leader: c.leader, members: []string{"n1", "n2", "n3"}, ahead: c.ahead}.start(t)
-		if r := settAt(t, "backup --from n1 -", n1); (r.code == exitDone) != c.saved || !strings.Contains(r.stderr, c.says) {
+		n1 := viewer{id: "n1", cluster: "c", leader: c.leader, members: []string{"n1", "n2", "n3"}, ahead: c.ahead, othersAt: c.othersAt}
+		r := settAt(t, "backup --from n1 -", n1.start(t))
+		if (r.code == exitDone) != c.succeeds || !strings.Contains(r.stderr, c.says) {
 			t.Errorf("%+v: exit code %d: %s", c, r.code, r.stderr)
 		}
 	}

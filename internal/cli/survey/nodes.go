@@ -3,12 +3,14 @@ package survey
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net"
 	"net/url"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/finding"
@@ -42,6 +44,8 @@ type Node struct {
 	member *kv.Member
 	// direct is true if the node has sent its status from Endpoint.
 	direct bool
+	// down is true if the machine at Endpoint refuses connections, so that no node runs there.
+	down bool
 	// problem is the reason why the node does not respond to the other nodes, with the remedy.
 	problem string
 }
@@ -116,30 +120,6 @@ func (c *Surveyor) Members(ctx context.Context) ([]Node, error) {
 	return slices.CompactFunc(nodes, func(a, b Node) bool { return a.ID == b.ID }), nil
 }
 
-// DialMember returns a client for an endpoint at which the member id responds, and the newest revision that any member
-// has. It warns if the member is not ready, because members that don't respond may have newer ones.
-func (c *Surveyor) DialMember(ctx context.Context, id string) (cl *client.Client, newest kv.Revision, err error) {
-	nodes, err := c.Members(ctx)
-	if err != nil {
-		return nil, 0, err
-	}
-	i := slices.IndexFunc(nodes, func(n Node) bool { return n.ID == id })
-	if i < 0 {
-		return nil, 0, kv.Errorf(kv.CodeNotFound, "the cluster has no member %q; see sett members", id)
-	}
-	if err := nodes[i].Reachable(); err != nil {
-		return nil, 0, kv.Errorf(kv.CodeNotReady, "%v", err)
-	}
-	for _, n := range nodes {
-		newest = max(newest, n.Revision)
-	}
-	if n := nodes[i]; n.Health != Ready {
-		c.Warn([]string{fmt.Sprintf("node %s is not ready, so its data may be out of date: %s", id, n.Reason)})
-	}
-	cl, err = c.Dial(nodes[i].Endpoint)
-	return cl, newest, err
-}
-
 // Reachable returns an error with the cause and the remedy unless the node has responded to this client.
 func (n Node) Reachable() error {
 	switch {
@@ -200,7 +180,7 @@ func endpointRow(r client.EndpointReport) Node {
 	}
 	switch {
 	case r.Node == "":
-		n.Health, n.Reason = unreachable, advice.Line(r.Err)
+		n.Health, n.Reason, n.down = unreachable, advice.Line(r.Err), errors.Is(r.Err, syscall.ECONNREFUSED)
 	case r.NotReady != nil && r.Status == nil && kv.AsError(r.NotReady).Code != kv.CodeNotReady:
 		n.Health, n.Reason = unreachable, advice.Line(r.NotReady)
 	case r.NotReady != nil:

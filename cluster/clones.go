@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,12 +34,14 @@ type clones struct {
 	slow   map[string]time.Time // when vetConnection has last timed out, by server id
 	// yieldsTo is the process that a witness knows as this server, or nil.
 	yieldsTo *identity
-	// twin is yieldsTo, or else a process that gossip has found. It may be nil.
+	// twin is yieldsTo, or else a process that gossip or twinAtFormerPlace has found. It may be nil.
 	twin *identity
 	// out is true from the time when this process yields until it may go on.
 	out bool
 	// used is true once a leader has known this process at its address, so that it is no fresh copy.
 	used bool
+	// former belongs to runCloneCheck.
+	former formerPlace
 }
 
 // doubt is a witness that has not confirmed this node's address.
@@ -67,6 +70,8 @@ func (c *Cluster) watchClones() {
 	for _, s := range c.cfg.Consensus.Configuration() {
 		if s.ID != c.cfg.ServerID {
 			c.clones.doubts[s.ID] = doubt{witness: peer.Target{Server: s.ID, Addr: s.Addr}}
+		} else {
+			c.clones.former = formerPlace{addr: s.Addr, until: time.Now().Add(formerPlaceWatch)}
 		}
 	}
 	c.cfg.Port.Streams(peer.Raft).VetWith(c.vetConnection)
@@ -212,13 +217,44 @@ func (c *Cluster) checkClones(ctx context.Context) {
 		})
 	}
 	wg.Wait()
-	gossiped := c.gossip.twin(ctx)
+	seen := cmp.Or(c.gossip.twin(ctx), c.twinAtFormerPlace(ctx))
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if found == nil && k.yieldsTo == was {
 		c.yieldLocked(nil)
-		k.twin = gossiped
+		k.twin = seen
 	}
+}
+
+const (
+	// formerPlaceWatch is how long a node that has moved watches its former address. A stranger may have it later.
+	formerPlaceWatch = 72 * time.Hour
+	// formerPlaceSteps is the number of clone checks between two calls to that address.
+	formerPlaceSteps = 20
+)
+
+// formerPlace is the Raft address that this server had before this process started.
+type formerPlace struct {
+	addr        string
+	next, until time.Time
+}
+
+// twinAtFormerPlace returns another process that runs as this server at its former address. Copies of all disks have no
+// witness and no gossip in common with their originals, so nothing else would find those.
+func (c *Cluster) twinAtFormerPlace(ctx context.Context) *identity {
+	p, now := &c.clones.former, time.Now()
+	if now.Before(p.next) || now.After(p.until) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timing.Probe)
+	defer cancel()
+	twin := c.otherProcess(ctx, c.cfg.ServerID, c.cfg.RaftAddr, p.addr)
+	if twin == nil {
+		p.next = now.Add(formerPlaceSteps * c.cfg.Timing.Reconcile)
+	} else {
+		p.until = now.Add(formerPlaceWatch)
+	}
+	return twin
 }
 
 // whyKeptOut returns why this process takes no part in elections, or "" if it does.

@@ -173,3 +173,16 @@ func TestTwoPairsOfOneClusterAreAGraveFinding(t *testing.T) {
 	put(t, s.Cluster, s.originals[0], "production", "v")
 	s.awaitFinding(finding.Split, slices.Concat(s.originals, s.copies)...)
 }
+
+// The copies' gossip never meets the originals, and their Raft has no address of those left.
+func TestCopiesFindTheirOriginalsAtTheFormerAddresses(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	s := startCloned(t, false)
+	s.start(s.copies...)
+	s.awaitMoves(s.copies[0])
+	put(t, s.Cluster, s.copies[0], "staging", "v")
+	s.start(s.originals...)
+	put(t, s.Cluster, s.originals[0], "production", "v")
+	s.awaitFinding(finding.Split, s.copies...)
+}

@@ -15,17 +15,17 @@ import (
 	"github.com/settkv/sett/peer"
 )
 
-// A copy of a data directory has the server id of its original, and Raft can't tell the two processes apart. Copies of two
-// of three disks elect a leader of their own, which then replicates to the third node of the original cluster.
+// A copy of a data directory has the server id of its original, and Raft can't tell the two processes apart. Copies of
+// two of three disks elect a leader of their own, which then replicates to the third node of the original cluster.
 //
 // So Raft configurations decide. A process asks each server that it connects to, the witness, at which address the
 // witness's configuration has this server. That is another address after a move too. But if a second process responds
-// there, this one yields: it closes its Raft connections, and refuses new ones. Likewise it connects to no process while
-// another one runs at the address that its own configuration has for that server.
+// there, this one yields: it closes its Raft connections, and refuses new ones. Likewise it connects to no process
+// while another one runs at the address that its own configuration has for that server.
 //
-// Invariant (one identity, one log): a process that has yielded does not simply go on when the other one stops, which may
-// only be a restart. A fresh copy waits until a leader reaches it. A process that may have a history of its own waits
-// until its witness lists it, or for a restart.
+// Invariant (one identity, one log): a process that has yielded does not simply go on when the other one stops, which
+// may only be a restart. A fresh copy waits until a leader reaches it. A process that may have a history of its own
+// waits until its witness lists it, or for a restart.
 
 // clones is this node's knowledge of other processes that run as its server.
 type clones struct {
@@ -64,7 +64,8 @@ func (c *Cluster) onAddress(_ context.Context, in addressRequest) (addressRespon
 	return addressResponse{s.Addr}, nil
 }
 
-// watchClones makes every new Raft connection pass vetConnection. Raft has started earlier, so all servers begin as doubts.
+// watchClones makes every new Raft connection pass vetConnection. Raft has started earlier, so all servers begin as
+// doubts.
 func (c *Cluster) watchClones() {
 	c.clones.doubts, c.clones.slow = map[string]doubt{}, map[string]time.Time{}
 	for _, s := range c.cfg.Consensus.Configuration() {
@@ -77,8 +78,8 @@ func (c *Cluster) watchClones() {
 	c.cfg.Port.Streams(peer.Raft).VetWith(c.vetConnection)
 }
 
-// vetConnection checks both ends of a connection that Raft has just opened. The former address of a moved node often drops
-// packets, so the connection waits only briefly, and runCloneCheck does the rest.
+// vetConnection checks both ends of a connection that Raft has just opened. The former address of a moved node often
+// drops packets, so the connection waits only briefly, and runCloneCheck does the rest.
 func (c *Cluster) vetConnection(ctx context.Context, to peer.Target) error {
 	k := &c.clones
 	k.mu.Lock()
@@ -173,7 +174,8 @@ func (c *Cluster) yieldLocked(to *identity) {
 
 func (k *clones) refusesLocked() bool { return k.yieldsTo != nil || k.out && k.used }
 
-// refuses reports whether this process takes no entries from any leader. Its data then says nothing about the cluster's.
+// refuses reports whether this process takes no entries from any leader. Its data then says nothing about the
+// cluster's.
 func (k *clones) refuses() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()

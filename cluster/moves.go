@@ -17,9 +17,9 @@ import (
 // memberlist refuses a new address of a node until it has declared the old one dead, which takes 5 to 30 s after a crash.
 // This file checks both addresses, and accepts the new one at once if the server runs there and no longer at the old one.
 //
-// Invariant (one identity, one log): if a server responds at both addresses, a copy of its data directory runs. The other
-// nodes then stay with the process that their Raft configuration names, or else with the one that they know, because the
-// copy lacks the entries and votes of that process. clones.go keeps the copy itself out.
+// Invariant (one identity, one log): if a server responds at both addresses, a copy of its data directory runs. The
+// other nodes then stay with the process that their Raft configuration names, or else with the one that they know,
+// because the copy lacks the entries and votes of that process. clones.go keeps the copy itself out.
 
 // place is where a process listens.
 type place struct{ gossip, raft string }
@@ -98,7 +98,8 @@ func (g *gossip) checkMove(ctx context.Context, m move) {
 	case m.server != g.c.cfg.ServerID && g.hasLeft(ctx, m):
 		g.confirm(m)
 	case g.runsAt(ctx, m.server, m.from) && g.runsAt(ctx, m.server, m.to):
-		g.c.log.Error("two processes run as the same server, so one has a copy of the other's data directory: stop the copy, and give it an empty data directory and another id",
+		g.c.log.Error("two processes run as the same server, so one has a copy of the other's data directory: "+
+			"stop the copy, and give it an empty data directory and another id",
 			"node", m.name, "server", m.server, "addr", m.from.gossip, "other_addr", m.to.gossip)
 		if s, _ := g.c.server(m.server); s.Addr == m.to.raft && s.Addr != m.from.raft && m.server != g.c.cfg.ServerID {
 			g.confirm(m)

@@ -212,7 +212,8 @@ func (c *Cluster) ownStatus() Status {
 	s := c.cfg.Status()
 	s.Version, s.Run = c.cfg.Version, c.run
 	if c.clones.refuses() { // no comparison may discard its data, or that of others for its sake
-		s.Digests, s.Revision, s.RevisionIndex = nil, 0, 0
+		s.Digests = nil
+		s.Revision, s.RevisionIndex = 0, 0
 	}
 	return s
 }

@@ -87,11 +87,13 @@ standard output or a pipe.`,
 			s.Query.Replaced = old
 			var node survey.Member
 			if from != "" {
-				if node, err = conn.surveyor(cl).DialMember(ctx, from); err != nil {
+				node, err = conn.surveyor(cl).DialMember(ctx, from)
+				if err != nil {
 					return err
 				}
 				defer node.Client.Close()
-				s.Client, s.Query.Consistency, s.Query.MinRevision = node.Client, kv.Stale, cmp.Or(reading.Revision, node.Newest)
+				s.Client = node.Client
+				s.Query.Consistency, s.Query.MinRevision = kv.Stale, cmp.Or(reading.Revision, node.Newest)
 			}
 			if err := conn.saveBackup(ctx, s, args[0], force); err != nil {
 				return err

@@ -49,7 +49,8 @@ func (v viewer) start(t *testing.T) string {
 			ID: id, ServerID: "s-" + id, Responded: id != "gone", Status: status(id),
 		})
 		if i := len(view.Members) - 1; v.othersAt != "" && id != v.id {
-			view.Members[i].HTTPAddr, view.Health.Nodes[i] = v.othersAt, kv.NodeReport{ID: id, ServerID: "s-" + id, Problem: "silent"}
+			view.Members[i].HTTPAddr = v.othersAt
+			view.Health.Nodes[i] = kv.NodeReport{ID: id, ServerID: "s-" + id, Problem: "silent"}
 		}
 	}
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -129,7 +130,8 @@ func TestBackupFromANodeIsAsNewAsTheOtherMembers(t *testing.T) {
 		{"", "", proxy.URL, "the data is saved, but may be out of date", false},
 		{"n2", "", proxy.URL, "the data is saved, but may be out of date", false},
 	} {
-		n1 := viewer{id: "n1", cluster: "c", leader: c.leader, members: []string{"n1", "n2", "n3"}, ahead: c.ahead, othersAt: c.othersAt}
+		n1 := viewer{id: "n1", cluster: "c", leader: c.leader, members: []string{"n1", "n2", "n3"}}
+		n1.ahead, n1.othersAt = c.ahead, c.othersAt
 		r := settAt(t, "backup --from n1 -", n1.start(t))
 		if (r.code == exitDone) != c.succeeds || !strings.Contains(r.stderr, c.says) {
 			t.Errorf("%+v: exit code %d: %s", c, r.code, r.stderr)

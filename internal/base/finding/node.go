@@ -168,7 +168,8 @@ func (n Node) clone() []kv.Finding {
 			"a copy of "+n.ID+" runs at "+n.Clone+" in a second cluster with the same id, and both clusters take writes",
 			"stop all nodes of one cluster, and keep their data directories if they have writes that you need")}
 	}
-	return []kv.Finding{New(Cloned, n.ID, "another process runs as "+n.ID+" at "+n.Clone+", and one has a copy of the other's data directory",
+	return []kv.Finding{New(Cloned, n.ID,
+		"another process runs as "+n.ID+" at "+n.Clone+", and one has a copy of the other's data directory",
 		"stop the one that is not ready, and keep its data directory if it has taken writes")}
 }
 

@@ -52,7 +52,9 @@ func readHeap() heapUse {
 		{Name: "/memory/classes/heap/released:bytes"}, {Name: "/gc/heap/live:bytes"},
 	}
 	metrics.Read(s)
-	return heapUse{allocated: s[0].Value.Uint64(), held: s[1].Value.Uint64() - s[2].Value.Uint64(), live: s[3].Value.Uint64()}
+	return heapUse{
+		allocated: s[0].Value.Uint64(), held: s[1].Value.Uint64() - s[2].Value.Uint64(), live: s[3].Value.Uint64(),
+	}
 }
 
 func releaseMemory() {

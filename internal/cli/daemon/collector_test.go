@@ -12,7 +12,8 @@ import (
 func TestCollectorFollowsGOGCIfItIsSet(t *testing.T) {
 	const users = 321
 	defer debug.SetGCPercent(debug.SetGCPercent(users))
-	for value, want := range map[string][2]int{"": {minGCPercent, maxGCPercent}, "321": {users, users}, "off": {users, users}} {
+	ranges := map[string][2]int{"": {minGCPercent, maxGCPercent}, "321": {users, users}, "off": {users, users}}
+	for value, want := range ranges {
 		t.Setenv("GOGC", value)
 		stop := tuneCollector()
 		during := debug.SetGCPercent(want[0])

@@ -18,7 +18,8 @@ const (
 
 // pace calls set with the percentage for the next collection whenever await reports the end of one.
 func pace(await func() bool, read func() heapUse, set func(percent int)) {
-	percent, last, lastAt := minGCPercent, read(), time.Now()
+	percent := minGCPercent
+	last, lastAt := read(), time.Now()
 	for await() {
 		now := read()
 		perSecond := float64(now.allocated-last.allocated) / max(time.Since(lastAt), time.Millisecond).Seconds()

@@ -18,8 +18,8 @@ type Member struct {
 	CutOff bool
 }
 
-// DialMember connects to the member id. It warns if the member is not ready, because members that don't respond may have
-// newer revisions.
+// DialMember connects to the member id. It warns if the member is not ready, because members that don't respond may
+// have newer revisions.
 func (c *Surveyor) DialMember(ctx context.Context, id string) (m Member, err error) {
 	nodes, err := c.Members(ctx)
 	if err != nil {

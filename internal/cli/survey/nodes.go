@@ -180,7 +180,8 @@ func endpointRow(r client.EndpointReport) Node {
 	}
 	switch {
 	case r.Node == "":
-		n.Health, n.Reason, n.down = unreachable, advice.Line(r.Err), errors.Is(r.Err, syscall.ECONNREFUSED)
+		n.Health, n.Reason = unreachable, advice.Line(r.Err)
+		n.down = errors.Is(r.Err, syscall.ECONNREFUSED)
 	case r.NotReady != nil && r.Status == nil && kv.AsError(r.NotReady).Code != kv.CodeNotReady:
 		n.Health, n.Reason = unreachable, advice.Line(r.NotReady)
 	case r.NotReady != nil:

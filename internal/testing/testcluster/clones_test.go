@@ -40,7 +40,8 @@ func startCloned(t *testing.T, meet bool) cloned {
 		must(t, os.CopyFS(n.cfg.DataDir, os.DirFS(original.cfg.DataDir)))
 		n.cfg.HTTPAddr, n.cfg.HTTPAdvertise = n.ID+":80", n.ID+":80"
 		n.cfg.RaftAddr, n.cfg.RaftAdvertise = n.ID+":70", n.ID+":70"
-		n.cfg.GossipAddr, n.cfg.GossipAdvertise, n.cfg.Join = gossip[i], gossip[i], gossip
+		n.cfg.GossipAddr, n.cfg.GossipAdvertise = gossip[i], gossip[i]
+		n.cfg.Join = gossip
 		if meet {
 			n.cfg.Join = slices.Concat(gossip, original.cfg.Join)
 		}

@@ -13,12 +13,12 @@ import (
 // ErrBehind is the error for a moment whose data the backups of a standby can't tell.
 var ErrBehind = errors.New("these are the backups of a standby that was behind its source or down at that time")
 
-// skippedRevisions is the least number that a forced switch skips. Its file looks like that of a planned switch otherwise,
-// but does not prove that all of the source's changes have arrived.
+// skippedRevisions is the least number that a forced switch skips. Its file looks like that of a planned switch
+// otherwise, but does not prove that all of the source's changes have arrived.
 const skippedRevisions = 1_000_000_000
 
-// PendingError is ErrBehind for a moment near or after a standby's last file. If the standby still runs, it saves a file
-// that tells more by the time of day Due.
+// PendingError is ErrBehind for a moment near or after a standby's last file. If the standby still runs, it saves a
+// file that tells more by the time of day Due.
 type PendingError struct{ Due time.Time }
 
 func (e *PendingError) Error() string { return ErrBehind.Error() }

@@ -37,7 +37,11 @@ func source(first, last int64, made ...uint64) *manifest.Source {
 
 func TestMomentInTheBackupsOfAStandby(t *testing.T) {
 	t.Parallel()
-	const refused, pending, unreadable = 0, 1, 2
+	const (
+		refused = iota
+		pending
+		unreadable
+	)
 	due := func(second int64) *manifest.Source { return &manifest.Source{Due: time.Unix(second, 0)} }
 	broken, errBroken := new(manifest.Source), errors.New("broken")
 	healthy := saved{50, 4, 5, source(0, 0)}
@@ -74,7 +78,8 @@ func TestMomentInTheBackupsOfAStandby(t *testing.T) {
 		"late changes of etcd":          {[]saved{healthy, {200, 5, 8, source(60, 200)}}, refused},
 		"etcd was idle in the outage":   {[]saved{healthy, {300, 5, 8, source(60, 200)}}, 5},
 	} {
-		a, heads, ends := new(Archive), map[File]*manifest.Manifest{}, map[File]Point{}
+		a := new(Archive)
+		heads, ends := map[File]*manifest.Manifest{}, map[File]Point{}
 		for _, s := range c.files {
 			f := File{Base: s.base, Revision: s.rev, Time: time.Unix(s.at, 0)}
 			if s.base == 0 {

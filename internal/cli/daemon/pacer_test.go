@@ -11,7 +11,7 @@ import (
 
 func TestCollectorKeepsMoreGarbageOnlyUnderAHeavyLoad(t *testing.T) {
 	type cycle struct {
-		millis       time.Duration
+		millis       int64
 		allocatedMiB uint64
 	}
 	for name, tc := range map[string]struct {
@@ -32,7 +32,7 @@ func TestCollectorKeepsMoreGarbageOnlyUnderAHeavyLoad(t *testing.T) {
 				if len(tc.cycles) == 0 {
 					return false
 				}
-				time.Sleep(tc.cycles[0].millis * time.Millisecond)
+				time.Sleep(time.Duration(tc.cycles[0].millis) * time.Millisecond)
 				use.allocated, tc.cycles = use.allocated+tc.cycles[0].allocatedMiB<<20, tc.cycles[1:]
 				return true
 			}, func() heapUse { return use }, func(percent int) { got = append(got, percent) })

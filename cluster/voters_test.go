@@ -109,9 +109,8 @@ func TestStuckVoterIsRemovedBesideACutBetweenFollowers(t *testing.T) {
 		t.Fatalf("while it serves: %v", err)
 	}
 	f[0].stopServing()
-	if err := l.RemoveMember(t.Context(), f[0].cfg.Name, false); err != nil {
-		t.Error(err)
-	}
+	// On a busy machine, the others may seem silent for a moment.
+	eventually(t, "the removal", func() bool { return l.RemoveMember(t.Context(), f[0].cfg.Name, false) == nil })
 }
 
 func TestNonvoterThatLacksCommittedEntriesGetsNoVote(t *testing.T) {

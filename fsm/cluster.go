@@ -6,6 +6,7 @@ import (
 	"maps"
 
 	"github.com/settkv/sett/internal/base/feature"
+	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/internal/state/codec"
 	"github.com/settkv/sett/internal/state/command"
 	"github.com/settkv/sett/internal/state/integrity"
@@ -38,9 +39,7 @@ func (b *batch) storeCluster() {
 	b.set(metaCluster, codec.EncodeJSON(clusterJSON{m.clusterID, m.clusterName, m.etcdID, m.etcdEnd}))
 }
 
-// lostRevisions is the number of revisions that a cluster skips after it may have lost changes. It exceeds the number
-// by which the survivor of a lost quorum, or the last backup of a lost cluster, can be behind.
-const lostRevisions = 1_000_000_000
+const lostRevisions = pair.LostRevisions
 
 // recoverCluster applies command.KindRecover. Clients may have seen changes that only the lost nodes had, so it also skips
 // lostRevisions and compacts all history. Such a client must then read everything again, and no key can get a revision

@@ -7,6 +7,10 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
+// LostRevisions is the least number of revisions that a cluster skips after it may have lost changes. It exceeds the
+// number by which a standby, the survivor of a lost quorum, or the last backup of a lost cluster can be behind.
+const LostRevisions = 1_000_000_000
+
 // Record is the replicated role of a cluster. No backup has it.
 type Record struct {
 	// Version counts the changes of the record. A command that was made for another version is rejected.

@@ -278,7 +278,7 @@ var ours = map[string][]string{
 	},
 	"internal/storage/manifest": {"kv", "internal/storage/framing"},
 	"internal/transfer/sett/archive": {
-		"backup", "backup/target", "internal/storage/framing", "internal/storage/manifest", "kv",
+		"backup", "backup/target", "internal/base/pair", "internal/storage/framing", "internal/storage/manifest", "kv",
 	},
 	"backup/diff":   {"internal/transfer/merge/compare", "kv"},
 	"backup/target": {"internal/base/files"},

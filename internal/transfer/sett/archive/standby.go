@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/internal/storage/manifest"
 	"github.com/settkv/sett/kv"
 )
@@ -13,12 +14,8 @@ import (
 // ErrBehind is the error for a moment whose data the backups of a standby can't tell.
 var ErrBehind = errors.New("these are the backups of a standby that was behind its source or down at that time")
 
-// skippedRevisions is the least number that a forced switch skips. Its file looks like that of a planned switch
-// otherwise, but does not prove that all of the source's changes have arrived.
-const skippedRevisions = 1_000_000_000
-
 // PendingError is ErrBehind for a moment near or after a standby's last file. If the standby still runs, it saves a
-// file that tells more by the time of day Due.
+// file that tells more by the time of day Due. That has passed for a standby that saves only full backups.
 type PendingError struct{ Due time.Time }
 
 func (e *PendingError) Error() string { return ErrBehind.Error() }
@@ -42,10 +39,10 @@ func (a *Archive) MadeBy(ctx context.Context, p *Plan) (kv.Revision, error) {
 		case err != nil && f.Time.Before(p.At):
 		case err != nil:
 			return s.result(err)
-		case !s.due.IsZero() && !f.Time.Before(p.At) && end.Revision >= s.rev+skippedRevisions:
+		case s.early && s.forcedBy(f, end):
 			return 0, ErrBehind
 		case s.endsWith(f, m):
-			s.due = time.Time{}
+			s.early = false
 			return s.result(ErrBehind)
 		}
 	}
@@ -70,13 +67,20 @@ type lateSearch struct {
 	// arrival is when the first change after the moment arrived whose time at the source is unknown.
 	arrival time.Time
 	behind  bool // changes may be missing
-	// due is when the next file is due, if the last one is too early to show a lag at the moment. It is zero otherwise.
-	due time.Time
+	// early is true if the last file is too early to show a lag at the moment. The next one comes by due.
+	early bool
+	due   time.Time
+}
+
+// forcedBy reports whether f, which ends at end, shows a forced switch after the moment. It looks like the file of a
+// planned switch otherwise, but does not prove that all of the source's changes have arrived.
+func (s *lateSearch) forcedBy(f File, end Point) bool {
+	return !f.Time.Before(s.at) && end.Revision >= s.rev+pair.LostRevisions
 }
 
 // result returns the revision, or the error open if the files leave it open.
 func (s *lateSearch) result(open error) (kv.Revision, error) {
-	if s.behind || !s.due.IsZero() {
+	if s.behind || s.early {
 		return 0, open
 	}
 	return s.rev, nil
@@ -84,13 +88,12 @@ func (s *lateSearch) result(open error) (kv.Revision, error) {
 
 // endsWith takes the next file, and reports whether later ones can tell no more.
 func (s *lateSearch) endsWith(f File, m *manifest.Manifest) bool {
-	s.due = time.Time{}
+	s.early = false
 	if m.Source == nil {
 		return !f.Time.Before(s.at)
 	}
-	if !f.Time.After(s.at.Add(manifest.FarBehind)) {
-		s.due = m.Source.Due
-	}
+	follows := f.Base == 0 || !m.Source.Due.IsZero() // a journal may have the times of a former source
+	s.early, s.due = follows && !f.Time.After(s.at.Add(manifest.FarBehind)), m.Source.Due
 	if later, ok := manifest.TickAfter(m.Source.Ticks, s.at); ok {
 		s.rev, s.behind = max(s.rev, later.From-1), false
 		return true

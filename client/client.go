@@ -81,6 +81,10 @@ type Client struct {
 	failed []time.Time
 	// nodes has the id of the node at each endpoint, or "" if unknown.
 	nodes []string
+	// standbys tells for each endpoint whether its last response came from a cluster that takes no writes.
+	standbys []bool
+	// seen is the newest revision of the last cluster that took writes.
+	seen progress
 	// leader is the id of the leader that the last response named.
 	leader string
 	// searched is the time at which findLeader last asked the endpoints.
@@ -96,6 +100,7 @@ func New(cfg Config) (*Client, error) {
 		cfg.Timeout = DefaultTimeout
 	}
 	c := &Client{timeout: cfg.Timeout, token: input.Secret(cfg.Token), http: cfg.HTTPClient, singleBucket: cfg.SingleBucket, nodes: make([]string, len(cfg.Endpoints)), failed: make([]time.Time, len(cfg.Endpoints))}
+	c.standbys = make([]bool, len(cfg.Endpoints))
 	for _, text := range cfg.Endpoints {
 		u, err := parseEndpoint(text)
 		if err != nil {
@@ -180,7 +185,8 @@ const sidelined = 5 * time.Second
 
 // order returns the indices of the endpoints in the order to try them. A request for the
 // leader goes to the leader if its endpoint is known, else to the endpoint that responded to the
-// last such request. Reads go to each endpoint in turn. Endpoints that failed recently come last.
+// last such request. Reads go to each endpoint in turn. Endpoints of a standby come later, and those that failed
+// recently last.
 func (c *Client) order(forLeader bool) []int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -194,16 +200,19 @@ func (c *Client) order(forLeader bool) []int {
 		first = i
 	}
 	list := make([]int, 0, len(c.endpoints))
-	var bad []int
+	var standbys, bad []int
 	for i := range c.endpoints {
 		i = (first + i) % len(c.endpoints)
-		if at := c.failed[i]; at.IsZero() || time.Since(at) > sidelined {
-			list = append(list, i)
-		} else {
+		switch at := c.failed[i]; {
+		case !at.IsZero() && time.Since(at) <= sidelined:
 			bad = append(bad, i)
+		case c.standbys[i]:
+			standbys = append(standbys, i)
+		default:
+			list = append(list, i)
 		}
 	}
-	return append(list, bad...)
+	return append(append(list, standbys...), bad...)
 }
 
 // learn records that endpoint i responded, and the node and the leader that a names.
@@ -212,6 +221,8 @@ func (c *Client) learn(i int, a *response, forLeader bool) {
 	defer c.mu.Unlock()
 	c.failed[i] = time.Time{}
 	c.phase = a.phase()
+	c.standbys[i] = c.phase != kv.StandbyNone
+	c.seen.advance(a)
 	if forLeader {
 		c.good = i
 	}

@@ -266,6 +266,13 @@ func (c *Client) try(ctx context.Context, i int, r *request, limit time.Duration
 		}
 		a, v = c.attempt(tryCtx, i, r)
 	}
+	if e := c.checkStandby(r, a); e != nil {
+		if a.stream != nil {
+			a.stream.close()
+		}
+		c.Close() // a proxy may lead new connections to the other cluster
+		return nil, verdict{err: e, sent: true, again: true}
+	}
 	if v.err == nil {
 		return a, v
 	}

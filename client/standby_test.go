@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"sync/atomic"
 	"testing"
@@ -67,5 +68,43 @@ func TestNextWriteLeavesAStandby(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
+	})
+}
+
+// site serves reads of a missing key as a node of the given cluster.
+func site(cluster string, phase kv.StandbyPhase, revision *atomic.Int32) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if revision.Load() == 0 {
+			panic(http.ErrAbortHandler)
+		}
+		w.Header().Set("Sett-Cluster", cluster)
+		w.Header().Set("Sett-Standby", string(phase))
+		w.Header().Set("Sett-Revision", fmt.Sprint(revision.Load()))
+		refusal(kv.CodeNotFound, 404)(w, r)
+	}
+}
+
+func TestReadsOfTwoSitesDoNotGoBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var east, west atomic.Int32
+		east.Store(9)
+		west.Store(8)
+		c := inMemory(t, time.Minute, site("west", kv.StandbyFollowing, &west), site("east", kv.StandbyNone, &east))
+		expect := func(when string, level kv.Consistency, want error, phase kv.StandbyPhase) {
+			t.Helper()
+			for range 3 {
+				_, _, err := c.Get(t.Context(), "k", kv.ReadOptions{Consistency: level})
+				if !errors.Is(err, want) || c.StandbyPhase() != phase && errors.Is(want, kv.ErrNotFound) {
+					t.Fatalf("%s: %v in the phase %q", when, err, c.StandbyPhase())
+				}
+			}
+		}
+		_, _, _ = c.Get(t.Context(), "k", kv.ReadOptions{}) // it learns which endpoint is the standby
+		expect("both respond", kv.Stale, kv.ErrNotFound, kv.StandbyNone)
+		east.Store(0)
+		expect("the standby is behind", kv.Linearizable, kv.ErrNotReady, kv.StandbyFollowing)
+		expect("a stale read", kv.Stale, kv.ErrNotFound, kv.StandbyFollowing)
+		west.Store(9)
+		expect("the standby has all", kv.Linearizable, kv.ErrNotFound, kv.StandbyFollowing)
 	})
 }

@@ -5,15 +5,18 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/settkv/sett/kv"
 )
 
 // formLed forms a cluster, and returns its followers in the order in which fakeRaft picks a successor.
-func formLed(t *testing.T, voters int) (r *fakeRaft, leader *testNode, followers []*testNode) {
+func formLed(
+	t *testing.T, voters int, changes ...func(*Config),
+) (r *fakeRaft, leader *testNode, followers []*testNode) {
 	t.Helper()
 	r = newFakeRaft()
-	nodes := form(t, r, voters)
+	nodes := form(t, r, voters, changes...)
 	leader = leaderOf(t, nodes)
 	r.with(func() { slices.SortFunc(nodes, func(a, b *testNode) int { return r.find(a.id()) - r.find(b.id()) }) })
 	return r, leader, slices.DeleteFunc(nodes, func(n *testNode) bool { return n == leader })
@@ -102,15 +105,17 @@ func TestEveryRemovalNeedsVotersThatServe(t *testing.T) {
 
 func TestStuckVoterIsRemovedBesideACutBetweenFollowers(t *testing.T) {
 	t.Parallel()
-	r, l, f := formLed(t, 5)
+	patient := func(c *Config) { c.Timing.LiveWithin, c.Timing.Probe = 3*time.Second, time.Second } // the defaults
+	r, l, f := formLed(t, 5, patient)
 	r.rejectCalls(f[2], f[3])
 	f[1].stopServing()
 	if err := l.RemoveMember(t.Context(), f[0].cfg.Name, false); !errors.Is(err, kv.ErrConflict) {
 		t.Fatalf("while it serves: %v", err)
 	}
 	f[0].stopServing()
-	// On a busy machine, the others may seem silent for a moment.
-	eventually(t, "the removal", func() bool { return l.RemoveMember(t.Context(), f[0].cfg.Name, false) == nil })
+	if err := l.RemoveMember(t.Context(), f[0].cfg.Name, false); err != nil {
+		t.Error(err)
+	}
 }
 
 func TestNonvoterThatLacksCommittedEntriesGetsNoVote(t *testing.T) {

@@ -279,9 +279,9 @@ func (c *Cluster) whyKeptOut() string {
 
 func twinText(t *identity) string {
 	return fmt.Sprintf("another node runs as the same server %s: %s (raft %s, gossip %s). One of the two is a "+
-		"clone, with a copy of the other's data directory. If the other one is ready, stop this one, and start it with an empty "+
-		"data directory and another id; keep its directory if it has taken writes. If neither is ready, stop the copies, "+
-		"and restart the originals. Don't recover the cluster",
+		"clone, with a copy of the other's data directory. If the other one is ready, stop this one, and start it "+
+		"with an empty data directory and another id; keep its directory if it has taken writes. If neither is ready, "+
+		"stop the copies, and restart the originals. Don't recover the cluster",
 		t.ServerID, t.ID, t.RaftAddr, t.GossipAddr)
 }
 

@@ -69,6 +69,16 @@ func (s cloned) awaitMoves(n *Node) {
 	})
 }
 
+// writeToBothPairs starts the copies and then the originals, and puts a key of its own into each pair.
+func (s cloned) writeToBothPairs(t *testing.T) {
+	t.Helper()
+	s.start(s.copies...)
+	s.awaitMoves(s.copies[0])
+	put(t, s.Cluster, s.copies[0], "staging", "v")
+	s.start(s.originals...)
+	put(t, s.Cluster, s.originals[0], "production", "v")
+}
+
 // awaitKeptOut waits until each node has no leader, and gives the reason.
 func (s cloned) awaitKeptOut(reason string, nodes ...*Node) {
 	s.t.Helper()
@@ -107,11 +117,7 @@ func TestCopiesLeaveTheThirdNodeToTheOriginals(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	s := startCloned(t, false)
-	s.start(s.copies...)
-	s.awaitMoves(s.copies[0])
-	put(t, s.Cluster, s.copies[0], "staging", "v")
-	s.start(s.originals...)
-	put(t, s.Cluster, s.originals[0], "production", "v")
+	s.writeToBothPairs(t)
 	s.start(s.third)
 	s.awaitKeptOut("same server", s.copies...)
 	s.wantKey(s.third, "production", http.StatusOK)
@@ -167,11 +173,7 @@ func TestTwoPairsOfOneClusterAreAGraveFinding(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	s := startCloned(t, true)
-	s.start(s.copies...)
-	s.awaitMoves(s.copies[0])
-	put(t, s.Cluster, s.copies[0], "staging", "v")
-	s.start(s.originals...)
-	put(t, s.Cluster, s.originals[0], "production", "v")
+	s.writeToBothPairs(t)
 	s.awaitFinding(finding.Split, slices.Concat(s.originals, s.copies)...)
 }
 
@@ -180,10 +182,6 @@ func TestCopiesFindTheirOriginalsAtTheFormerAddresses(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	s := startCloned(t, false)
-	s.start(s.copies...)
-	s.awaitMoves(s.copies[0])
-	put(t, s.Cluster, s.copies[0], "staging", "v")
-	s.start(s.originals...)
-	put(t, s.Cluster, s.originals[0], "production", "v")
+	s.writeToBothPairs(t)
 	s.awaitFinding(finding.Split, s.copies...)
 }

@@ -51,6 +51,8 @@ type Recovery struct {
 	Warn func(message string)
 	// ReplaceLog sets such a log aside even if another disk, key or copy may give up fewer writes.
 	ReplaceLog bool
+	// KeepMembers makes Force leave a sound node alone that has other members.
+	KeepMembers bool
 }
 
 // Preview gives the warning that Run would give, and changes nothing in the data directory.
@@ -114,15 +116,16 @@ func (r Recovery) Force(ctx context.Context) (recovered bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	alone := false
-	if fault == nil && n.reconcileLog() == nil && !n.state.Restored() {
+	alone, sound := false, fault == nil && n.reconcileLog() == nil && !n.state.Restored()
+	if sound {
 		alone, err = n.survivor().Alone()
 	}
 	// The records may be older than the log, so they count only for the members that no configuration shows.
 	unstarted := slices.ContainsFunc(n.fsm.Records(), func(r kv.MemberRecord) bool {
 		return r.ServerID != n.identity.ServerID && r.Number != 0 && r.HTTPAddr == "" && !r.Removed
 	})
-	if err == nil && (!alone || unstarted || n.dir.checkLostWrites() != nil) {
+	keep := alone && !unstarted || sound && !alone && r.KeepMembers
+	if err == nil && (!keep || n.dir.checkLostWrites() != nil) {
 		err = n.recoverAlone(ctx, r, fault)
 		recovered = err == nil
 	}

@@ -24,37 +24,47 @@ func serveMember(
 	opened func(context.Context, *node.Node),
 ) (wasRemoved bool, err error) {
 	o.Members, o.SteadyFor = m.Listed, m.SteadyFor
+	repeated := m.ForceNew && wasForced(loaded.Config.DataDir)
 	if m.ForceNew {
-		if err := forceNewCluster(ctx, loaded.Config, o.Logger); err != nil {
-			return false, fmt.Errorf("--force-new-cluster: %w", err)
+		if err := forceNewCluster(ctx, loaded.Config, repeated, o.Logger); err != nil {
+			return false, err
 		}
 	}
+	wasRemoved, leaderless, err := runMember(ctx, repeated, loaded, o, opened)
+	if err != nil || !leaderless {
+		return wasRemoved, err
+	}
+	if err := forceNewCluster(ctx, loaded.Config, false, o.Logger); err != nil {
+		return false, err
+	}
+	wasRemoved, _, err = runMember(ctx, false, loaded, o, opened)
+	return wasRemoved, err
+}
+
+// runMember runs the node of serveMember. If needsLeader is set, it also ends when lacksLeader says so.
+func runMember(
+	ctx context.Context, needsLeader bool, loaded *config.Loaded, o node.Options,
+	opened func(context.Context, *node.Node),
+) (wasRemoved, leaderless bool, err error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	err = daemon.Run(ctx, loaded, o, func(ctx context.Context, n *node.Node) {
 		var wg sync.WaitGroup
 		defer wg.Wait()
 		wg.Go(func() { opened(ctx, n) })
+		wg.Go(func() {
+			if needsLeader && lacksLeader(ctx, n, o.Logger) {
+				leaderless = true
+				stop()
+			}
+		})
 		if met := followPeers(ctx, n, o.Logger); ctx.Err() == nil {
 			o.Logger.Warn("the member has been permanently removed from the cluster; to add this machine again, empty its data directory")
 			wasRemoved = sleep.For(ctx, removalGrace) && !met
 			stop()
 		}
 	})
-	return wasRemoved, err
-}
-
-func forceNewCluster(ctx context.Context, c config.Config, log *slog.Logger) error {
-	keys, err := config.ReadKeyFile(c.Badger.EncryptionKeyFile)
-	if err != nil {
-		return err
-	}
-	warn := func(message string) { log.Warn("--force-new-cluster loses writes", "warning", message) }
-	recovered, err := node.Recovery{Dir: c.DataDir, EncryptionKeys: keys, Warn: warn}.Force(ctx)
-	if recovered {
-		log.Warn("--force-new-cluster has made this member a cluster of one; remove the flag before you add members")
-	}
-	return err
+	return wasRemoved, leaderless, err
 }
 
 // followPeers logs each peer with which the node begins to exchange Raft's messages, until the node is removed or ctx ends.

@@ -35,6 +35,7 @@ func serveInPlace(ctx context.Context, plan *etcdflags.Plan, loaded *config.Load
 	wasRemoved, err := serveMember(ctx, m, loaded, o, func(ctx context.Context, n *node.Node) {
 		var wg sync.WaitGroup
 		defer wg.Wait()
+		noteForced(c.DataDir, plan.Membership.ForceNew, o.Logger)
 		if t != nil {
 			wg.Go(func() { t.Run(ctx, n) })
 		} else {

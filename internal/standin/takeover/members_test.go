@@ -3,8 +3,11 @@
 package takeover
 
 import (
+	"context"
+	"errors"
 	"testing"
 
+	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/internal/testing/long"
 )
@@ -60,4 +63,44 @@ func TestLateMemberWithUncommittedEntriesJoins(t *testing.T) {
 	s.expect(0, 10)
 	s.start(2)
 	s.expect(2, 10)
+}
+
+func TestForgottenForceNewClusterLeavesOnlyALostCluster(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	s := newStandIns(t, 2)
+	s.write(0, member{applied: 10})
+	force := func() {
+		s.flags = []string{"--force-new-cluster"}
+		s.start(0)
+		s.expect(0, 10)
+	}
+	expectMembers := func(want int) {
+		t.Helper()
+		if list, err := s.client(0, "").MemberList(s.context()); err != nil || len(list.Members) != want {
+			t.Fatalf("the members are %v, want %d: %v", list, want, err)
+		}
+	}
+	force()
+	added, err := s.client(0, "").MemberAdd(s.context(), s.members[1].PeerURLs)
+	check.Must(t, err)
+	s.members[1].ID = added.Member.ID
+	s.listAll("existing")
+	s.start(1)
+	s.expect(1, 10)
+	check.Must(t, blackbox.Await(s.context(), "the vote of m1", func(ctx context.Context) error {
+		got, err := blackbox.Send(ctx, "GET", s.clients[1]+"/v1/cluster", "")
+		if err == nil && got.Has(`"voter":false`) {
+			err = errors.New(got.String())
+		}
+		return err
+	}))
+
+	check.Must(t, s.running[0].Stop())
+	force()
+	expectMembers(2)
+
+	check.Must(t, s.running[1].Stop(), s.running[0].Stop())
+	force()
+	expectMembers(1)
 }

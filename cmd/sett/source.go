@@ -9,6 +9,7 @@ import (
 
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/daemon"
+	"github.com/settkv/sett/internal/standin/takeover"
 	"github.com/settkv/sett/internal/transfer"
 	"github.com/settkv/sett/internal/transfer/format"
 	"github.com/settkv/sett/internal/transfer/json/dump"
@@ -95,5 +96,6 @@ func (s *sourceFlags) open(c source.Config) (_ transfer.Source, release func(), 
 		c.Stdin = s.pipedInput
 	}
 	daemon.LimitMemory(s.cmd.Context(), slog.New(slog.DiscardHandler)) // Badger holds the indexes of all tables
+	c.CheckEtcdFile = takeover.CheckDatabase
 	return source.Open(s.cmd.Context(), c)
 }

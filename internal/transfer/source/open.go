@@ -32,6 +32,8 @@ type Config struct {
 	Stdin func() (io.Reader, error)
 	// LiveEtcd replaces Addresses, unless it is nil.
 	LiveEtcd *etcdimport.Config
+	// CheckEtcdFile, unless it is nil, may refuse a file of etcd before it is read.
+	CheckEtcdFile func(ctx context.Context, path string) error
 	// Format is Unknown to recognize the format.
 	Format format.Kind
 
@@ -178,6 +180,9 @@ func (o *opener) openJSON(ctx context.Context, files []transfer.File) (_ transfe
 
 func (o *opener) openEtcd(ctx context.Context, path string) (transfer.Source, error) {
 	limits, _, err := o.limits(ctx)
+	if err == nil && o.LiveEtcd == nil && o.CheckEtcdFile != nil {
+		err = o.CheckEtcdFile(ctx, path)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -41,6 +41,7 @@ func (a *Archive) MadeBy(ctx context.Context, p *Plan) (kv.Revision, error) {
 			return s.result(err)
 		case s.early && s.forcedBy(f, end):
 			return 0, ErrBehind
+		case (s.early || s.behind) && f.Base == 0 && end.Revision > s.rev: // it can't tell when its changes were made
 		case s.endsWith(f, m):
 			s.early = false
 			return s.result(ErrBehind)

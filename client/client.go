@@ -81,10 +81,7 @@ type Client struct {
 	failed []time.Time
 	// nodes has the id of the node at each endpoint, or "" if unknown.
 	nodes []string
-	// standbys tells for each endpoint whether its last response came from a cluster that takes no writes.
-	standbys []bool
-	// seen is the newest revision of the last cluster that took writes.
-	seen progress
+	sites sites
 	// leader is the id of the leader that the last response named.
 	leader string
 	// searched is the time at which findLeader last asked the endpoints.
@@ -100,7 +97,7 @@ func New(cfg Config) (*Client, error) {
 		cfg.Timeout = DefaultTimeout
 	}
 	c := &Client{timeout: cfg.Timeout, token: input.Secret(cfg.Token), http: cfg.HTTPClient, singleBucket: cfg.SingleBucket, nodes: make([]string, len(cfg.Endpoints)), failed: make([]time.Time, len(cfg.Endpoints))}
-	c.standbys = make([]bool, len(cfg.Endpoints))
+	c.sites.clusters = make([]string, len(cfg.Endpoints))
 	for _, text := range cfg.Endpoints {
 		u, err := parseEndpoint(text)
 		if err != nil {
@@ -206,7 +203,7 @@ func (c *Client) order(forLeader bool) []int {
 		switch at := c.failed[i]; {
 		case !at.IsZero() && time.Since(at) <= sidelined:
 			bad = append(bad, i)
-		case c.standbys[i]:
+		case !c.sites.prefers(i):
 			standbys = append(standbys, i)
 		default:
 			list = append(list, i)
@@ -221,8 +218,6 @@ func (c *Client) learn(i int, a *response, forLeader bool) {
 	defer c.mu.Unlock()
 	c.failed[i] = time.Time{}
 	c.phase = a.phase()
-	c.standbys[i] = c.phase != kv.StandbyNone
-	c.seen.advance(a)
 	if forLeader {
 		c.good = i
 	}

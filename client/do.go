@@ -158,7 +158,9 @@ func (c *Client) doUnbounded(ctx context.Context, r request) (*response, error) 
 				}
 				return a, finalError(last, &r, unknown)
 			}
-			c.forget(i)
+			if !try.otherSite {
+				c.forget(i)
+			}
 		}
 		if foreign != nil && !reached {
 			return corrupt, finalError(foreign, &r, unknown)
@@ -219,6 +221,8 @@ type verdict struct {
 	err *kv.Error
 	// sent is true if some of the request may have left this machine.
 	sent bool
+	// otherSite is true if the endpoint works, but its cluster is not the one that takes writes.
+	otherSite bool
 	// resent is true if the HTTP client sent the request more than once. err then holds only for the last copy.
 	resent bool
 	// foreign is true if the endpoint can't serve the request, and only another endpoint may: it leads to something else than
@@ -266,12 +270,13 @@ func (c *Client) try(ctx context.Context, i int, r *request, limit time.Duration
 		}
 		a, v = c.attempt(tryCtx, i, r)
 	}
-	if e := c.checkStandby(r, a); e != nil {
+	if e := c.checkSite(i, r, a, v.err); e != nil && !r.consumed() {
 		if a.stream != nil {
 			a.stream.close()
 		}
 		c.Close() // a proxy may lead new connections to the other cluster
-		return nil, verdict{err: e, sent: true, again: true}
+		c.learn(i, a, false)
+		return nil, verdict{err: e, sent: true, resent: v.resent, again: true, otherSite: true}
 	}
 	if v.err == nil {
 		return a, v

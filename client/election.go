@@ -56,6 +56,7 @@ func (e *Election) Observe(ctx context.Context) iter.Seq2[kv.Claim, error] {
 // Leader returns the leader of the election name. It returns kv.ErrNotFound if there is none.
 func (c *Client) Leader(ctx context.Context, name string) (kv.Claim, error) {
 	r := namedRequest(http.MethodGet, electionsPath, name, "")
+	r.newest = true
 	a, err := c.do(ctx, r)
 	if err != nil {
 		return kv.Claim{}, err

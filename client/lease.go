@@ -39,7 +39,7 @@ func (c *Client) Revoke(ctx context.Context, id kv.LeaseID, o OnceOptions) error
 // Lease describes a lease and its keys. It returns kv.ErrNotFound if the lease has ended.
 func (c *Client) Lease(ctx context.Context, id kv.LeaseID) (kv.Lease, error) {
 	var res wire.Lease
-	err := c.call(ctx, read(leasesPath+"/"+id.String()), &res)
+	err := c.call(ctx, readNewest(leasesPath+"/"+id.String()), &res)
 	return res.Lease(), err
 }
 
@@ -47,7 +47,7 @@ func (c *Client) Lease(ctx context.Context, id kv.LeaseID) (kv.Lease, error) {
 // meanwhile may be missing.
 func (c *Client) Leases(ctx context.Context) ([]kv.Lease, error) {
 	var list []kv.Lease
-	for r := read(leasesPath); ; {
+	for r := readNewest(leasesPath); ; {
 		var page wire.Leases
 		if err := c.call(ctx, r, &page); err != nil {
 			return nil, needsUpgrade(err, "list leases")

@@ -283,6 +283,7 @@ func (q Queue) Status(ctx context.Context, limit int) (kv.QueueStatus, error) {
 		return kv.QueueStatus{}, err
 	}
 	r := namedRequest(http.MethodGet, "/v1/queues/", q.name, "")
+	r.newest = true
 	setParam(r.query, "limit", limit, strconv.Itoa)
 	var res wire.QueueStatus
 	err := q.c.call(ctx, r, &res)
@@ -293,7 +294,7 @@ func (q Queue) Status(ctx context.Context, limit int) (kv.QueueStatus, error) {
 
 // Queues returns a page of the queues that have jobs, and that the caller may read.
 func (c *Client) Queues(ctx context.Context, q kv.QueuesQuery) (kv.QueueList, error) {
-	r := read("/v1/queues")
+	r := readNewest("/v1/queues")
 	setText(r.query, "prefix", q.Prefix)
 	setText(r.query, "after", q.After)
 	setParam(r.query, "limit", q.Limit, strconv.Itoa)

@@ -63,6 +63,9 @@ func read(path string) request {
 	return request{method: http.MethodGet, path: path, query: url.Values{}}
 }
 
+// readNewest is read for data that a standby has later than its source.
+func readNewest(path string) request { return readWith(path, kv.ReadOptions{}) }
+
 func readWith(path string, o kv.ReadOptions) request {
 	r := read(path)
 	r.setReadOptions(o)

@@ -59,10 +59,9 @@ func TestSessionOutlastsASwitchButNotItsLease(t *testing.T) {
 	})
 }
 
-func TestNextWriteLeavesAStandby(t *testing.T) {
+func TestWriteLeavesAStandby(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := inMemory(t, time.Minute, drained(standbyIn(kv.StandbyFollowing)), drained(respondWith(204, "")))
-		_, _ = c.Put(t.Context(), "k", nil, client.WriteOptions{}) // it may begin at either endpoint
 		for range 3 {
 			if _, err := c.Put(t.Context(), "k", nil, client.WriteOptions{}); err != nil {
 				t.Fatal(err)
@@ -99,12 +98,48 @@ func TestReadsOfTwoSitesDoNotGoBack(t *testing.T) {
 				}
 			}
 		}
-		_, _, _ = c.Get(t.Context(), "k", kv.ReadOptions{}) // it learns which endpoint is the standby
+		expect("the first reads", kv.Linearizable, kv.ErrNotFound, kv.StandbyNone)
 		expect("both respond", kv.Stale, kv.ErrNotFound, kv.StandbyNone)
 		east.Store(0)
 		expect("the standby is behind", kv.Linearizable, kv.ErrNotReady, kv.StandbyFollowing)
 		expect("a stale read", kv.Stale, kv.ErrNotFound, kv.StandbyFollowing)
 		west.Store(9)
 		expect("the standby has all", kv.Linearizable, kv.ErrNotFound, kv.StandbyFollowing)
+	})
+}
+
+func TestReadsLeaveAnOldSiteThatReturnsUnfenced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var east, west atomic.Int32
+		east.Store(9)
+		west.Store(1_000_000_009)
+		c := inMemory(t, time.Minute, site("west", kv.StandbyNone, &west), site("east", kv.StandbyNone, &east))
+		expect := func(want int32) {
+			t.Helper()
+			for range 3 {
+				_, got, err := c.Get(t.Context(), "k", kv.ReadOptions{})
+				if !errors.Is(err, kv.ErrNotFound) || got != kv.Revision(want) {
+					t.Fatalf("a read at revision %d, want %d: %v", got, want, err)
+				}
+			}
+		}
+		expect(west.Load())
+		west.Store(0) // the other cluster may be its replacement
+		expect(east.Load())
+	})
+}
+
+func TestClientOfAStandbyReadsThere(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var up, down atomic.Int32
+		up.Store(8)
+		node := site("west", kv.StandbyFollowing, &up)
+		c := inMemory(t, time.Minute, node, node, site("west", kv.StandbyFollowing, &down))
+		for range 4 {
+			_, _, err := c.Get(t.Context(), "k", kv.ReadOptions{})
+			if !errors.Is(err, kv.ErrNotFound) {
+				t.Fatal(err)
+			}
+		}
 	})
 }

@@ -33,7 +33,7 @@ func (c *Client) RevisionAt(ctx context.Context, at time.Time, o kv.ReadOptions)
 // Changes reads a page of the revisions that have selected changes, the newest first. A Limit of 0 means 100. For the next page,
 // set To to the page's Next, and clear Until.
 func (c *Client) Changes(ctx context.Context, q kv.ChangesQuery) (kv.Changes, error) {
-	r := read("/v1/changes")
+	r := readNewest("/v1/changes")
 	setSelection(r.query, &q.Selection)
 	setParam(r.query, "limit", q.Limit, strconv.Itoa)
 	r.query.Set("key_limit", strconv.Itoa(q.Keys))

@@ -25,7 +25,7 @@ import (
 //
 // Invariant (one identity, one log): a process that has yielded does not simply go on when the other one stops, which
 // may only be a restart. A fresh copy waits until a leader reaches it. A process that may have a history of its own
-// waits until its witness lists it, or for a restart.
+// waits until its witness lists it, also after a restart: the other one may have acknowledged writes that it lacks.
 
 // clones is this node's knowledge of other processes that run as its server.
 type clones struct {
@@ -40,8 +40,9 @@ type clones struct {
 	out bool
 	// used is true once a leader has known this process at its address, so that it is no fresh copy.
 	used bool
-	// former belongs to runCloneCheck.
+	// former and stored belong to runCloneCheck.
 	former formerPlace
+	stored []byte // the content of clonesFile
 }
 
 // doubt is a witness that has not confirmed this node's address.
@@ -72,9 +73,10 @@ func (c *Cluster) watchClones() {
 		if s.ID != c.cfg.ServerID {
 			c.clones.doubts[s.ID] = doubt{witness: peer.Target{Server: s.ID, Addr: s.Addr}}
 		} else {
-			c.clones.former = formerPlace{addr: s.Addr, until: time.Now().Add(formerPlaceWatch)}
+			c.clones.former = formerPlace{Addr: s.Addr, Until: time.Now().Add(formerPlaceWatch)}
 		}
 	}
+	c.loadClones()
 	c.cfg.Port.Streams(peer.Raft).VetWith(c.vetConnection)
 }
 
@@ -184,8 +186,11 @@ func (k *clones) refuses() bool {
 
 // runCloneCheck asks the witnesses again while they name another address.
 func (c *Cluster) runCloneCheck(ctx context.Context) {
+	defer c.storeClones()
 	for {
+		c.storeClones() // a check may wait long for a former address
 		c.checkClones(ctx)
+		c.storeClones()
 		if !sleep.For(ctx, c.cfg.Timing.Reconcile) {
 			return
 		}
@@ -235,26 +240,29 @@ const (
 	formerPlaceSteps = 20
 )
 
-// formerPlace is the Raft address that this server had before this process started.
+// formerPlace is the Raft address that this server had before it moved.
 type formerPlace struct {
-	addr        string
-	next, until time.Time
+	Addr  string    `json:"addr"`
+	Until time.Time `json:"until"`
+	// Taken is true once another process has responded there.
+	Taken bool `json:"taken,omitzero"`
+	next  time.Time
 }
 
 // twinAtFormerPlace returns another process that runs as this server at its former address. Copies of all disks have no
 // witness and no gossip in common with their originals, so nothing else would find those.
 func (c *Cluster) twinAtFormerPlace(ctx context.Context) *identity {
 	p, now := &c.clones.former, time.Now()
-	if now.Before(p.next) || now.After(p.until) {
+	if now.Before(p.next) || now.After(p.Until) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timing.Probe)
 	defer cancel()
-	twin := c.otherProcess(ctx, c.cfg.ServerID, c.cfg.RaftAddr, p.addr)
+	twin := c.otherProcess(ctx, c.cfg.ServerID, c.cfg.RaftAddr, p.Addr)
 	if twin == nil {
 		p.next = now.Add(formerPlaceSteps * c.cfg.Timing.Reconcile)
-	} else {
-		p.until = now.Add(formerPlaceWatch)
+	} else if !p.Taken || p.Until.Sub(now) < formerPlaceWatch-time.Hour { // each change is stored
+		p.Until, p.Taken = now.Add(formerPlaceWatch), true
 	}
 	return twin
 }
@@ -268,8 +276,9 @@ func (c *Cluster) whyKeptOut() string {
 	case k.twin != nil:
 		return twinText(k.twin)
 	case k.out && k.used:
-		return "another process ran as this server, and the other nodes list that one. If it is gone for good, " +
-			"and this node's data is the one to keep, restart this node"
+		return "another process ran as this server, and the other nodes list that one, so this node may lack " +
+			"writes. Start that one again, or give this node an empty data directory. Only if no majority is left, " +
+			"see sett node recover --help"
 	case k.out:
 		return "another process ran as this server, and has stopped. This node waits until a leader reaches it; " +
 			"if none comes, restart it"

@@ -58,6 +58,13 @@ func (s cloned) start(nodes ...*Node) {
 	}
 }
 
+func (s cloned) stop(nodes ...*Node) {
+	s.t.Helper()
+	for _, n := range nodes {
+		must(s.t, n.Stop())
+	}
+}
+
 // awaitMoves waits until the Raft configuration of n has the addresses of both copies.
 func (s cloned) awaitMoves(n *Node) {
 	s.t.Helper()
@@ -124,13 +131,9 @@ func TestCopiesLeaveTheThirdNodeToTheOriginals(t *testing.T) {
 	s.wantKey(s.third, "staging", http.StatusNotFound)
 
 	// The copies must not take over while the originals restart, although they and the third node are a quorum.
-	for _, n := range s.originals {
-		must(t, n.Stop())
-	}
+	s.stop(s.originals...)
 	s.awaitKeptOut("the other nodes list that one", s.copies...)
-	for _, n := range s.copies {
-		must(t, n.Stop())
-	}
+	s.stop(s.copies...)
 	s.start(s.originals...)
 	s.Nodes = s.Nodes[:3]
 	put(t, s.Cluster, s.third, "after", "v")
@@ -151,6 +154,13 @@ func TestFormerDisksOfMovedNodesKeepOut(t *testing.T) {
 	s.awaitFinding(finding.Cloned, s.copies...)
 	put(t, s.Cluster, s.copies[1], "after", "v")
 	s.wantKey(s.third, "moved", http.StatusOK)
+
+	// The former disks are a quorum, and lack those writes.
+	s.stop(s.Nodes...)
+	s.start(s.originals...)
+	s.awaitKeptOut("the other nodes list that one", s.originals...)
+	s.start(s.third, s.copies[0], s.copies[1])
+	s.wantKey(s.third, "after", http.StatusOK)
 }
 
 // A copy that has never had a leader takes the place of its original once that stops.
@@ -183,5 +193,8 @@ func TestCopiesFindTheirOriginalsAtTheFormerAddresses(t *testing.T) {
 	t.Parallel()
 	s := startCloned(t, false)
 	s.writeToBothPairs(t)
+	s.awaitFinding(finding.Split, s.copies...)
+	s.stop(s.copies...)
+	s.start(s.copies...)
 	s.awaitFinding(finding.Split, s.copies...)
 }

@@ -1,0 +1,105 @@
+package cluster
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/settkv/sett/internal/base/files"
+)
+
+// clonesFile keeps over a restart what a node knows of its clones. Most nodes have no such file. It is no part of
+// cluster.json, which older versions must be able to read.
+const clonesFile = "clones.json"
+
+// storedClones is the content of clonesFile.
+type storedClones struct {
+	// The rest holds only for this server of this cluster.
+	Cluster string `json:"cluster"`
+	Server  string `json:"server"`
+	// Listed has the address of the other process for each witness that keeps this one out, by server id.
+	Listed map[string]string `json:"listed,omitempty"`
+	Former formerPlace       `json:"former,omitzero"`
+}
+
+func (c *Cluster) clonesPath() string { return filepath.Join(c.state.dir, clonesFile) }
+
+// loadClones continues with the knowledge of the last process.
+func (c *Cluster) loadClones() {
+	k := &c.clones
+	var s storedClones
+	var err error
+	k.stored, err = os.ReadFile(c.clonesPath())
+	if err == nil {
+		err = json.Unmarshal(k.stored, &s)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		c.log.Warn("could not read what this node knew of its clones", "file", clonesFile, "error", err)
+	}
+	if err != nil || s.Cluster != c.ClusterID() || s.Server != c.cfg.ServerID {
+		return
+	}
+	if moved := k.former.Addr != c.cfg.RaftAddr; c.watches(s.Former) && (!moved || s.Former.Taken) {
+		k.former = s.Former
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for id, d := range k.doubts {
+		if addr := s.Listed[id]; addr != "" {
+			k.doubts[id] = doubt{witness: d.witness, addr: addr, proven: true}
+			k.out, k.used = true, true
+		}
+	}
+	if k.out {
+		c.yieldLocked(nil)
+	}
+}
+
+// watches reports whether p is another address than this node's, and has not expired.
+func (c *Cluster) watches(p formerPlace) bool {
+	return p.Addr != c.cfg.RaftAddr && time.Now().Before(p.Until)
+}
+
+// storeClones updates clonesFile. After an error, the next call tries again.
+func (c *Cluster) storeClones() {
+	k := &c.clones
+	content, err := c.encodeClones()
+	switch {
+	case err != nil:
+	case bytes.Equal(content, k.stored):
+		return
+	case content == nil:
+		err = os.Remove(c.clonesPath())
+	default:
+		err = files.Replace(c.clonesPath(), content)
+	}
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
+		k.stored = content
+	} else if c.warn.Allow(clonesFile) {
+		c.log.Warn("could not store what this node knows of its clones", "file", clonesFile, "error", err)
+	}
+}
+
+// encodeClones returns the content of clonesFile, or nil if there is nothing to keep.
+func (c *Cluster) encodeClones() ([]byte, error) {
+	k := &c.clones
+	s := storedClones{Cluster: c.ClusterID(), Server: c.cfg.ServerID, Listed: map[string]string{}}
+	if c.watches(k.former) {
+		s.Former = k.former
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for id, d := range k.doubts {
+		if d.proven && k.used {
+			s.Listed[id] = d.addr
+		}
+	}
+	if len(s.Listed) == 0 && s.Former.Addr == "" {
+		return nil, nil
+	}
+	return json.Marshal(s)
+}

@@ -14,12 +14,10 @@ import (
 )
 
 const (
-	// gcPercent replaces Go's default of 100. Most of the heap is memtables and caches. They have no pointers and
-	// cost a collection little, but the default would double them.
-	gcPercent = 50
 	// A load has ended when the process allocates, in quietSeconds, less than one part in quietShare of the most that
 	// it has allocated in such a time. A fixed limit would take merges and scrapes for a load.
-	quietSeconds, quietShare = 5, 8
+	// A load that goes on after a shorter pause would have to fetch its memory again.
+	quietSeconds, quietShare = 8, 8
 	// worthBytes is the least growth of the process's memory that is worth a forced collection.
 	worthBytes = 8 << 20
 )
@@ -30,27 +28,34 @@ func tuneCollector() (stop func()) {
 	if os.Getenv("GOGC") != "" {
 		return func() {}
 	}
-	before := debug.SetGCPercent(gcPercent)
+	before := debug.SetGCPercent(minGCPercent)
 	ctx, cancel := context.WithCancel(context.Background())
-	var releaser sync.WaitGroup
-	releaser.Go(func() { releaseAfterLoads(ctx, readHeap, releaseMemory) })
+	var tuners sync.WaitGroup
+	tuners.Go(func() {
+		await := func(limit time.Duration) bool { return awaitCollection(ctx, limit) }
+		pace(await, readHeap, func(percent int) { debug.SetGCPercent(percent) })
+	})
+	tuners.Go(func() { releaseAfterLoads(ctx, readHeap, releaseMemory) })
 	return func() {
 		cancel()
-		releaser.Wait()
+		tuners.Wait()
 		debug.SetGCPercent(before)
 	}
 }
 
-// heapUse has the bytes that the process has allocated since its start, and those that it holds of the system's memory.
-type heapUse struct{ allocated, held uint64 }
+// heapUse has the bytes that the process has allocated since its start, those that it holds of the system's memory, and
+// those that the last collection has found in use.
+type heapUse struct{ allocated, held, live uint64 }
 
 func readHeap() heapUse {
 	s := []metrics.Sample{
 		{Name: "/gc/heap/allocs:bytes"}, {Name: "/memory/classes/total:bytes"},
-		{Name: "/memory/classes/heap/released:bytes"},
+		{Name: "/memory/classes/heap/released:bytes"}, {Name: "/gc/heap/live:bytes"},
 	}
 	metrics.Read(s)
-	return heapUse{allocated: s[0].Value.Uint64(), held: s[1].Value.Uint64() - s[2].Value.Uint64()}
+	return heapUse{
+		allocated: s[0].Value.Uint64(), held: s[1].Value.Uint64() - s[2].Value.Uint64(), live: s[3].Value.Uint64(),
+	}
 }
 
 func releaseMemory() {

@@ -10,13 +10,15 @@ import (
 )
 
 func TestCollectorFollowsGOGCIfItIsSet(t *testing.T) {
-	defer debug.SetGCPercent(debug.SetGCPercent(123))
-	for value, want := range map[string]int{"": gcPercent, "123": 123, "off": 123} {
+	const users = 321
+	defer debug.SetGCPercent(debug.SetGCPercent(users))
+	ranges := map[string][2]int{"": {minGCPercent, maxGCPercent}, "321": {users, users}, "off": {users, users}}
+	for value, want := range ranges {
 		t.Setenv("GOGC", value)
 		stop := tuneCollector()
-		during := debug.SetGCPercent(want)
+		during := debug.SetGCPercent(want[0])
 		stop()
-		if after := debug.SetGCPercent(123); during != want || after != 123 {
+		if after := debug.SetGCPercent(users); during < want[0] || during > want[1] || after != users {
 			t.Errorf("GOGC=%s: %d %% while the node runs, and %d %% afterwards", value, during, after)
 		}
 	}
@@ -33,8 +35,8 @@ func TestMemoryIsReleasedOnceAfterEachLoad(t *testing.T) {
 		"idle":          {func(int) bool { return false }, 0, nil},
 		"always busy":   {func(int) bool { return true }, 9 * mib, nil},
 		"short pauses":  {func(s int) bool { return s%quietSeconds == 1 }, 9 * mib, nil},
-		"two loads":     {func(s int) bool { return during(s, 1, 10) || during(s, 50, 60) }, 9 * mib, []int{15, 65}},
-		"scrapes":       {func(s int) bool { return during(s, 1, 10) }, 9 * mib, []int{15}},
+		"two loads":     {func(s int) bool { return during(s, 1, 10) || during(s, 50, 60) }, 9 * mib, []int{18, 68}},
+		"scrapes":       {func(s int) bool { return during(s, 1, 10) }, 9 * mib, []int{18}},
 		"little growth": {func(s int) bool { return s == 1 }, mib, nil},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -203,7 +203,7 @@ func (c *Client) order(forLeader bool) []int {
 		switch at := c.failed[i]; {
 		case !at.IsZero() && time.Since(at) <= sidelined:
 			bad = append(bad, i)
-		case !c.sites.prefers(i):
+		case !c.prefersLocked(i):
 			standbys = append(standbys, i)
 		default:
 			list = append(list, i)

@@ -270,7 +270,7 @@ func (c *Client) try(ctx context.Context, i int, r *request, limit time.Duration
 		}
 		a, v = c.attempt(tryCtx, i, r)
 	}
-	if e := c.checkSite(i, r, a, v.err); e != nil && !r.consumed() {
+	if e := c.checkSite(ctx, i, r, a, v.err); e != nil && !r.consumed() {
 		if a.stream != nil {
 			a.stream.close()
 		}

@@ -129,12 +129,13 @@ func TestReadsLeaveAnOldSiteThatReturnsUnfenced(t *testing.T) {
 	})
 }
 
-func TestClientOfAStandbyReadsThere(t *testing.T) {
+func TestClientOfAStandbyReadsBesideASilentNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var up, down atomic.Int32
+		var up atomic.Int32
 		up.Store(8)
 		node := site("west", kv.StandbyFollowing, &up)
-		c := inMemory(t, time.Minute, node, node, site("west", kv.StandbyFollowing, &down))
+		silent := func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
+		c := inMemory(t, time.Second, node, node, silent)
 		for range 4 {
 			_, _, err := c.Get(t.Context(), "k", kv.ReadOptions{})
 			if !errors.Is(err, kv.ErrNotFound) {

@@ -2,6 +2,8 @@ package client
 
 import (
 	"cmp"
+	"context"
+	"sync"
 	"time"
 
 	"github.com/settkv/sett/kv"
@@ -23,13 +25,47 @@ type sites struct {
 // unnamed stands for the id of a standby that has rejected the client's token.
 const unnamed = "?"
 
-// prefers reports whether endpoint i may lead to the cluster that takes writes.
-func (s *sites) prefers(i int) bool {
-	return s.clusters[i] == "" || s.clusters[i] == s.writer && !s.retired
+// siteProbeTime bounds the search for another site, so that a silent node delays a standby's response only briefly.
+const siteProbeTime = 500 * time.Millisecond
+
+// prefersLocked reports whether endpoint i may lead to the cluster that takes writes.
+func (c *Client) prefersLocked(i int) bool {
+	s := &c.sites
+	known := s.writer != "" && !s.retired
+	if s.clusters[i] == "" {
+		return known || c.failed[i].IsZero()
+	}
+	return known && s.clusters[i] == s.writer
 }
 
-// learnSiteLocked takes note of a response of endpoint i. When the writes move, it forgets all other endpoints.
-func (c *Client) learnSiteLocked(i int, a *response) {
+// probeSites asks all endpoints that are unknown and have not failed whether they belong to a standby.
+func (c *Client) probeSites(ctx context.Context) {
+	limit := siteProbeTime
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(deadline)/4)
+	}
+	var probes sync.WaitGroup
+	defer probes.Wait()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i, id := range c.sites.clusters {
+		if id != "" || !c.failed[i].IsZero() {
+			continue
+		}
+		probes.Go(func() {
+			if a, _ := c.probe(ctx, i, "/livez", limit); a == nil {
+				c.forget(i)
+			} else {
+				c.learnSite(i, a)
+			}
+		})
+	}
+}
+
+// learnSite takes note of a response of endpoint i. When the writes move, it forgets all other endpoints.
+func (c *Client) learnSite(i int, a *response) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	s, standby := &c.sites, a.phase() != kv.StandbyNone
 	id, rev := a.get(headerCluster), revisionOf(a)
 	if standby {
@@ -73,27 +109,31 @@ func (c *Client) hasEndpointLocked(fits func(cluster string) bool) bool {
 
 // checkSite returns an error if the call should go on at another endpoint, because a is not from the cluster that
 // takes writes. a is the response of endpoint i, and failure its error or nil.
-func (c *Client) checkSite(i int, r *request, a *response, failure *kv.Error) *kv.Error {
+func (c *Client) checkSite(ctx context.Context, i int, r *request, a *response, failure *kv.Error) *kv.Error {
 	if a == nil {
 		return nil
 	}
+	c.learnSite(i, a)
+	refused, standby := r.write && takesNoWrites(a, failure), a.phase() != kv.StandbyNone
+	if !refused && !r.newest {
+		return nil
+	}
+	if standby {
+		c.probeSites(ctx)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.learnSiteLocked(i, a)
-	s, id := &c.sites, c.sites.clusters[i]
-	rev, standby := revisionOf(a), a.phase() != kv.StandbyNone
-	switch {
+	s, id := &c.sites, cmp.Or(a.get(headerCluster), c.sites.clusters[i])
+	elsewhere := standby && (c.reachesWriterLocked() || c.hasEndpointLocked(func(id string) bool { return id == "" }))
+	switch rev := revisionOf(a); {
 	case !standby && (id == "" || id == s.writer):
-		return nil
-	case r.write && takesNoWrites(a, failure):
-		if c.hasEndpointLocked(func(other string) bool { return other == "" }) || c.reachesWriterLocked() {
-			return failure
-		}
-	case !r.newest:
+	case refused && elsewhere:
+		return failure
+	case refused:
 	case rev != 0 && rev < s.revision && id != s.writer:
 		return kv.Errorf(kv.CodeNotReady, "%s has only revision %d, but this client has seen revision %d at the "+
 			"cluster %s: try again, or allow stale reads", a.endpoint, rev, s.revision, s.writer)
-	case standby && c.hasEndpointLocked(func(other string) bool { return other == "" }):
+	case elsewhere:
 		return kv.Errorf(kv.CodeNotReady, "%s takes no writes, and may lag behind: try again", a.endpoint)
 	}
 	return nil

@@ -35,7 +35,7 @@ func TestCollectorKeepsMoreGarbageOnlyUnderAHeavyLoad(t *testing.T) {
 				if len(tc.cycles) == 0 {
 					return false
 				}
-				time.Sleep(time.Duration(tc.cycles[0].millis) * time.Millisecond)
+				<-time.After(time.Duration(tc.cycles[0].millis) * time.Millisecond)
 				use.allocated, tc.cycles = use.allocated+tc.cycles[0].allocatedMiB<<20, tc.cycles[1:]
 				return true
 			}, func() heapUse { return use }, func(percent int) { got = append(got, percent) })

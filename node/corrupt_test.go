@@ -182,7 +182,9 @@ func TestFatalErrorLeavesTheDiskAlone(t *testing.T) {
 		}
 		var names []string
 		for _, e := range entries {
-			names = append(names, e.Name())
+			if e.Name() != "clones.json" { // a node that has formed its cluster records that it restarts at a new port
+				names = append(names, e.Name())
+			}
 		}
 		want := append(more, lockName, runningName, clusterName, identityName, raftName, stateName)
 		if slices.Sort(want); !slices.Equal(names, want) {

@@ -163,7 +163,8 @@ func TestFatalErrorLeavesTheDiskAlone(t *testing.T) {
 	cfg := aloneConfig(t)
 	cfg.DataDir = filepath.Join(cfg.DataDir, "data")
 	cfg.HTTPAddr, cfg.RaftAddr, cfg.GossipAddr = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
-	cfg.HTTPAdvertise, cfg.RaftAdvertise, cfg.GossipAdvertise = "", "", ""
+	cfg.HTTPAdvertise, cfg.GossipAdvertise = "", ""
+	cfg.RaftAdvertise = "127.0.0.1:1" // a node that restarts at another address records its former one
 	open := func() (*Node, *error) {
 		t.Helper()
 		var exited error
@@ -182,9 +183,7 @@ func TestFatalErrorLeavesTheDiskAlone(t *testing.T) {
 		}
 		var names []string
 		for _, e := range entries {
-			if e.Name() != "clones.json" { // a node that has formed its cluster records that it restarts at a new port
-				names = append(names, e.Name())
-			}
+			names = append(names, e.Name())
 		}
 		want := append(more, lockName, runningName, clusterName, identityName, raftName, stateName)
 		if slices.Sort(want); !slices.Equal(names, want) {

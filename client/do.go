@@ -286,9 +286,7 @@ func (c *Client) try(ctx context.Context, i int, r *request, limit time.Duration
 	if v.err.Code == kv.CodeStandby && a != nil {
 		// A switch ends soon, but a standby may follow for months.
 		v.again = v.again || a.phase() != kv.StandbyFollowing && v.err.Outcome != kv.OutcomeUnknown
-		if c.own { // a proxy may lead new connections to the other cluster
-			c.http.CloseIdleConnections()
-		}
+		c.Close() // a proxy may lead new connections to the other cluster
 	}
 	v.again = v.again && !r.consumed()
 	if !v.again && a != nil && !v.foreign {

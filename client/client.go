@@ -180,6 +180,10 @@ func parseEndpoint(text string) (*url.URL, error) {
 // sidelined is how long order puts an endpoint last after a failure.
 const sidelined = 5 * time.Second
 
+func (c *Client) sidelinedLocked(i int) bool {
+	return !c.failed[i].IsZero() && time.Since(c.failed[i]) <= sidelined
+}
+
 // order returns the indices of the endpoints in the order to try them. A request for the
 // leader goes to the leader if its endpoint is known, else to the endpoint that responded to the
 // last such request. Reads go to each endpoint in turn. Endpoints of a standby come later, and those that failed
@@ -200,8 +204,8 @@ func (c *Client) order(forLeader bool) []int {
 	var standbys, bad []int
 	for i := range c.endpoints {
 		i = (first + i) % len(c.endpoints)
-		switch at := c.failed[i]; {
-		case !at.IsZero() && time.Since(at) <= sidelined:
+		switch {
+		case c.sidelinedLocked(i):
 			bad = append(bad, i)
 		case !c.prefersLocked(i):
 			standbys = append(standbys, i)

@@ -2,7 +2,6 @@ package client_test
 
 import (
 	"errors"
-	"fmt"
 	"net/http"
 	"sync/atomic"
 	"testing"
@@ -64,81 +63,6 @@ func TestWriteLeavesAStandby(t *testing.T) {
 		c := inMemory(t, time.Minute, drained(standbyIn(kv.StandbyFollowing)), drained(respondWith(204, "")))
 		for range 3 {
 			if _, err := c.Put(t.Context(), "k", nil, client.WriteOptions{}); err != nil {
-				t.Fatal(err)
-			}
-		}
-	})
-}
-
-// site serves reads of a missing key as a node of the given cluster.
-func site(cluster string, phase kv.StandbyPhase, revision *atomic.Int32) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		if revision.Load() == 0 {
-			panic(http.ErrAbortHandler)
-		}
-		w.Header().Set("Sett-Cluster", cluster)
-		w.Header().Set("Sett-Standby", string(phase))
-		w.Header().Set("Sett-Revision", fmt.Sprint(revision.Load()))
-		refusal(kv.CodeNotFound, 404)(w, r)
-	}
-}
-
-func TestReadsOfTwoSitesDoNotGoBack(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var east, west atomic.Int32
-		east.Store(9)
-		west.Store(8)
-		c := inMemory(t, time.Minute, site("west", kv.StandbyFollowing, &west), site("east", kv.StandbyNone, &east))
-		expect := func(when string, level kv.Consistency, want error, phase kv.StandbyPhase) {
-			t.Helper()
-			for range 3 {
-				_, _, err := c.Get(t.Context(), "k", kv.ReadOptions{Consistency: level})
-				if !errors.Is(err, want) || c.StandbyPhase() != phase && errors.Is(want, kv.ErrNotFound) {
-					t.Fatalf("%s: %v in the phase %q", when, err, c.StandbyPhase())
-				}
-			}
-		}
-		expect("the first reads", kv.Linearizable, kv.ErrNotFound, kv.StandbyNone)
-		expect("both respond", kv.Stale, kv.ErrNotFound, kv.StandbyNone)
-		east.Store(0)
-		expect("the standby is behind", kv.Linearizable, kv.ErrNotReady, kv.StandbyFollowing)
-		expect("a stale read", kv.Stale, kv.ErrNotFound, kv.StandbyFollowing)
-		west.Store(9)
-		expect("the standby has all", kv.Linearizable, kv.ErrNotFound, kv.StandbyFollowing)
-	})
-}
-
-func TestReadsLeaveAnOldSiteThatReturnsUnfenced(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var east, west atomic.Int32
-		east.Store(9)
-		west.Store(1_000_000_009)
-		c := inMemory(t, time.Minute, site("west", kv.StandbyNone, &west), site("east", kv.StandbyNone, &east))
-		expect := func(want int32) {
-			t.Helper()
-			for range 3 {
-				_, got, err := c.Get(t.Context(), "k", kv.ReadOptions{})
-				if !errors.Is(err, kv.ErrNotFound) || got != kv.Revision(want) {
-					t.Fatalf("a read at revision %d, want %d: %v", got, want, err)
-				}
-			}
-		}
-		expect(west.Load())
-		west.Store(0) // the other cluster may be its replacement
-		expect(east.Load())
-	})
-}
-
-func TestClientOfAStandbyReadsBesideASilentNode(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var up atomic.Int32
-		up.Store(8)
-		node := site("west", kv.StandbyFollowing, &up)
-		silent := func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
-		c := inMemory(t, time.Second, node, node, silent)
-		for range 4 {
-			_, _, err := c.Get(t.Context(), "k", kv.ReadOptions{})
-			if !errors.Is(err, kv.ErrNotFound) {
 				t.Fatal(err)
 			}
 		}

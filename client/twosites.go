@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -10,8 +11,8 @@ import (
 )
 
 // sites tells apart the endpoints of a cluster and those of its standby. The client prefers the site that takes writes,
-// and its reads don't go back in time if it must ask the other one. Both sites have the same revisions, and a forced
-// switch raises them.
+// and does not go back in time if it must ask the other one. Both sites have the same revisions, and a forced switch
+// raises them.
 type sites struct {
 	// clusters has the cluster's id for each endpoint, or "" until it responds.
 	clusters []string
@@ -20,6 +21,23 @@ type sites struct {
 	writer   string
 	revision kv.Revision
 	retired  bool
+	// former is the writer before that one. heir is a cluster other than former that has responded at an endpoint of
+	// the writer, and so may have replaced it.
+	former, heir string
+}
+
+// accepts reports whether the cluster id, which takes writes, may succeed a writer that has a higher revision and does
+// not respond. A writer that is only down must not lose its clients to an old or an emptied site.
+func (s *sites) accepts(id string) bool { return s.retired || id == s.heir }
+
+// behind returns the error for a cluster that lacks changes that the client has seen.
+func (s *sites) behind(r *request, a *response) *kv.Error {
+	advice := "try again, or allow stale reads"
+	if a.phase() == kv.StandbyNone {
+		advice = "try again, or restart this program if that cluster is gone for good"
+	}
+	return r.unsent(kv.CodeNotReady, "%s has only revision %d, but this client has seen revision %d at the "+
+		"cluster %s: %s", a.endpoint, revisionOf(a), s.revision, s.writer, advice)
 }
 
 // unnamed stands for the id of a standby that has rejected the client's token.
@@ -71,6 +89,9 @@ func (c *Client) learnSite(i int, a *response) {
 	if standby {
 		id = cmp.Or(id, s.clusters[i], unnamed)
 	}
+	if s.clusters[i] == s.writer && !slices.Contains([]string{"", s.writer, s.former}, id) {
+		s.heir = id
+	}
 	s.clusters[i] = cmp.Or(id, s.clusters[i])
 	switch {
 	case id == "":
@@ -82,11 +103,10 @@ func (c *Client) learnSite(i int, a *response) {
 		return
 	case id == s.writer:
 		s.retired, s.revision = standby, max(s.revision, rev)
-	case standby || rev < s.revision && c.reachesWriterLocked():
+	case standby || rev < s.revision && (c.reachesWriterLocked() || !s.accepts(id)):
 		return
 	default:
-		s.writer, s.revision = id, rev
-		s.retired = false
+		*s = sites{clusters: s.clusters, writer: id, revision: rev, former: s.writer}
 	}
 	clear(s.clusters)
 	s.clusters[i] = id
@@ -100,11 +120,46 @@ func (c *Client) reachesWriterLocked() bool {
 // hasEndpointLocked reports whether the cluster of an endpoint without a recent failure fits.
 func (c *Client) hasEndpointLocked(fits func(cluster string) bool) bool {
 	for i, id := range c.sites.clusters {
-		if at := c.failed[i]; fits(id) && (at.IsZero() || id != "" && time.Since(at) > sidelined) {
+		if fits(id) && (c.failed[i].IsZero() || id != "" && !c.sidelinedLocked(i)) {
 			return true
 		}
 	}
 	return false
+}
+
+// leadsElsewhere reports whether the client knows a cluster that takes writes, and endpoint i may lead to another one.
+func (c *Client) leadsElsewhere(i int) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.sites.writer != "" && !c.sites.retired && c.sites.clusters[i] != c.sites.writer
+}
+
+// preflightSite returns an error if r is a write, and endpoint i leads to a cluster that would take it although it is
+// behind the writer. The response to the write would tell that too late.
+func (c *Client) preflightSite(ctx context.Context, i int, r *request) *kv.Error {
+	if !r.write || !c.leadsElsewhere(i) {
+		return nil
+	}
+	ask := readWith("/v1/revision", kv.ReadOptions{Consistency: kv.Stale})
+	ask.untimed = true
+	ctx, cancel := context.WithTimeout(ctx, c.preflightTime(ctx))
+	defer cancel()
+	a, v := c.attempt(ctx, i, &ask)
+	if a == nil && v.sent && v.err.Code == kv.CodeUnauthenticated { // the write reports the failed login
+		return nil
+	}
+	if a == nil {
+		v.err.Outcome = kv.OutcomeNotApplied
+		return v.err
+	}
+	c.learnSite(i, a)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	// The write itself gets the rejection of a standby, or of a node that does not accept the token.
+	if id := a.get(headerCluster); id == "" || id == c.sites.writer || a.phase() != kv.StandbyNone {
+		return nil
+	}
+	return c.sites.behind(r, a)
 }
 
 // checkSite returns an error if the call should go on at another endpoint, because a is not from the cluster that
@@ -131,8 +186,7 @@ func (c *Client) checkSite(ctx context.Context, i int, r *request, a *response, 
 		return failure
 	case refused:
 	case rev != 0 && rev < s.revision && id != s.writer:
-		return kv.Errorf(kv.CodeNotReady, "%s has only revision %d, but this client has seen revision %d at the "+
-			"cluster %s: try again, or allow stale reads", a.endpoint, rev, s.revision, s.writer)
+		return s.behind(r, a)
 	case elsewhere:
 		return kv.Errorf(kv.CodeNotReady, "%s takes no writes, and may lag behind: try again", a.endpoint)
 	}

@@ -266,6 +266,7 @@ func final(e *kv.Error) bool {
 func (w *Watcher) start(ctx context.Context) error {
 	r := read("/v1/watch")
 	r.heartbeat, r.cluster = true, w.cluster
+	r.newest = w.cluster == "" // later starts are bound to the cluster of the first
 	maps.Copy(r.query, w.keys)
 	setMatch(r.query, w.opts.Match)
 	setFlag(r.query, "initial", w.opts.Initial)

@@ -21,7 +21,8 @@ func (o *Operator) Unfence(ctx context.Context) (Result, error) {
 		}
 	}
 	now, err := o.step(ctx, kv.Switch{Step: kv.SwitchUnfence})
-	text := "unfenced: this cluster takes writes; keep all clients away from " + other(st)
+	text := "unfenced: this cluster takes writes; keep all clients away from " + other(st) +
+		", and restart the programs that have used it"
 	return Result{Status: now, Sentence: text}, err
 }
 

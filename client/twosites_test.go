@@ -1,0 +1,181 @@
+package client_test
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/kv"
+)
+
+// site serves reads of a missing key as a node of the given cluster.
+func site(cluster string, phase kv.StandbyPhase, revision *atomic.Int32) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if revision.Load() == 0 {
+			panic(http.ErrAbortHandler)
+		}
+		w.Header().Set("Sett-Cluster", cluster)
+		w.Header().Set("Sett-Standby", string(phase))
+		w.Header().Set("Sett-Revision", fmt.Sprint(revision.Load()))
+		refusal(kv.CodeNotFound, 404)(w, r)
+	}
+}
+
+func TestReadsOfTwoSitesDoNotGoBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var east, west atomic.Int32
+		east.Store(9)
+		west.Store(8)
+		c := inMemory(t, time.Minute, site("west", kv.StandbyFollowing, &west), site("east", kv.StandbyNone, &east))
+		expect := func(when string, level kv.Consistency, want error, phase kv.StandbyPhase) {
+			t.Helper()
+			for range 3 {
+				_, _, err := c.Get(t.Context(), "k", kv.ReadOptions{Consistency: level})
+				if !errors.Is(err, want) || c.StandbyPhase() != phase && errors.Is(want, kv.ErrNotFound) {
+					t.Fatalf("%s: %v in the phase %q", when, err, c.StandbyPhase())
+				}
+			}
+		}
+		expect("the first reads", kv.Linearizable, kv.ErrNotFound, kv.StandbyNone)
+		expect("both respond", kv.Stale, kv.ErrNotFound, kv.StandbyNone)
+		east.Store(0)
+		expect("the standby is behind", kv.Linearizable, kv.ErrNotReady, kv.StandbyFollowing)
+		expect("a stale read", kv.Stale, kv.ErrNotFound, kv.StandbyFollowing)
+		west.Store(9)
+		expect("the standby has all", kv.Linearizable, kv.ErrNotFound, kv.StandbyFollowing)
+	})
+}
+
+func TestClientOfAStandbyReadsBesideASilentNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var up atomic.Int32
+		up.Store(8)
+		node := site("west", kv.StandbyFollowing, &up)
+		silent := func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
+		c := inMemory(t, time.Second, node, node, silent)
+		for range 4 {
+			_, _, err := c.Get(t.Context(), "k", kv.ReadOptions{})
+			if !errors.Is(err, kv.ErrNotFound) {
+				t.Fatal(err)
+			}
+		}
+	})
+}
+
+// activeSite is a cluster that takes writes. It is down while its revision is 0.
+type activeSite struct {
+	id               string
+	revision, writes atomic.Int32
+}
+
+func newActiveSite(id string, revision int32) *activeSite {
+	s := &activeSite{id: id}
+	s.revision.Store(revision)
+	return s
+}
+
+func (s *activeSite) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if r.Method == http.MethodGet || s.revision.Load() == 0 {
+		site(s.id, kv.StandbyNone, &s.revision)(w, r)
+		return
+	}
+	s.writes.Add(1)
+	w.Header().Set("Sett-Cluster", s.id)
+	w.Header().Set("Sett-Revision", fmt.Sprint(s.revision.Add(1)))
+	w.Header().Set("Sett-Node", "n1")
+	w.WriteHeader(http.StatusNoContent)
+}
+
+// uses checks that the reads and writes of c go to s.
+func (s *activeSite) uses(t *testing.T, c *client.Client) {
+	t.Helper()
+	for range 3 {
+		before := s.writes.Load()
+		_, err := c.Put(t.Context(), "k", nil, client.WriteOptions{})
+		if err != nil || s.writes.Load() != before+1 {
+			t.Fatalf("a write has not reached %s: %v", s.id, err)
+		}
+		_, got, err := c.Get(t.Context(), "k", kv.ReadOptions{})
+		if !errors.Is(err, kv.ErrNotFound) || got != kv.Revision(s.revision.Load()) {
+			t.Fatalf("a read at revision %d, which is not that of %s: %v", got, s.id, err)
+		}
+	}
+}
+
+// shuns checks that c neither writes to s nor reads from it.
+func (s *activeSite) shuns(t *testing.T, c *client.Client) {
+	t.Helper()
+	before := s.writes.Load()
+	_, _, read := c.Get(t.Context(), "k", kv.ReadOptions{})
+	_, write := c.Put(t.Context(), "k", nil, client.WriteOptions{})
+	_, watch := c.Watch(t.Context(), kv.PrefixRange("k"), client.WatchOptions{Initial: true})
+	for _, err := range []error{read, write, watch} {
+		if err == nil || !strings.Contains(err.Error(), "restart this program") {
+			t.Errorf("a call that only %s can serve: %v", s.id, err)
+		}
+	}
+	if s.writes.Load() != before {
+		t.Errorf("%s has got a write", s.id)
+	}
+}
+
+// proxyTo passes requests on to the site that to points to.
+func proxyTo(to *atomic.Pointer[activeSite]) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) { to.Load().ServeHTTP(w, r) }
+}
+
+func TestClientWaitsForItsSiteBesideAnOlderOne(t *testing.T) {
+	for name, revision := range map[string]int32{"unfenced": 9, "emptied": 1} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				east, west := newActiveSite("east", revision), newActiveSite("west", 1_000_000_009)
+				c := inMemory(t, time.Minute, drained(west.ServeHTTP), drained(east.ServeHTTP))
+				west.uses(t, c)
+				last := west.revision.Swap(0)
+				east.shuns(t, c)
+				west.revision.Store(last)
+				west.uses(t, c)
+
+				west.revision.Store(0)
+				east.revision.Store(2_000_000_009) // a forced switch back
+				east.uses(t, c)
+			})
+		})
+	}
+}
+
+func TestClientDoesNotFollowAProxyBackToItsOldSite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		east, west := newActiveSite("east", 9), newActiveSite("west", 1_000_000_009)
+		var to atomic.Pointer[activeSite]
+		c := inMemory(t, time.Minute, drained(proxyTo(&to)))
+		for _, s := range []*activeSite{east, west} {
+			to.Store(s)
+			s.uses(t, c)
+		}
+		to.Store(east)
+		east.shuns(t, c)
+		to.Store(west)
+		west.uses(t, c)
+	})
+}
+
+func TestClientAcceptsANewClusterAtItsEndpoints(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		old, fresh := newActiveSite("old", 1_000_000_009), newActiveSite("fresh", 1)
+		var kept, lost atomic.Pointer[activeSite]
+		kept.Store(old)
+		lost.Store(old)
+		c := inMemory(t, time.Minute, drained(proxyTo(&kept)), drained(proxyTo(&kept)), drained(proxyTo(&lost)))
+		old.uses(t, c)
+		old.revision.Store(0)
+		kept.Store(fresh)
+		fresh.uses(t, c)
+	})
+}

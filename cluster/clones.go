@@ -67,7 +67,7 @@ func (c *Cluster) onAddress(_ context.Context, in addressRequest) (addressRespon
 
 // watchClones makes every new Raft connection pass vetConnection. Raft has started earlier, so all servers begin as
 // doubts.
-func (c *Cluster) watchClones() {
+func (c *Cluster) watchClones(known storedClones) {
 	c.clones.doubts, c.clones.slow = map[string]doubt{}, map[string]time.Time{}
 	for _, s := range c.cfg.Consensus.Configuration() {
 		if s.ID != c.cfg.ServerID {
@@ -76,7 +76,7 @@ func (c *Cluster) watchClones() {
 			c.clones.former = formerPlace{Addr: s.Addr, Until: time.Now().Add(formerPlaceWatch)}
 		}
 	}
-	c.loadClones()
+	c.loadClones(known)
 	c.cfg.Port.Streams(peer.Raft).VetWith(c.vetConnection)
 }
 
@@ -290,7 +290,7 @@ func twinText(t *identity) string {
 	return fmt.Sprintf("another node runs as the same server %s: %s (raft %s, gossip %s). One of the two is a "+
 		"clone, with a copy of the other's data directory. If the other one is ready, stop this one, and start it "+
 		"with an empty data directory and another id; keep its directory if it has taken writes. If neither is ready, "+
-		"stop the copies, and restart the originals. Don't recover the cluster",
+		"stop the copies; the originals then go on, or say what they need. Don't recover the cluster",
 		t.ServerID, t.ID, t.RaftAddr, t.GossipAddr)
 }
 

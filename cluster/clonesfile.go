@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -28,19 +29,23 @@ type storedClones struct {
 
 func (c *Cluster) clonesPath() string { return filepath.Join(c.state.dir, clonesFile) }
 
-// loadClones continues with the knowledge of the last process.
-func (c *Cluster) loadClones() {
-	k := &c.clones
-	var s storedClones
-	var err error
-	k.stored, err = os.ReadFile(c.clonesPath())
+// readClones reads clonesFile. A node must not start beside an unreadable one, which may have kept it out.
+func (c *Cluster) readClones() (s storedClones, err error) {
+	c.clones.stored, err = os.ReadFile(c.clonesPath())
 	if err == nil {
-		err = json.Unmarshal(k.stored, &s)
+		err = json.Unmarshal(c.clones.stored, &s)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		c.log.Warn("could not read what this node knew of its clones", "file", clonesFile, "error", err)
+		return s, fmt.Errorf("read %s: %w; delete that file if no copy of this data directory has run elsewhere, "+
+			"or start with an empty directory", c.clonesPath(), err)
 	}
-	if err != nil || s.Cluster != c.ClusterID() || s.Server != c.cfg.ServerID {
+	return s, nil
+}
+
+// loadClones continues with the knowledge of the last process.
+func (c *Cluster) loadClones(s storedClones) {
+	k := &c.clones
+	if s.Cluster != c.ClusterID() || s.Server != c.cfg.ServerID {
 		return
 	}
 	if moved := k.former.Addr != c.cfg.RaftAddr; c.watches(s.Former) && (!moved || s.Former.Taken) {

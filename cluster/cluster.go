@@ -277,12 +277,16 @@ func Open(ctx context.Context, cfg Config) (*Cluster, error) {
 	}
 	c.form = newBootstrapper(c)
 	c.recon = newReconciler(c)
+	known, err := c.readClones()
+	if err != nil {
+		return nil, err
+	}
 	g, err := openGossip(ctx, c)
 	if err != nil {
 		return nil, fmt.Errorf("open gossip: %w", err)
 	}
 	c.gossip = g
-	c.watchClones()
+	c.watchClones(known)
 
 	var run context.Context
 	run, c.cancel = context.WithCancel(context.Background())

@@ -91,6 +91,20 @@ func TestCloneNamesTheOriginal(t *testing.T) {
 	eventually(t, "the only process is no clone", func() bool { return !says("clone") })
 }
 
+func TestNodeDoesNotStartBesideUnreadableClones(t *testing.T) {
+	t.Parallel()
+	n := form(t, newFakeRaft(), 2, neverSuspect)[1]
+	n.stop(t)
+	err := os.WriteFile(n.clonesPath(), []byte(`{"listed":`), 0o600)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = Open(t.Context(), n.cfg)
+	if err == nil || !strings.Contains(err.Error(), clonesFile) {
+		t.Fatalf("the start: %v", err)
+	}
+}
+
 func TestSwappedAddressesReachTheConfiguration(t *testing.T) {
 	for _, ring := range [][]string{{"b", "c"}, {"a", "b", "c"}} {
 		w := testWorld("a", "b", "c")

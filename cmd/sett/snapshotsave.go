@@ -100,7 +100,7 @@ standard output or a pipe.`,
 			}
 			if node.CutOff && reading.Revision == 0 && old == 0 {
 				return fmt.Errorf("the data is saved, but may be out of date: a majority of the voters does not respond, "+
-					"and may be taking writes without %s", input.Printable(from))
+					"and may have taken writes without %s", input.Printable(from))
 			}
 			return nil
 		})

@@ -126,7 +126,7 @@ func TestBackupFromANodeIsAsNewAsTheOtherMembers(t *testing.T) {
 		{"n2", "", "", "", true},
 		{"n2", "n2", "", "minimum revision was not reached", false},
 		{"", "", "", "n1 is not ready, so its data may be out of date", true},
-		{"", "", faultnet.DeadAddr(t), "n1 is not ready, so its data may be out of date", true},
+		{"", "", faultnet.DeadAddr(t), "the data is saved, but may be out of date", false},
 		{"", "", proxy.URL, "the data is saved, but may be out of date", false},
 		{"n2", "", proxy.URL, "the data is saved, but may be out of date", false},
 	} {

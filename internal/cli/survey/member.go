@@ -14,7 +14,7 @@ type Member struct {
 	Client *client.Client
 	// Newest is the newest revision among the members that respond.
 	Newest kv.Revision
-	// CutOff is set if a majority of the voters may be taking writes without this member.
+	// CutOff is set if a majority of the voters may have taken writes without this member.
 	CutOff bool
 }
 
@@ -43,7 +43,8 @@ func (c *Surveyor) DialMember(ctx context.Context, id string) (m Member, err err
 	return m, err
 }
 
-// mayRunUnseen reports whether a majority of the voters responds to nobody, and is not known to be down.
+// mayRunUnseen reports whether a majority of the voters responds to nobody. A refused connection does not prove that a
+// node is down, because firewalls refuse too. Nor does a survivor have all that its dead peers have committed.
 func mayRunUnseen(members []Node) bool {
 	voters, unseen := 0, 0
 	for _, n := range members {
@@ -51,7 +52,7 @@ func mayRunUnseen(members []Node) bool {
 			continue
 		}
 		voters++
-		if n.problem != "" && !n.down {
+		if n.problem != "" {
 			unseen++
 		}
 	}

@@ -3,14 +3,12 @@ package survey
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"net"
 	"net/url"
 	"slices"
 	"strings"
-	"syscall"
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/finding"
@@ -44,8 +42,6 @@ type Node struct {
 	member *kv.Member
 	// direct is true if the node has sent its status from Endpoint.
 	direct bool
-	// down is true if the machine at Endpoint refuses connections, so that no node runs there.
-	down bool
 	// problem is the reason why the node does not respond to the other nodes, with the remedy.
 	problem string
 }
@@ -181,7 +177,6 @@ func endpointRow(r client.EndpointReport) Node {
 	switch {
 	case r.Node == "":
 		n.Health, n.Reason = unreachable, advice.Line(r.Err)
-		n.down = errors.Is(r.Err, syscall.ECONNREFUSED)
 	case r.NotReady != nil && r.Status == nil && kv.AsError(r.NotReady).Code != kv.CodeNotReady:
 		n.Health, n.Reason = unreachable, advice.Line(r.NotReady)
 	case r.NotReady != nil:

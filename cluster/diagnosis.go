@@ -25,6 +25,8 @@ type finding struct {
 	cluster string
 	// recovered is true if the server itself has moved to that cluster, which only sett node recover does.
 	recovered bool
+	// seceded is kv.NodeReport.Seceded.
+	seceded bool
 	// keptOut is set for the examining server if another process runs or ran in its place. It has the remedy.
 	keptOut string
 }
@@ -73,6 +75,7 @@ func (c *Cluster) examine(ctx context.Context, s kv.Server) finding {
 		return say(startIt, "does not respond to %s (%s)", c.cfg.Name, rootCause(err))
 	case id.ClusterID != "" && id.ClusterID != c.ClusterID():
 		f.cluster, f.recovered = id.ClusterID, id.ServerID == s.ID
+		f.seceded = id.HasLeader && (f.recovered || id.ID == f.name)
 		if f.recovered {
 			return say("two clusters may accept writes, so stop the nodes of the one that you don't want, and let them join the other with empty data directories",
 				"was made a new cluster (%s) by sett node recover", id.ClusterID)

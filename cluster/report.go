@@ -80,7 +80,7 @@ func (c *Cluster) askReport(ctx context.Context, s kv.Server) kv.NodeReport {
 		f.remedy = "it runs, because it responds to heartbeats; check its load, and " + kv.CutRemedy
 	}
 	n.Responded, n.Problem, n.OtherCluster = false, f.cause+": "+f.remedy, f.cluster
-	n.Remedy = f.remedy
+	n.Remedy, n.Seceded = f.remedy, f.seceded
 	return n
 }
 

@@ -3432,6 +3432,7 @@ components:
               problem: {type: string, description: "if it did not respond: the cause and the remedy"}
               remedy: {type: string, description: the last part of problem}
               other_cluster: {type: string, description: "the cluster of the node at the member's address, if that is another one"}
+              seceded: {type: boolean, description: "that node has the member's name or server id, and knows a leader"}
               unreached: {type: array, items: {type: string}, description: the server ids of the voters that did not respond to this voter}
               status: {$ref: "#/components/schemas/Status"}
               checks:

@@ -45,6 +45,8 @@ func readiness(reports []kv.NodeReport) (list []kv.Finding) {
 	for _, r := range reports {
 		cause, remedy := strings.TrimSuffix(r.Problem, ": "+r.Remedy), cmp.Or(r.Remedy, seeFailures)
 		switch failed := FailedChecks(r.Checks); {
+		case r.Seceded && leaderOf(reports).Status != nil: // its clients don't notice that they use another cluster
+			list = append(list, New(Split, r.ID, cause, remedy))
 		case r.OtherCluster != "":
 			list = append(list, New(OtherCluster, r.ID, cause, remedy))
 		case !r.Responded:

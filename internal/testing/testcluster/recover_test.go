@@ -161,3 +161,18 @@ func TestNodeExplainsLostQuorumAndRecovery(t *testing.T) {
 		})
 	}
 }
+
+func TestRecoveryBesideAMajorityIsGraveThere(t *testing.T) {
+	t.Parallel()
+	c := Start(t, 3, seedOf(t))
+	stays, recovered := c.Nodes[0], c.Nodes[2]
+	put(t, c, recovered, "k", "v")
+	must(t, recovered.Stop())
+	must(t, node.Recover(t.Context(), recovered.cfg.DataDir, nil))
+	must(t, recovered.Start())
+	awaitHealth(t, c, stays, "", func(h kv.ClusterHealth) bool {
+		return slices.ContainsFunc(h.Findings, func(f kv.Finding) bool {
+			return f.Code == "several-clusters" && f.Gravity == kv.GravityGrave && f.Node == recovered.ID
+		})
+	})
+}

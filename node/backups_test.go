@@ -1,9 +1,14 @@
 package node
 
 import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/settkv/sett/internal/testing/testfsm"
+	"github.com/settkv/sett/kv"
 )
 
 // The schedule of backups opens before the replica, and may ask at once.
@@ -12,5 +17,25 @@ func TestNodeWithoutAReplicaIsNotOnDuty(t *testing.T) {
 	store := backupStore{n: &Node{fsm: testfsm.New(t).FSM}}
 	if store.OnDuty(t.Context(), 1) {
 		t.Error("the node is on duty")
+	}
+}
+
+func TestBackupTargetInTheDataDirectoryIsAFinding(t *testing.T) {
+	t.Parallel()
+	for _, inside := range []bool{true, false} {
+		cfg := aloneConfig(t)
+		freeAddrs(&cfg)
+		cfg.BackupTarget = t.TempDir()
+		if inside {
+			cfg.BackupTarget = filepath.Join(cfg.DataDir, "backups")
+			failOn(t, os.MkdirAll(cfg.BackupTarget, 0o700))
+		}
+		n := openAlone(t, cfg)
+		list := n.findings()
+		stopNode(t, n)
+		warns := func(f kv.Finding) bool { return strings.Contains(f.Message, "lies in its data directory") }
+		if slices.ContainsFunc(list, warns) != inside {
+			t.Errorf("the target %s has the findings %v", cfg.BackupTarget, list)
+		}
 	}
 }

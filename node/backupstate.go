@@ -10,6 +10,7 @@ import (
 
 	"github.com/settkv/sett/backup/schedule"
 	"github.com/settkv/sett/backup/target"
+	"github.com/settkv/sett/internal/base/files"
 	"github.com/settkv/sett/internal/base/finding"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
@@ -30,6 +31,7 @@ type backupMonitor struct {
 	n      *Node
 	store  backupStore
 	target target.Target // nil without backup-target
+	inData bool          // the target lies in the data directory
 	stop   context.CancelFunc
 	loops  sync.WaitGroup
 	source sourceTime
@@ -45,6 +47,7 @@ func (n *Node) openBackups(c schedule.Config) {
 		c.Store, c.Keys = m.store, m.store
 		c.History, c.Describer = m.store, m.store
 		n.backups = schedule.Open(c)
+		m.inData = !target.Remote(n.cfg.BackupTarget) && files.Contains(n.cfg.DataDir, n.cfg.BackupTarget)
 	}
 	n.monitor = m
 }
@@ -99,7 +102,7 @@ func (m *backupMonitor) findingsWith(own schedule.State) []kv.Finding {
 	record, _ := m.n.fsm.BackupRecord()
 	b := finding.Backups{
 		ID: m.n.cfg.ID, ClusterTarget: record.Target, HasTarget: m.target != nil, Failure: own.Warning,
-		OtherKeys: record.Keys != "" && record.Keys != m.store.own.PublicKeys(),
+		OtherKeys: record.Keys != "" && record.Keys != m.store.own.PublicKeys(), InData: m.inData,
 	}
 	if own.Warning != "" {
 		b.SavedAt = m.n.backupStatus().SavedAt

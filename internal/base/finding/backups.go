@@ -19,6 +19,8 @@ type Backups struct {
 	// ClusterTarget is the target that the cluster has recorded. HasTarget is set if this node has one.
 	ClusterTarget string
 	HasTarget     bool
+	// InData is set if this node's target lies in its data directory.
+	InData bool
 	// OtherKeys is set if the cluster has recorded public keys, and this node has none or others.
 	OtherKeys bool
 	// Failure is why this node, as the leader, can't save or restore. SavedAt is as in kv.BackupStatus.
@@ -37,6 +39,10 @@ func OfBackups(b Backups) (list []kv.Finding) {
 	if b.Failure != "" {
 		add(BackupAtRisk, fmt.Sprintf("%s has saved no changes at the backup target since %s; %s",
 			b.ID, cmp.Or(b.SavedAt, "its start"), b.Failure), checkTarget)
+	}
+	if b.InData {
+		add(BackupAtRisk, b.ID+"'s backup-target lies in its data directory, so the backups would be lost with the data",
+			"move it to a place outside the machine")
 	}
 	switch {
 	case b.ClusterTarget != "" && !b.HasTarget:

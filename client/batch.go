@@ -331,7 +331,7 @@ func (c *Client) sendBatch(ctx context.Context, l *lane, b *batch) {
 	}
 	r := request{method: http.MethodPost, path: wire.BatchPath, header: http.Header{"Content-Type": {wire.NDJSON}},
 		body: make([]byte, 0, b.bytes), write: true, forwarded: l != &c.batcher.reads,
-		stream: true, heartbeat: true, untimed: true}
+		stream: true, heartbeat: true, untimed: true, only: c.onlyCluster()}
 	for _, call := range calls {
 		r.body = append(r.body, call.line...)
 	}
@@ -364,7 +364,7 @@ func (c *Client) receive(ctx context.Context, b *batch, a *response, calls []*sh
 	buffered.Reset(a.stream.body)
 	lines := lineReader{r: buffered}
 	node, cluster := a.get(headerNode), a.get(headerCluster)
-	level, phase := a.get(headerLevel), a.get(headerStandby)
+	level, phase, oldSites := a.get(headerLevel), a.get(headerStandby), a.get(headerOldSites)
 	var res wire.BatchLine
 	for left := len(calls); left > 0; {
 		line, err := lines.next()
@@ -394,6 +394,9 @@ func (c *Client) receive(ctx context.Context, b *batch, a *response, calls []*sh
 		res.Headers.Set(headerCluster, cluster)
 		if phase != "" {
 			res.Headers.Set(headerStandby, phase)
+		}
+		if oldSites != "" {
+			res.Headers.Set(headerOldSites, oldSites)
 		}
 		call.ended, left = true, left-1
 		own.endpoint, own.status, own.listed, own.resent = a.endpoint, res.Status, slices.Clone(res.Headers), resent

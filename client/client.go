@@ -200,20 +200,32 @@ func (c *Client) order(forLeader bool) []int {
 	} else if i := slices.Index(c.nodes, c.leader); c.leader != "" && i >= 0 {
 		first = i
 	}
-	list := make([]int, 0, len(c.endpoints))
-	var standbys, bad []int
-	for i := range c.endpoints {
-		i = (first + i) % len(c.endpoints)
+	list := make([]int, len(c.endpoints))
+	for n := range list {
+		list[n] = (first + n) % len(list)
+	}
+	c.sortEndpointsLocked(list)
+	return list
+}
+
+// sortEndpoints applies the preferences of order to the rest of a round, after the client has learned of other sites.
+func (c *Client) sortEndpoints(list []int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.sortEndpointsLocked(list)
+}
+
+func (c *Client) sortEndpointsLocked(list []int) {
+	rank := func(i int) int {
 		switch {
 		case c.sidelinedLocked(i):
-			bad = append(bad, i)
+			return 2
 		case !c.prefersLocked(i):
-			standbys = append(standbys, i)
-		default:
-			list = append(list, i)
+			return 1
 		}
+		return 0
 	}
-	return append(append(list, standbys...), bad...)
+	slices.SortStableFunc(list, func(i, j int) int { return rank(i) - rank(j) })
 }
 
 // learn records that endpoint i responded, and the node and the leader that a names.

@@ -105,6 +105,7 @@ func (c *Client) doUnbounded(ctx context.Context, r request) (*response, error) 
 	var last *kv.Error
 	failed := make(failures, len(c.endpoints))
 	unknown := false
+	var refused refusals
 	// A write that was only rejected until now is not sent again if less time than needed is left. Its
 	// response could come too late, and its outcome would become unknown. The first round needs less,
 	// because a node without a leader has responded late, and the next endpoint may have one.
@@ -116,7 +117,9 @@ func (c *Client) doUnbounded(ctx context.Context, r request) (*response, error) 
 		reached := false
 		var foreign *kv.Error
 		var corrupt *response // its headers have the revision
-		for n, i := range c.order(r.forwarded) {
+		refused.last = nil
+		order := c.order(r.forwarded)
+		for n, i := range order {
 			late := limited && r.write && !unknown && time.Until(deadline) < needed
 			if last != nil && (late || ctx.Err() != nil) {
 				return nil, c.gaveUp(ctx, &r, failed.explain(), unknown)
@@ -160,7 +163,15 @@ func (c *Client) doUnbounded(ctx context.Context, r request) (*response, error) 
 			}
 			if !try.otherSite {
 				c.forget(i)
+				continue
 			}
+			if takesNoWrites(&r, a, last) {
+				refused.note(a, last)
+			}
+			c.sortEndpoints(order[n+1:])
+		}
+		if refused.last != nil && !refused.switching && !c.awaitsWriter() {
+			return refused.last, finalError(refused.err, &r, unknown)
 		}
 		if foreign != nil && !reached {
 			return corrupt, finalError(foreign, &r, unknown)
@@ -260,6 +271,9 @@ func (c *Client) try(ctx context.Context, i int, r *request, limit time.Duration
 	if short {
 		end = time.Now().Add(limit)
 	}
+	if !r.stale {
+		r.only = c.onlyCluster()
+	}
 	a, v, shared := c.share(ctx, i, r, end)
 	if !shared {
 		tryCtx := ctx
@@ -276,24 +290,16 @@ func (c *Client) try(ctx context.Context, i int, r *request, limit time.Duration
 		}
 		c.Close() // a proxy may lead new connections to the other cluster
 		c.learn(i, a, false)
-		return nil, verdict{err: e, sent: true, resent: v.resent, again: true, otherSite: true}
+		return a, verdict{err: e, sent: true, resent: v.resent, again: true, otherSite: true}
 	}
 	if v.err == nil {
 		return a, v
 	}
 	v.again = !v.sent || retriable(v.err, r) || v.foreign && v.err.Outcome != kv.OutcomeUnknown ||
 		short && v.err.Code == kv.CodeTimeout && ctx.Err() == nil
-	if v.err.Code == kv.CodeStandby && a != nil {
-		// A switch ends soon, but a standby may follow for months.
-		v.again = v.again || a.phase() != kv.StandbyFollowing && v.err.Outcome != kv.OutcomeUnknown
-		c.Close() // a proxy may lead new connections to the other cluster
-	}
 	v.again = v.again && !r.consumed()
 	if !v.again && a != nil && !v.foreign {
 		c.learn(i, a, r.forwarded)
-	}
-	if v.err.Code == kv.CodeStandby && !v.again { // another endpoint may lead to the cluster that takes writes
-		c.forget(i)
 	}
 	return a, v
 }
@@ -443,6 +449,9 @@ func (c *Client) newRequest(ctx context.Context, i int, r *request) (*http.Reque
 	maps.Copy(req.Header, r.header)
 	if r.once != "" {
 		req.Header.Set(headerIdempotencyKey, r.once)
+	}
+	if r.only != "" {
+		req.Header.Set(headerOnlyCluster, r.only)
 	}
 	return req, nil
 }

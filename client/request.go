@@ -38,8 +38,10 @@ type request struct {
 	countable, numbered bool
 	// forwarded is true if the leader serves the request, so that the client tries it first.
 	forwarded bool
-	// newest is true if the request reads the newest data, and accepts no stale data.
-	newest bool
+	// newest is true if the request reads the newest data, and accepts no stale data. stale is true if it does.
+	newest, stale bool
+	// only is the one cluster that may serve this attempt if it takes writes, or "".
+	only string
 	// untimed is true if the request gets no timeout parameter from newRequest.
 	untimed bool
 	// heartbeat is true if the node writes to the stream at intervals, so that the stream needs no probes.
@@ -152,7 +154,8 @@ func (r *request) unsent(code kv.Code, format string, args ...any) *kv.Error {
 
 func (r *request) setReadOptions(o kv.ReadOptions) {
 	r.forwarded = o.Consistency == kv.Leader
-	r.newest = o.Consistency != kv.Stale && o.Revision == 0
+	r.stale = o.Consistency == kv.Stale
+	r.newest = !r.stale && o.Revision == 0
 	setParam(r.query, "consistency", o.Consistency, kv.Consistency.String)
 	setParam(r.query, "revision", o.Revision, formatRevision)
 	setParam(r.query, "min_revision", o.MinRevision, formatRevision)

@@ -64,12 +64,16 @@ func (c *Client) probe(ctx context.Context, i int, path string, limit time.Durat
 
 // preflight returns an error if r can be sent only once and another endpoint is a better place for it than endpoint i. In
 // the first round over the endpoints, the node must be ready. Later any response suffices, because a node that is not
-// ready accepts some requests, and a proxy may hide /readyz. Any write must pass preflightSite too.
+// ready accepts some requests, and a proxy may hide /readyz.
 func (c *Client) preflight(ctx context.Context, i int, r *request, first bool) *kv.Error {
-	if e := c.preflightSite(ctx, i, r); e != nil || !r.singleUse() || len(c.endpoints) == 1 {
-		return e
+	if !r.singleUse() || len(c.endpoints) == 1 {
+		return nil
 	}
-	a, e := c.probe(ctx, i, "/readyz", c.preflightTime(ctx))
+	limit := c.timeout
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(deadline))
+	}
+	a, e := c.probe(ctx, i, "/readyz", limit/time.Duration(min(len(c.endpoints)+1, 5)))
 	if e == nil || a != nil && !first {
 		return nil
 	}
@@ -88,13 +92,4 @@ type supervisedBody struct {
 func (b *supervisedBody) Read(p []byte) (int, error) {
 	defer b.c.supervise(b.index, func() int64 { return 0 }, func() { b.abort(errStalled) })()
 	return b.ReadCloser.Read(p)
-}
-
-// preflightTime returns the share of a call's time for one request of preflight.
-func (c *Client) preflightTime(ctx context.Context) time.Duration {
-	limit := c.timeout
-	if deadline, ok := ctx.Deadline(); ok {
-		limit = min(limit, time.Until(deadline))
-	}
-	return limit / time.Duration(min(len(c.endpoints)+1, 5))
 }

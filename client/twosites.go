@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -13,47 +14,63 @@ import (
 // sites tells apart the endpoints of a cluster and those of its standby. The client prefers the site that takes writes,
 // and does not go back in time if it must ask the other one. Both sites have the same revisions, and a forced switch
 // raises them.
+//
+// Each request names the writer, and any other cluster that takes writes rejects it. So the client alone decides when
+// it moves, also behind a proxy.
 type sites struct {
 	// clusters has the cluster's id for each endpoint, or "" until it responds.
 	clusters []string
-	// writer is the cluster that last took writes, and revision the newest one that it has named. retired is true if
-	// it takes none any more.
+	// writer is the cluster that last took writes, revision the newest one that it has named, and oldSites its header
+	// of that name. retired is the time since when it takes no writes, or zero.
 	writer   string
 	revision kv.Revision
-	retired  bool
-	// former is the writer before that one. heir is a cluster other than former that has responded at an endpoint of
-	// the writer, and so may have replaced it.
-	former, heir string
+	oldSites string
+	retired  time.Time
+	// heir is the last other cluster that has responded at an endpoint of the writer, and so may have replaced it.
+	heir string
 }
 
-// accepts reports whether the cluster id, which takes writes, may succeed a writer that has a higher revision and does
-// not respond. A writer that is only down must not lose its clients to an old or an emptied site.
-func (s *sites) accepts(id string) bool { return s.retired || id == s.heir }
+const (
+	headerOnlyCluster = "Sett-Only-Cluster"
+	headerOldSites    = "Sett-Old-Sites"
 
-// behind returns the error for a cluster that lacks changes that the client has seen.
-func (s *sites) behind(r *request, a *response) *kv.Error {
-	advice := "try again, or allow stale reads"
-	if a.phase() == kv.StandbyNone {
-		advice = "try again, or restart this program if that cluster is gone for good"
+	// unnamed stands for the id of a standby that has rejected the client's token.
+	unnamed = "?"
+	// siteProbeTime bounds the search for another site, so that a silent node delays a standby's response only briefly.
+	siteProbeTime = 500 * time.Millisecond
+	// handoverTime is how long all nodes of both sites may look like standbys at the end of a switch.
+	handoverTime = 2 * time.Second
+)
+
+// active returns the cluster that takes writes, or "" if none is known.
+func (s *sites) active() string {
+	if !s.retired.IsZero() {
+		return ""
 	}
-	return r.unsent(kv.CodeNotReady, "%s has only revision %d, but this client has seen revision %d at the "+
-		"cluster %s: %s", a.endpoint, revisionOf(a), s.revision, s.writer, advice)
+	return s.writer
 }
 
-// unnamed stands for the id of a standby that has rejected the client's token.
-const unnamed = "?"
+// onlyCluster returns the value of headerOnlyCluster.
+func (c *Client) onlyCluster() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.sites.active()
+}
 
-// siteProbeTime bounds the search for another site, so that a silent node delays a standby's response only briefly.
-const siteProbeTime = 500 * time.Millisecond
+// awaitsWriter reports whether a cluster that takes writes is to be expected, although only standbys respond.
+func (c *Client) awaitsWriter() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.sites.active() != "" || time.Since(c.sites.retired) < handoverTime
+}
 
 // prefersLocked reports whether endpoint i may lead to the cluster that takes writes.
 func (c *Client) prefersLocked(i int) bool {
 	s := &c.sites
-	known := s.writer != "" && !s.retired
 	if s.clusters[i] == "" {
-		return known || c.failed[i].IsZero()
+		return s.active() != "" || c.failed[i].IsZero()
 	}
-	return known && s.clusters[i] == s.writer
+	return s.clusters[i] == s.active()
 }
 
 // probeSites asks all endpoints that are unknown and have not failed whether they belong to a standby.
@@ -85,81 +102,57 @@ func (c *Client) learnSite(i int, a *response) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s, standby := &c.sites, a.phase() != kv.StandbyNone
-	id, rev := a.get(headerCluster), revisionOf(a)
+	id, was := a.get(headerCluster), s.clusters[i]
 	if standby {
-		id = cmp.Or(id, s.clusters[i], unnamed)
+		id = cmp.Or(id, was, unnamed)
 	}
-	if s.clusters[i] == s.writer && !slices.Contains([]string{"", s.writer, s.former}, id) {
+	if id == "" {
+		return
+	}
+	if id != s.writer && was != "" && (was == s.writer || was == s.heir) {
 		s.heir = id
 	}
-	s.clusters[i] = cmp.Or(id, s.clusters[i])
+	s.clusters[i] = id
 	switch {
-	case id == "":
+	case !standby && id == s.active():
+		s.revision, s.oldSites = max(s.revision, revisionOf(a)), a.get(headerOldSites)
 		return
-	case id == s.writer && standby == s.retired:
-		if !standby {
-			s.revision = max(s.revision, rev)
-		}
-		return
-	case id == s.writer:
-		s.retired, s.revision = standby, max(s.revision, rev)
-	case standby || rev < s.revision && (c.reachesWriterLocked() || !s.accepts(id)):
-		return
+	case id == s.active():
+		s.retired, s.revision = time.Now(), max(s.revision, revisionOf(a))
+	case !standby && c.succeedsLocked(id, a):
+		*s = sites{clusters: s.clusters, writer: id, revision: revisionOf(a), oldSites: a.get(headerOldSites)}
 	default:
-		*s = sites{clusters: s.clusters, writer: id, revision: rev, former: s.writer}
+		return
 	}
 	clear(s.clusters)
 	s.clusters[i] = id
 }
 
-// reachesWriterLocked reports whether an endpoint still leads to the cluster that takes writes.
-func (c *Client) reachesWriterLocked() bool {
-	return !c.sites.retired && c.hasEndpointLocked(func(id string) bool { return id == c.sites.writer })
+// succeedsLocked reports whether the cluster id, which takes writes and has sent a, takes the place of the writer. A
+// writer that is only down must not lose its clients to an old or an emptied site.
+func (c *Client) succeedsLocked(id string, a *response) bool {
+	s := &c.sites
+	newer := revisionOf(a) >= s.revision
+	lists := func(header, id string) bool { return slices.Contains(strings.Fields(header), id) }
+	if s.active() == "" || newer && lists(a.get(headerOldSites), s.writer) {
+		return true
+	}
+	for i, other := range s.clusters {
+		if (other == "" || other == s.writer) && c.failed[i].IsZero() {
+			return false
+		}
+	}
+	return newer || id == s.heir && !lists(s.oldSites, id)
 }
 
-// hasEndpointLocked reports whether the cluster of an endpoint without a recent failure fits.
-func (c *Client) hasEndpointLocked(fits func(cluster string) bool) bool {
+// mayReachWriterLocked reports whether an endpoint is worth a try before a standby's response is accepted.
+func (c *Client) mayReachWriterLocked() bool {
 	for i, id := range c.sites.clusters {
-		if fits(id) && (c.failed[i].IsZero() || id != "" && !c.sidelinedLocked(i)) {
+		if id == "" && c.failed[i].IsZero() || id != "" && id == c.sites.active() && !c.sidelinedLocked(i) {
 			return true
 		}
 	}
 	return false
-}
-
-// leadsElsewhere reports whether the client knows a cluster that takes writes, and endpoint i may lead to another one.
-func (c *Client) leadsElsewhere(i int) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.sites.writer != "" && !c.sites.retired && c.sites.clusters[i] != c.sites.writer
-}
-
-// preflightSite returns an error if r is a write, and endpoint i leads to a cluster that would take it although it is
-// behind the writer. The response to the write would tell that too late.
-func (c *Client) preflightSite(ctx context.Context, i int, r *request) *kv.Error {
-	if !r.write || !c.leadsElsewhere(i) {
-		return nil
-	}
-	ask := readWith("/v1/revision", kv.ReadOptions{Consistency: kv.Stale})
-	ask.untimed = true
-	ctx, cancel := context.WithTimeout(ctx, c.preflightTime(ctx))
-	defer cancel()
-	a, v := c.attempt(ctx, i, &ask)
-	if a == nil && v.sent && v.err.Code == kv.CodeUnauthenticated { // the write reports the failed login
-		return nil
-	}
-	if a == nil {
-		v.err.Outcome = kv.OutcomeNotApplied
-		return v.err
-	}
-	c.learnSite(i, a)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	// The write itself gets the rejection of a standby, or of a node that does not accept the token.
-	if id := a.get(headerCluster); id == "" || id == c.sites.writer || a.phase() != kv.StandbyNone {
-		return nil
-	}
-	return c.sites.behind(r, a)
 }
 
 // checkSite returns an error if the call should go on at another endpoint, because a is not from the cluster that
@@ -169,32 +162,68 @@ func (c *Client) checkSite(ctx context.Context, i int, r *request, a *response, 
 		return nil
 	}
 	c.learnSite(i, a)
-	refused, standby := r.write && takesNoWrites(a, failure), a.phase() != kv.StandbyNone
-	if !refused && !r.newest {
-		return nil
-	}
-	if standby {
+	standby, refused := a.phase() != kv.StandbyNone, takesNoWrites(r, a, failure)
+	if refused || standby && r.newest {
 		c.probeSites(ctx)
 	}
+	switch id := a.get(headerCluster); {
+	case refused:
+		return failure
+	case standby && r.newest:
+		return c.checkStandbyRead(i, a)
+	case standby || r.only == "" || id == "" || id == r.only:
+		return nil
+	}
+	return c.checkOtherWriter(r, a, failure)
+}
+
+// checkStandbyRead is checkSite for a standby's response to a read of the newest data.
+func (c *Client) checkStandbyRead(i int, a *response) *kv.Error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s, id := &c.sites, cmp.Or(a.get(headerCluster), c.sites.clusters[i])
-	elsewhere := standby && (c.reachesWriterLocked() || c.hasEndpointLocked(func(id string) bool { return id == "" }))
+	s := &c.sites
 	switch rev := revisionOf(a); {
-	case !standby && (id == "" || id == s.writer):
-	case refused && elsewhere:
-		return failure
-	case refused:
-	case rev != 0 && rev < s.revision && id != s.writer:
-		return s.behind(r, a)
-	case elsewhere:
+	case rev != 0 && rev < s.revision && cmp.Or(a.get(headerCluster), s.clusters[i]) != s.writer:
+		return kv.Errorf(kv.CodeNotReady, "%s has only revision %d, but this client has seen revision %d at the "+
+			"cluster %s: try again, or allow stale reads", a.endpoint, rev, s.revision, s.writer)
+	case c.mayReachWriterLocked():
 		return kv.Errorf(kv.CodeNotReady, "%s takes no writes, and may lag behind: try again", a.endpoint)
 	}
 	return nil
 }
 
-// takesNoWrites reports whether a write has failed only for the role of the cluster. A fenced one rejects most tokens.
-func takesNoWrites(a *response, failure *kv.Error) bool {
-	return failure != nil && failure.Outcome == kv.OutcomeNotApplied &&
-		(failure.Code == kv.CodeStandby || failure.Code == kv.CodeForbidden && a.phase() == kv.StandbyFenced)
+// checkOtherWriter is checkSite for a cluster that takes writes, but is not the one that r has named. Nodes of 0.2.0
+// and older execute such a request.
+func (c *Client) checkOtherWriter(r *request, a *response, failure *kv.Error) *kv.Error {
+	id := a.get(headerCluster)
+	switch executed := r.write && (failure == nil || failure.Outcome != kv.OutcomeNotApplied); {
+	case executed:
+		return nil
+	case id != c.onlyCluster():
+		return r.unsent(kv.CodeNotReady, "%s belongs to the cluster %s, which may lack what this client has seen at "+
+			"the cluster %s: try again, or restart this program if that one is gone for good", a.endpoint, id, r.only)
+	case failure != nil && failure.Code == kv.CodeNotReady: // the next attempt names this cluster
+		return failure
+	}
+	return nil
+}
+
+// takesNoWrites reports whether r has failed only for the role of the cluster. A fenced one rejects most tokens.
+func takesNoWrites(r *request, a *response, failure *kv.Error) bool {
+	return failure != nil && failure.Outcome != kv.OutcomeUnknown &&
+		(failure.Code == kv.CodeStandby || r.write && failure.Code == kv.CodeForbidden && a.phase() == kv.StandbyFenced)
+}
+
+// refusals collects the responses of one call that takesNoWrites has matched.
+type refusals struct {
+	// last is the newest one, and err its error. switching is true if one has shown a switch, which ends soon. A standby
+	// may follow for months.
+	last      *response
+	err       *kv.Error
+	switching bool
+}
+
+func (f *refusals) note(a *response, e *kv.Error) {
+	f.last, f.err = a, e
+	f.switching = f.switching || e.Code == kv.CodeStandby && a.phase() != kv.StandbyFollowing
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
 )
 
@@ -70,7 +71,7 @@ func TestClientOfAStandbyReadsBesideASilentNode(t *testing.T) {
 
 // activeSite is a cluster that takes writes. It is down while its revision is 0.
 type activeSite struct {
-	id               string
+	id, oldSites     string
 	revision, writes atomic.Int32
 }
 
@@ -81,15 +82,22 @@ func newActiveSite(id string, revision int32) *activeSite {
 }
 
 func (s *activeSite) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if r.Method == http.MethodGet || s.revision.Load() == 0 {
-		site(s.id, kv.StandbyNone, &s.revision)(w, r)
-		return
+	if s.revision.Load() == 0 {
+		panic(http.ErrAbortHandler)
 	}
-	s.writes.Add(1)
 	w.Header().Set("Sett-Cluster", s.id)
-	w.Header().Set("Sett-Revision", fmt.Sprint(s.revision.Add(1)))
-	w.Header().Set("Sett-Node", "n1")
-	w.WriteHeader(http.StatusNoContent)
+	w.Header().Set("Sett-Old-Sites", s.oldSites)
+	w.Header().Set("Sett-Revision", fmt.Sprint(s.revision.Load()))
+	switch only := r.Header.Get("Sett-Only-Cluster"); {
+	case only != "" && only != s.id:
+		refusal(kv.CodeNotReady, 503)(w, r)
+	case r.Method == http.MethodGet:
+		refusal(kv.CodeNotFound, 404)(w, r)
+	default:
+		s.writes.Add(1)
+		w.Header().Set("Sett-Revision", fmt.Sprint(s.revision.Add(1)))
+		respondWith(204, "")(w, r)
+	}
 }
 
 // uses checks that the reads and writes of c go to s.
@@ -112,10 +120,11 @@ func (s *activeSite) uses(t *testing.T, c *client.Client) {
 func (s *activeSite) shuns(t *testing.T, c *client.Client) {
 	t.Helper()
 	before := s.writes.Load()
-	_, _, read := c.Get(t.Context(), "k", kv.ReadOptions{})
 	_, write := c.Put(t.Context(), "k", nil, client.WriteOptions{})
+	_, _, read := c.Get(t.Context(), "k", kv.ReadOptions{})
+	_, renewal := c.Renew(t.Context(), 1)
 	_, watch := c.Watch(t.Context(), kv.PrefixRange("k"), client.WatchOptions{Initial: true})
-	for _, err := range []error{read, write, watch} {
+	for _, err := range []error{write, read, renewal, watch} {
 		if err == nil || !strings.Contains(err.Error(), "restart this program") {
 			t.Errorf("a call that only %s can serve: %v", s.id, err)
 		}
@@ -150,19 +159,73 @@ func TestClientWaitsForItsSiteBesideAnOlderOne(t *testing.T) {
 	}
 }
 
-func TestClientDoesNotFollowAProxyBackToItsOldSite(t *testing.T) {
+func TestClientDoesNotFollowAProxyToAnOldSite(t *testing.T) {
+	for _, usedEast := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			east, west := newActiveSite("east", 9), newActiveSite("west", 1_000_000_009)
+			west.oldSites = "north east"
+			var to atomic.Pointer[activeSite]
+			c := inMemory(t, time.Minute, drained(proxyTo(&to)))
+			if usedEast {
+				to.Store(east)
+				east.uses(t, c)
+			}
+			for range 2 {
+				to.Store(west)
+				west.uses(t, c)
+				to.Store(east)
+				east.shuns(t, c)
+			}
+		})
+	}
+}
+
+func TestClientLeavesARunningSiteOnlyForItsSuccessor(t *testing.T) {
+	for _, successor := range []bool{true, false} { // the other one may have restored a backup
+		synctest.Test(t, func(t *testing.T) {
+			east, west := newActiveSite("east", 9), newActiveSite("west", 1_000_000_009)
+			want := east
+			if successor {
+				west.oldSites, want = "east", west
+			}
+			c := inMemory(t, time.Minute, drained(east.ServeHTTP), drained(west.ServeHTTP))
+			for range 3 { // reads go to each endpoint in turn
+				_, _, err := c.Get(t.Context(), "k", kv.ReadOptions{})
+				if !errors.Is(err, kv.ErrNotFound) {
+					t.Fatal(err)
+				}
+			}
+			want.uses(t, c)
+		})
+	}
+}
+
+func TestWriteOutlastsAShortBreakBesideAStandby(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		east, west := newActiveSite("east", 9), newActiveSite("west", 1_000_000_009)
-		var to atomic.Pointer[activeSite]
-		c := inMemory(t, time.Minute, drained(proxyTo(&to)))
-		for _, s := range []*activeSite{east, west} {
-			to.Store(s)
-			s.uses(t, c)
+		east, standby := newActiveSite("east", 9), drained(standbyIn(kv.StandbyFollowing))
+		c := inMemory(t, time.Minute, drained(east.ServeHTTP), standby, standby, standby)
+		east.uses(t, c)
+		last := east.revision.Swap(0)
+		time.AfterFunc(time.Second, func() { east.revision.Store(last) })
+		_, err := c.Put(t.Context(), "k", nil, client.WriteOptions{})
+		if err != nil {
+			t.Fatal(err)
 		}
-		to.Store(east)
-		east.shuns(t, c)
-		to.Store(west)
-		west.uses(t, c)
+	})
+}
+
+func TestWriteFindsASlowSourceBehindItsStandby(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		east := newActiveSite("east", 9)
+		slow := func(w http.ResponseWriter, r *http.Request) {
+			sleep.For(r.Context(), time.Second)
+			east.ServeHTTP(w, r)
+		}
+		c := inMemory(t, time.Minute, drained(standbyIn(kv.StandbyFollowing)), drained(slow))
+		_, err := c.Put(t.Context(), "k", nil, client.WriteOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
 	})
 }
 

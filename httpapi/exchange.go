@@ -262,6 +262,7 @@ func (x *exchange) describe() {
 	if id := x.s.clusterID(); id != "" {
 		x.setHeader(headerCluster, id)
 	}
+	x.describeOldSites()
 	if leader, _ := x.s.cfg.Store.Leader(); leader.ID != "" {
 		x.setHeader(headerLeader, leader.ID)
 	}

@@ -248,6 +248,7 @@ func (x *exchange) run(rt *route) (err error) {
 	if x.call.Authenticated() {
 		http2Conn(x.r).Authenticate()
 	}
+	err = cmp.Or(x.checkOnlyCluster(), err)
 	switch {
 	case err != nil:
 		return err

@@ -65,3 +65,17 @@ func TestAuditOfStandbyHasNoSecrets(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAStandbyServesARequestForAnotherCluster(t *testing.T) {
+	f := sharedFixture(t)
+	for _, c := range []struct {
+		only  string
+		phase kv.StandbyPhase
+		want  int
+	}{{f.store.ClusterID(), "", 404}, {"other", "", 503}, {"other", kv.StandbyFollowing, 404}} {
+		f.store.phase = c.phase
+		if w := f.do(t, http.MethodGet, "/v1/kv/absent", "", "Sett-Only-Cluster", c.only); w.Code != c.want {
+			t.Errorf("%+v: %d %s", c, w.Code, w.Body)
+		}
+	}
+}

@@ -22,6 +22,18 @@ import (
 // StandbyPhase returns the cluster's phase, as far as this node has applied it. It never waits.
 func (r *Replica) StandbyPhase() kv.StandbyPhase { return r.fsm.StandbyPhase() }
 
+// OldSites returns the ids of the clusters whose writes this one has taken over, while it watches them.
+func (r *Replica) OldSites() (ids []string) {
+	rec, _, _ := r.fsm.Standby()
+	if rec.Phase != kv.StandbyNone {
+		return nil
+	}
+	for _, w := range rec.Watched() {
+		ids = append(ids, w.ID)
+	}
+	return ids
+}
+
 // StandbyStore returns the cluster's side of a pair, for this module. It works on any node, and checks no permission.
 func (r *Replica) StandbyStore() pair.Store { return standbyStore{r} }
 

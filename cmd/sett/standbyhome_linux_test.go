@@ -217,3 +217,22 @@ func TestRestoreRefusesAMomentThatNeverReachedTheStandby(t *testing.T) {
 	cut.Store(false)
 	other.await("restore DIR --dry-run --at "+moment, "is revision 3:")
 }
+
+func TestForcedSiteNamesItsOldSite(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	east, west := newOperator(t, ""), newOperator(t, "")
+	headers := func(o operator) http.Header {
+		host := strings.TrimPrefix(strings.TrimPrefix(o.env[0], "SETT_ENDPOINTS="), "http://")
+		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/v1/kv/k", nil)
+		r.Host = host
+		httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: host}).ServeHTTP(w, r)
+		return w.Header()
+	}
+	east.do("put k v")
+	id := headers(east).Get("Sett-Cluster")
+	forceWhileCutOff(east, west)
+	if got := headers(west).Get("Sett-Old-Sites"); got != id || id == "" {
+		t.Errorf("west names %q, but east is %q", got, id)
+	}
+}

@@ -42,3 +42,7 @@ type Leveled interface{ FeatureLevel() uint64 }
 
 // Paired tells the role of the cluster in a pair of a source and a standby. Every response asks, so it takes no lock.
 type Paired interface{ StandbyPhase() kv.StandbyPhase }
+
+// Successor tells the ids of the clusters whose writes this one has taken over, while it watches them. It is optional,
+// and takes no lock either.
+type Successor interface{ OldSites() []string }

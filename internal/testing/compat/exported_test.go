@@ -53,6 +53,7 @@ var newNames = map[string]string{
 	"cluster.Cluster.HandOver":         "a leader that stops needs a successor whose links work",
 	"cluster.Cluster.NoteCall":         "replica gets the followers' requests, and cluster acts on their absence",
 	"cluster.Cluster.ReachesQuorum":    "a leader that can't commit tests its own links",
+	"replica.Replica.OldSites":         "httpapi names them in each response",
 	"replica.Replica.QuorumCheck":      "httpapi serves it as a probe",
 
 	"cluster.Cluster.Init":            "replica passes the request of sett init",

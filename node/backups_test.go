@@ -1,7 +1,6 @@
 package node
 
 import (
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -28,7 +27,6 @@ func TestBackupTargetInTheDataDirectoryIsAFinding(t *testing.T) {
 		cfg.BackupTarget = t.TempDir()
 		if inside {
 			cfg.BackupTarget = filepath.Join(cfg.DataDir, "backups")
-			failOn(t, os.MkdirAll(cfg.BackupTarget, 0o700))
 		}
 		n := openAlone(t, cfg)
 		list := n.findings()

@@ -364,7 +364,8 @@ func (c *Client) receive(ctx context.Context, b *batch, a *response, calls []*sh
 	buffered.Reset(a.stream.body)
 	lines := lineReader{r: buffered}
 	node, cluster := a.get(headerNode), a.get(headerCluster)
-	level, phase, oldSites := a.get(headerLevel), a.get(headerStandby), a.get(headerOldSites)
+	level, phase := a.get(headerLevel), a.get(headerStandby)
+	oldSites := a.get(headerOldSites)
 	var res wire.BatchLine
 	for left := len(calls); left > 0; {
 		line, err := lines.next()

@@ -74,6 +74,9 @@ func (c *Client) preflight(ctx context.Context, i int, r *request, first bool) *
 		limit = min(limit, time.Until(deadline))
 	}
 	a, e := c.probe(ctx, i, "/readyz", limit/time.Duration(min(len(c.endpoints)+1, 5)))
+	if first && r.upload != nil && c.writesElsewhere(ctx, i, a) { // a standby refuses only once it has read the body
+		return kv.NotApplied(kv.CodeStandby, "%s takes no writes: try again", a.endpoint)
+	}
 	if e == nil || a != nil && !first {
 		return nil
 	}

@@ -28,18 +28,23 @@ type sites struct {
 	retired  time.Time
 	// heir is the last other cluster that has responded at an endpoint of the writer, and so may have replaced it.
 	heir string
+	// missed is when another cluster that takes writes first responded after the writer's last response, or zero.
+	missed time.Time
 }
 
 const (
 	headerOnlyCluster = "Sett-Only-Cluster"
 	headerOldSites    = "Sett-Old-Sites"
+	headerOther       = "Sett-Other-Cluster"
 
-	// unnamed stands for the id of a standby that has rejected the client's token.
+	// unnamed stands for the id of a standby, or of another cluster, that has rejected the client's token.
 	unnamed = "?"
 	// siteProbeTime bounds the search for another site, so that a silent node delays a standby's response only briefly.
 	siteProbeTime = 500 * time.Millisecond
 	// handoverTime is how long all nodes of both sites may look like standbys at the end of a switch.
 	handoverTime = 2 * time.Second
+	// absentTime is how long only other clusters must respond before the writer counts as gone. A proxy may lead to both.
+	absentTime = 2 * time.Second
 )
 
 // active returns the cluster that takes writes, or "" if none is known.
@@ -103,7 +108,9 @@ func (c *Client) learnSite(i int, a *response) {
 	defer c.mu.Unlock()
 	s, standby := &c.sites, a.phase() != kv.StandbyNone
 	id, was := a.get(headerCluster), s.clusters[i]
-	if standby {
+	if a.get(headerOther) != "" {
+		id = cmp.Or(id, unnamed)
+	} else if standby {
 		id = cmp.Or(id, was, unnamed)
 	}
 	if id == "" {
@@ -116,10 +123,11 @@ func (c *Client) learnSite(i int, a *response) {
 	switch {
 	case !standby && id == s.active():
 		s.revision, s.oldSites = max(s.revision, revisionOf(a)), a.get(headerOldSites)
+		s.missed = time.Time{}
 		return
 	case id == s.active():
 		s.retired, s.revision = time.Now(), max(s.revision, revisionOf(a))
-	case !standby && c.succeedsLocked(id, a):
+	case !standby && id != unnamed && c.succeedsLocked(id, a):
 		*s = sites{clusters: s.clusters, writer: id, revision: revisionOf(a), oldSites: a.get(headerOldSites)}
 	default:
 		return
@@ -136,6 +144,12 @@ func (c *Client) succeedsLocked(id string, a *response) bool {
 	lists := func(header, id string) bool { return slices.Contains(strings.Fields(header), id) }
 	if s.active() == "" || newer && lists(a.get(headerOldSites), s.writer) {
 		return true
+	}
+	if s.missed.IsZero() {
+		s.missed = time.Now()
+	}
+	if time.Since(s.missed) < absentTime {
+		return false
 	}
 	for i, other := range s.clusters {
 		if (other == "" || other == s.writer) && c.failed[i].IsZero() {
@@ -155,6 +169,19 @@ func (c *Client) mayReachWriterLocked() bool {
 	return false
 }
 
+// writesElsewhere reports whether a, the response of endpoint i to a probe, shows a standby while another endpoint may
+// take writes.
+func (c *Client) writesElsewhere(ctx context.Context, i int, a *response) bool {
+	if a == nil || a.phase() == kv.StandbyNone {
+		return false
+	}
+	c.learnSite(i, a)
+	c.probeSites(ctx)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.mayReachWriterLocked()
+}
+
 // checkSite returns an error if the call should go on at another endpoint, because a is not from the cluster that
 // takes writes. a is the response of endpoint i, and failure its error or nil.
 func (c *Client) checkSite(ctx context.Context, i int, r *request, a *response, failure *kv.Error) *kv.Error {
@@ -167,6 +194,9 @@ func (c *Client) checkSite(ctx context.Context, i int, r *request, a *response, 
 		c.probeSites(ctx)
 	}
 	switch id := a.get(headerCluster); {
+	case id == "" && a.get(headerOther) != "":
+		return r.unsent(kv.CodeNotReady, "%s rejects the token, and does not belong to the cluster %s that this "+
+			"client has used: try again, or use a new token if that one is gone for good", a.endpoint, r.only)
 	case refused:
 		return failure
 	case standby && r.newest:
@@ -197,7 +227,7 @@ func (c *Client) checkStandbyRead(i int, a *response) *kv.Error {
 func (c *Client) checkOtherWriter(r *request, a *response, failure *kv.Error) *kv.Error {
 	id := a.get(headerCluster)
 	switch executed := r.write && (failure == nil || failure.Outcome != kv.OutcomeNotApplied); {
-	case executed:
+	case executed, r.cluster != "" && r.cluster != id: // checkCluster has judged the latter
 		return nil
 	case id != c.onlyCluster():
 		return r.unsent(kv.CodeNotReady, "%s belongs to the cluster %s, which may lack what this client has seen at "+

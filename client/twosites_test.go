@@ -242,3 +242,55 @@ func TestClientAcceptsANewClusterAtItsEndpoints(t *testing.T) {
 		fresh.uses(t, c)
 	})
 }
+
+func TestClientStaysWithItsClusterWhileAProxyLeadsToTwo(t *testing.T) {
+	for _, revision := range []int32{1, 1_000_000_009} { // an emptied site, and a recovered node
+		synctest.Test(t, func(t *testing.T) {
+			own, other := newActiveSite("own", 9), newActiveSite("other", revision)
+			var turn atomic.Int32
+			c := inMemory(t, time.Minute, drained(func(w http.ResponseWriter, r *http.Request) {
+				[]*activeSite{other, own, other, other}[turn.Add(1)%4].ServeHTTP(w, r)
+			}))
+			for range 10 {
+				own.uses(t, c)
+			}
+		})
+	}
+}
+
+func TestRejectionOfTheTokenByAnotherSiteIsNotFinal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		west := newActiveSite("west", 9)
+		east := func(w http.ResponseWriter, r *http.Request) {
+			if r.Header.Get("Sett-Only-Cluster") != "" {
+				w.Header().Set("Sett-Other-Cluster", "true")
+			}
+			refusal(kv.CodeUnauthenticated, 401)(w, r)
+		}
+		c := inMemory(t, time.Minute, drained(west.ServeHTTP), drained(east))
+		west.uses(t, c)
+		west.revision.Store(0)
+		_, err := c.Renew(t.Context(), 1)
+		if !errors.Is(err, kv.ErrNotReady) {
+			t.Errorf("a renewal while its site is down: %v", err)
+		}
+	})
+}
+
+func TestLoadPassesAStandby(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		standby := func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Sett-Standby", string(kv.StandbyFollowing))
+			if r.Method == http.MethodGet {
+				respondWith(200, "ok")(w, r)
+			} else {
+				refusal(kv.CodeStandby, 409)(w, r)
+			}
+		}
+		c := inMemory(t, time.Minute, drained(standby), drained(respondWith(200, `{"applied":1}`)))
+		res, err := c.Load(t.Context(), strings.NewReader(`{"key":"k","value":"v"}`))
+		if err != nil || res.Applied != 1 {
+			t.Errorf("%+v: %v", res, err)
+		}
+	})
+}

@@ -74,8 +74,18 @@ func TestOnlyAStandbyServesARequestForAnotherCluster(t *testing.T) {
 		want  int
 	}{{f.store.ClusterID(), "", 404}, {"other", "", 503}, {"other", kv.StandbyFollowing, 404}} {
 		f.store.phase = c.phase
-		if w := f.do(t, http.MethodGet, "/v1/kv/absent", "", "Sett-Only-Cluster", c.only); w.Code != c.want {
+		if w := f.do(t, http.MethodGet, "/v1/kv/absent", "", "Sett-Only-Cluster: "+c.only); w.Code != c.want {
 			t.Errorf("%+v: %d %s", c, w.Code, w.Body)
+		}
+	}
+}
+
+func TestRejectedTokenLearnsOnlyThatTheClusterIsAnother(t *testing.T) {
+	f := sharedFixture(t, locked)
+	for only, want := range map[string]string{f.store.ClusterID(): "", "other": "true"} {
+		w := f.do(t, http.MethodGet, "/v1/kv/k", "", "Sett-Only-Cluster: "+only)
+		if h := w.Header(); w.Code != 401 || h.Get("Sett-Other-Cluster") != want || h.Get("Sett-Cluster") != "" {
+			t.Errorf("%s: %d, %v", only, w.Code, h)
 		}
 	}
 }

@@ -11,15 +11,20 @@ import (
 const (
 	headerOnlyCluster = "Sett-Only-Cluster"
 	headerOldSites    = "Sett-Old-Sites"
+	headerOther       = "Sett-Other-Cluster"
 )
 
 // checkOnlyCluster rejects a request for another cluster. A standby serves it, because its responses tell its role.
 func (x *exchange) checkOnlyCluster() error {
 	only := x.r.Header.Get(headerOnlyCluster)
-	if only == "" || !x.call.Authenticated() {
+	if id := x.s.clusterID(); only == "" || id == "" || id == only {
 		return nil
 	}
-	if id := x.s.clusterID(); id == "" || id == only || x.s.gate.Store().StandbyPhase() != kv.StandbyNone {
+	if !x.call.Authenticated() { // the 401 names no cluster, and the client must not take it for that of its own
+		x.setHeader(headerOther, "true")
+		return nil
+	}
+	if x.s.gate.Store().StandbyPhase() != kv.StandbyNone {
 		return nil
 	}
 	return kv.NotApplied(kv.CodeNotReady, "this node belongs to another cluster than the one in %s", headerOnlyCluster)

@@ -28,7 +28,9 @@ type sites struct {
 	retired  time.Time
 	// heir is the last other cluster that has responded at an endpoint of the writer, and so may have replaced it.
 	heir string
-	// missed is when another cluster that takes writes first responded after the writer's last response, or zero.
+	// misses counts the attempts that another cluster has turned away since the writer's last response. missed is the
+	// time of the first.
+	misses int
 	missed time.Time
 }
 
@@ -43,8 +45,10 @@ const (
 	siteProbeTime = 500 * time.Millisecond
 	// handoverTime is how long all nodes of both sites may look like standbys at the end of a switch.
 	handoverTime = 2 * time.Second
-	// absentTime is how long only other clusters must respond before the writer counts as gone. A proxy may lead to both.
-	absentTime = 2 * time.Second
+	// A proxy may lead to the writer and to its heir. So the writer counts as gone only after absentMisses, each on a
+	// new connection, and after absentTime.
+	absentMisses = 8
+	absentTime   = 2 * time.Second
 )
 
 // active returns the cluster that takes writes, or "" if none is known.
@@ -123,7 +127,7 @@ func (c *Client) learnSite(i int, a *response) {
 	switch {
 	case !standby && id == s.active():
 		s.revision, s.oldSites = max(s.revision, revisionOf(a)), a.get(headerOldSites)
-		s.missed = time.Time{}
+		s.misses = 0
 		return
 	case id == s.active():
 		s.retired, s.revision = time.Now(), max(s.revision, revisionOf(a))
@@ -145,10 +149,7 @@ func (c *Client) succeedsLocked(id string, a *response) bool {
 	if s.active() == "" || newer && lists(a.get(headerOldSites), s.writer) {
 		return true
 	}
-	if s.missed.IsZero() {
-		s.missed = time.Now()
-	}
-	if time.Since(s.missed) < absentTime {
+	if id == s.heir && (s.misses < absentMisses || time.Since(s.missed) < absentTime) {
 		return false
 	}
 	for i, other := range s.clusters {
@@ -230,12 +231,22 @@ func (c *Client) checkOtherWriter(r *request, a *response, failure *kv.Error) *k
 	case executed, r.cluster != "" && r.cluster != id: // checkCluster has judged the latter
 		return nil
 	case id != c.onlyCluster():
+		c.noteMiss()
 		return r.unsent(kv.CodeNotReady, "%s belongs to the cluster %s, which may lack what this client has seen at "+
 			"the cluster %s: try again, or restart this program if that one is gone for good", a.endpoint, id, r.only)
 	case failure != nil && failure.Code == kv.CodeNotReady: // the next attempt names this cluster
 		return failure
 	}
 	return nil
+}
+
+func (c *Client) noteMiss() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.sites.misses == 0 {
+		c.sites.missed = time.Now()
+	}
+	c.sites.misses++
 }
 
 // takesNoWrites reports whether r has failed only for the role of the cluster. A fenced one rejects most tokens.

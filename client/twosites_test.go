@@ -253,6 +253,11 @@ func TestClientStaysWithItsClusterWhileAProxyLeadsToTwo(t *testing.T) {
 			}))
 			for range 10 {
 				own.uses(t, c)
+				_, _, err := c.Get(t.Context(), "k", kv.ReadOptions{Consistency: kv.Stale}) // the other one responds
+				if !errors.Is(err, kv.ErrNotFound) {
+					t.Fatal(err)
+				}
+				sleep.For(t.Context(), time.Minute)
 			}
 		})
 	}

@@ -28,9 +28,7 @@ type sites struct {
 	retired  time.Time
 	// heir is the last other cluster that has responded at an endpoint of the writer, and so may have replaced it.
 	heir string
-	// misses counts the attempts that another cluster has turned away since the writer's last response. missed is the
-	// time of the first.
-	misses int
+	// missed is when another cluster first turned an attempt away after the writer's last response, or zero.
 	missed time.Time
 }
 
@@ -45,10 +43,6 @@ const (
 	siteProbeTime = 500 * time.Millisecond
 	// handoverTime is how long all nodes of both sites may look like standbys at the end of a switch.
 	handoverTime = 2 * time.Second
-	// A proxy may lead to the writer and to its heir. So the writer counts as gone only after absentMisses, each on a
-	// new connection, and after absentTime.
-	absentMisses = 8
-	absentTime   = 2 * time.Second
 )
 
 // active returns the cluster that takes writes, or "" if none is known.
@@ -127,38 +121,28 @@ func (c *Client) learnSite(i int, a *response) {
 	switch {
 	case !standby && id == s.active():
 		s.revision, s.oldSites = max(s.revision, revisionOf(a)), a.get(headerOldSites)
-		s.misses = 0
-		return
+		s.missed = time.Time{}
 	case id == s.active():
 		s.retired, s.revision = time.Now(), max(s.revision, revisionOf(a))
-	case !standby && id != unnamed && c.succeedsLocked(id, a):
-		*s = sites{clusters: s.clusters, writer: id, revision: revisionOf(a), oldSites: a.get(headerOldSites)}
-	default:
-		return
+		clear(s.clusters)
+		s.clusters[i] = id
+	case standby || id == unnamed:
+	case s.active() == "" || revisionOf(a) >= s.revision && lists(a.get(headerOldSites), s.writer):
+		s.moveTo(i, a)
 	}
-	clear(s.clusters)
-	s.clusters[i] = id
 }
 
-// succeedsLocked reports whether the cluster id, which takes writes and has sent a, takes the place of the writer. A
-// writer that is only down must not lose its clients to an old or an emptied site.
-func (c *Client) succeedsLocked(id string, a *response) bool {
-	s := &c.sites
-	newer := revisionOf(a) >= s.revision
-	lists := func(header, id string) bool { return slices.Contains(strings.Fields(header), id) }
-	if s.active() == "" || newer && lists(a.get(headerOldSites), s.writer) {
-		return true
+// moveTo makes the cluster of a, the response of endpoint i, the writer.
+func (s *sites) moveTo(i int, a *response) {
+	*s = sites{
+		clusters: s.clusters, writer: a.get(headerCluster), revision: revisionOf(a), oldSites: a.get(headerOldSites),
 	}
-	if id == s.heir && (s.misses < absentMisses || time.Since(s.missed) < absentTime) {
-		return false
-	}
-	for i, other := range s.clusters {
-		if (other == "" || other == s.writer) && c.failed[i].IsZero() {
-			return false
-		}
-	}
-	return newer || id == s.heir && !lists(s.oldSites, id)
+	clear(s.clusters)
+	s.clusters[i] = s.writer
 }
+
+// lists reports whether a value of headerOldSites has the id.
+func lists(header, id string) bool { return slices.Contains(strings.Fields(header), id) }
 
 // mayReachWriterLocked reports whether an endpoint is worth a try before a standby's response is accepted.
 func (c *Client) mayReachWriterLocked() bool {
@@ -205,7 +189,7 @@ func (c *Client) checkSite(ctx context.Context, i int, r *request, a *response, 
 	case standby || r.only == "" || id == "" || id == r.only:
 		return nil
 	}
-	return c.checkOtherWriter(r, a, failure)
+	return c.checkOtherWriter(ctx, i, r, a, failure)
 }
 
 // checkStandbyRead is checkSite for a standby's response to a read of the newest data.
@@ -221,32 +205,6 @@ func (c *Client) checkStandbyRead(i int, a *response) *kv.Error {
 		return kv.Errorf(kv.CodeNotReady, "%s takes no writes, and may lag behind: try again", a.endpoint)
 	}
 	return nil
-}
-
-// checkOtherWriter is checkSite for a cluster that takes writes, but is not the one that r has named. Nodes of 0.2.0
-// and older execute such a request.
-func (c *Client) checkOtherWriter(r *request, a *response, failure *kv.Error) *kv.Error {
-	id := a.get(headerCluster)
-	switch executed := r.write && (failure == nil || failure.Outcome != kv.OutcomeNotApplied); {
-	case executed, r.cluster != "" && r.cluster != id: // checkCluster has judged the latter
-		return nil
-	case id != c.onlyCluster():
-		c.noteMiss()
-		return r.unsent(kv.CodeNotReady, "%s belongs to the cluster %s, which may lack what this client has seen at "+
-			"the cluster %s: try again, or restart this program if that one is gone for good", a.endpoint, id, r.only)
-	case failure != nil && failure.Code == kv.CodeNotReady: // the next attempt names this cluster
-		return failure
-	}
-	return nil
-}
-
-func (c *Client) noteMiss() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.sites.misses == 0 {
-		c.sites.missed = time.Now()
-	}
-	c.sites.misses++
 }
 
 // takesNoWrites reports whether r has failed only for the role of the cluster. A fenced one rejects most tokens.

@@ -299,3 +299,54 @@ func TestLoadPassesAStandby(t *testing.T) {
 		}
 	})
 }
+
+func TestClientStaysThroughARollingRestartBesideARestoredSite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		own, restored := newActiveSite("own", 9), newActiveSite("restored", 99)
+		down := newActiveSite("own", 0)
+		var nodes [2]atomic.Pointer[activeSite]
+		nodes[0].Store(own)
+		nodes[1].Store(own)
+		c := inMemory(t, time.Minute, drained(proxyTo(&nodes[0])), drained(proxyTo(&nodes[1])), drained(restored.ServeHTTP))
+		for i := range 4 {
+			_, err := c.Put(t.Context(), "k", nil, client.WriteOptions{})
+			if err != nil || restored.writes.Load() != 0 {
+				t.Fatalf("write %d: %v; the restored site has %d", i, err, restored.writes.Load())
+			}
+			nodes[i%2].Store(down)
+			nodes[(i+1)%2].Store(own)
+			sleep.For(t.Context(), time.Second)
+		}
+	})
+}
+
+func TestClientSearchesAgainAfterARest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		own, emptied := newActiveSite("own", 9), newActiveSite("emptied", 1)
+		var wrong atomic.Int32 // so many requests go to the emptied site
+		c := inMemory(t, time.Second, drained(func(w http.ResponseWriter, r *http.Request) {
+			if wrong.Add(-1) >= 0 {
+				emptied.ServeHTTP(w, r)
+			} else {
+				own.ServeHTTP(w, r)
+			}
+		}))
+		own.uses(t, c)
+		wrong.Store(1000)
+		_, err := c.Put(t.Context(), "k", nil, client.WriteOptions{})
+		if !errors.Is(err, kv.ErrNotReady) {
+			t.Fatal(err)
+		}
+		sleep.For(t.Context(), time.Minute)
+		wrong.Store(3)
+		own.uses(t, c)
+
+		wrong.Store(1000) // a client with short timeouts moves too, in its second call
+		_, err = c.Put(t.Context(), "k", nil, client.WriteOptions{})
+		if !errors.Is(err, kv.ErrNotReady) {
+			t.Fatal(err)
+		}
+		sleep.For(t.Context(), time.Minute)
+		emptied.uses(t, c)
+	})
+}

@@ -27,6 +27,7 @@ func (x *exchange) checkOnlyCluster() error {
 	if x.s.gate.Store().StandbyPhase() != kv.StandbyNone {
 		return nil
 	}
+	x.Header().Set("Connection", "close") // a proxy may lead the next one to the right cluster
 	return kv.NotApplied(kv.CodeNotReady, "this node belongs to another cluster than the one in %s", headerOnlyCluster)
 }
 

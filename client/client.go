@@ -82,6 +82,8 @@ type Client struct {
 	// nodes has the id of the node at each endpoint, or "" if unknown.
 	nodes []string
 	sites sites
+	// siteSearch is closed when the running search for the writer ends. It is nil without one.
+	siteSearch chan struct{}
 	// leader is the id of the leader that the last response named.
 	leader string
 	// searched is the time at which findLeader last asked the endpoints.

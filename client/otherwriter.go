@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/settkv/sett/kv"
@@ -11,7 +12,7 @@ import (
 // A cluster that takes writes, and is not the client's own, may have replaced that: after a restore, a recovery or a
 // wipe. Or it runs beside it, as an old site does. So the client moves only after it has searched for its own.
 const (
-	// absentTime is how long the client's cluster must not have responded.
+	// absentTime is how long the client's cluster must not have responded, and how long a probe waits for it.
 	absentTime = 2 * time.Second
 	// absentProbes is the number of new connections that must all miss it, because a proxy may lead to both.
 	absentProbes = 8
@@ -25,10 +26,13 @@ func (c *Client) checkOtherWriter(ctx context.Context, i int, r *request, a *res
 	}
 	rejected := failure != nil && failure.Code == kv.CodeNotReady && failure.Outcome != kv.OutcomeUnknown
 	if !rejected {
-		c.moveIf(i, r, a, func(s *sites) bool { return revisionOf(a) >= s.revision }) // 0.2.0 serves any request
+		c.moveIf(i, r.only, a, func(s *sites) bool { return revisionOf(a) >= s.revision }) // 0.2.0 serves any request
 	}
-	if c.missesWriter(r, a) && c.probeForWriter(ctx, i) {
-		c.moveIf(i, r, a, (*sites).absent)
+	if ended := c.searchIfAbsent(ctx, i, r.only, a); ended != nil {
+		select {
+		case <-ended:
+		case <-ctx.Done():
+		}
 	}
 	switch executed := r.write && (failure == nil || failure.Outcome != kv.OutcomeNotApplied); {
 	case executed:
@@ -42,50 +46,62 @@ func (c *Client) checkOtherWriter(ctx context.Context, i int, r *request, a *res
 	return nil
 }
 
-func (s *sites) absent() bool { return !s.missed.IsZero() && time.Since(s.missed) >= absentTime }
-
-// moveIf makes the cluster of a the writer, if that is still the one that r has named, and fits.
-func (c *Client) moveIf(i int, r *request, a *response, fits func(*sites) bool) {
+// moveIf makes the cluster of a the writer, if that is still from, and fits.
+func (c *Client) moveIf(i int, from string, a *response, fits func(*sites) bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if s := &c.sites; s.active() == r.only && fits(s) {
+	if s := &c.sites; s.active() == from && fits(s) {
 		s.moveTo(i, a)
 	}
 }
 
-// missesWriter notes that r has not reached the writer. It reports whether all its endpoints have failed since the
-// first such attempt, and the cluster of a can have replaced it. An old site can't, nor can an emptied one at other
-// endpoints.
-func (c *Client) missesWriter(r *request, a *response) bool {
+// searchIfAbsent notes that an attempt has missed the writer, and got a at endpoint i. If the writer is absent and the
+// cluster of a can have replaced it, a search begins, and the result is closed at its end. An old site can't have, nor
+// can an emptied one at other endpoints. The search outlasts ctx, so that a client with short timeouts moves too.
+func (c *Client) searchIfAbsent(ctx context.Context, i int, writer string, a *response) <-chan struct{} {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s, id := &c.sites, a.get(headerCluster)
-	if s.active() != r.only {
-		return false
+	if s.active() != writer {
+		return nil
 	}
 	if s.missed.IsZero() {
 		s.missed = time.Now()
 	}
-	for i, other := range s.clusters {
-		if (other == "" || other == s.writer) && !c.failed[i].After(s.missed) {
-			return false
-		}
-	}
 	replaces := revisionOf(a) >= s.revision || id == s.heir && !lists(s.oldSites, id)
-	return replaces && s.absent()
+	if c.siteSearch != nil || !replaces || time.Since(s.missed) < absentTime {
+		return c.siteSearch
+	}
+	ended, missed := make(chan struct{}), s.missed
+	c.siteSearch = ended
+	go func() {
+		defer close(ended)
+		c.probeForWriter(context.WithoutCancel(ctx))
+		c.moveIf(i, writer, a, func(s *sites) bool { return s.missed.Equal(missed) })
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.siteSearch = nil
+	}()
+	return ended
 }
 
-// probeForWriter makes absentProbes at endpoint i, and reports whether all got a response. One of the writer ends
-// sites.missed.
-func (c *Client) probeForWriter(ctx context.Context, i int) bool {
+// probeForWriter makes absentProbes at each endpoint that responds. A response of the writer ends sites.missed.
+func (c *Client) probeForWriter(ctx context.Context) {
 	r := readWith("/v1/revision", kv.ReadOptions{Consistency: kv.Stale})
 	r.header = http.Header{"Connection": {"close"}}
-	for range absentProbes {
-		a, _ := c.attempt(ctx, i, &r)
-		if a == nil {
-			return false
-		}
-		c.learnSite(i, a)
+	var probes sync.WaitGroup
+	for i := range c.endpoints {
+		probes.Go(func() {
+			for range absentProbes {
+				ctx, cancel := context.WithTimeout(ctx, absentTime)
+				a, _ := c.attempt(ctx, i, &r)
+				cancel()
+				if a == nil {
+					return
+				}
+				c.learnSite(i, a)
+			}
+		})
 	}
-	return true
+	probes.Wait()
 }

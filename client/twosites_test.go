@@ -350,3 +350,37 @@ func TestClientSearchesAgainAfterARest(t *testing.T) {
 		emptied.uses(t, c)
 	})
 }
+
+func TestClientAsksItsOwnEndpointsAgainAfterABreak(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		own, restored := newActiveSite("own", 9), newActiveSite("restored", 99)
+		c := inMemory(t, 400*time.Millisecond, drained(own.ServeHTTP), drained(restored.ServeHTTP))
+		own.uses(t, c)
+		last := own.revision.Swap(0)
+		_, err := c.Put(t.Context(), "k", nil, client.WriteOptions{})
+		if err == nil {
+			t.Fatal("a write has succeeded during the break")
+		}
+		own.revision.Store(last)
+		sleep.For(t.Context(), 3*time.Second)
+		own.uses(t, c)
+	})
+}
+
+func TestDistantClientWithShortTimeoutsMovesToANewCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		old, fresh := newActiveSite("old", 9), newActiveSite("fresh", 1)
+		var to atomic.Pointer[activeSite]
+		to.Store(old)
+		c := inMemory(t, 500*time.Millisecond, drained(func(w http.ResponseWriter, r *http.Request) {
+			sleep.For(r.Context(), 100*time.Millisecond)
+			proxyTo(&to)(w, r)
+		}))
+		old.uses(t, c)
+		to.Store(fresh)
+		for range 10 {
+			_, _, _ = c.Get(t.Context(), "k", kv.ReadOptions{}) // the first ones fail
+		}
+		fresh.uses(t, c)
+	})
+}

@@ -85,23 +85,21 @@ func (c *Client) searchIfAbsent(ctx context.Context, i int, writer string, a *re
 	return ended
 }
 
-// probeForWriter makes absentProbes at each endpoint that responds. A response of the writer ends sites.missed.
+// probeForWriter makes absentProbes at each endpoint. A response of the writer ends sites.missed.
 func (c *Client) probeForWriter(ctx context.Context) {
 	r := readWith("/v1/revision", kv.ReadOptions{Consistency: kv.Stale})
 	r.header = http.Header{"Connection": {"close"}}
+	ctx, cancel := context.WithTimeout(ctx, absentTime)
+	defer cancel()
 	var probes sync.WaitGroup
 	for i := range c.endpoints {
-		probes.Go(func() {
-			for range absentProbes {
-				ctx, cancel := context.WithTimeout(ctx, absentTime)
-				a, _ := c.attempt(ctx, i, &r)
-				cancel()
-				if a == nil {
-					return
+		for range absentProbes {
+			probes.Go(func() {
+				if a, _ := c.attempt(ctx, i, &r); a != nil {
+					c.learnSite(i, a)
 				}
-				c.learnSite(i, a)
-			}
-		})
+			})
+		}
 	}
 	probes.Wait()
 }

@@ -325,9 +325,12 @@ func TestClientSearchesAgainAfterARest(t *testing.T) {
 		own, emptied := newActiveSite("own", 9), newActiveSite("emptied", 1)
 		var wrong atomic.Int32 // so many requests go to the emptied site
 		c := inMemory(t, time.Second, drained(func(w http.ResponseWriter, r *http.Request) {
-			if wrong.Add(-1) >= 0 {
+			switch left := wrong.Add(-1); {
+			case left == 1: // a dead member
+				panic(http.ErrAbortHandler)
+			case left >= 0:
 				emptied.ServeHTTP(w, r)
-			} else {
+			default:
 				own.ServeHTTP(w, r)
 			}
 		}))

@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -326,8 +327,8 @@ func TestClientSearchesAgainAfterARest(t *testing.T) {
 		var wrong atomic.Int32 // so many requests go to the emptied site
 		c := inMemory(t, time.Second, drained(func(w http.ResponseWriter, r *http.Request) {
 			switch left := wrong.Add(-1); {
-			case left == 1: // a dead member
-				panic(http.ErrAbortHandler)
+			case left == 1: // a member that hangs
+				<-r.Context().Done()
 			case left >= 0:
 				emptied.ServeHTTP(w, r)
 			default:
@@ -342,7 +343,12 @@ func TestClientSearchesAgainAfterARest(t *testing.T) {
 		}
 		sleep.For(t.Context(), time.Minute)
 		wrong.Store(3)
-		own.uses(t, c)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		_, err = c.Put(ctx, "k", nil, client.WriteOptions{})
+		if err != nil || emptied.writes.Load() != 0 {
+			t.Fatalf("after the rest: %v; the emptied site has %d writes", err, emptied.writes.Load())
+		}
 
 		wrong.Store(1000) // a client with short timeouts moves too, in its second call
 		_, err = c.Put(t.Context(), "k", nil, client.WriteOptions{})

@@ -132,7 +132,7 @@ type NodeReport struct {
 	// OtherCluster is the id of the cluster of the node at the member's address, if that is another cluster.
 	OtherCluster string `json:"other_cluster,omitempty"`
 	// Seceded is true if that node has this member's name or server id, and knows a leader.
-	Seceded bool `json:"seceded,omitempty"`
+	Seceded bool `json:"seceded,omitzero"`
 	// Unreached has the server ids of the voters that did not respond to this voter. Older versions report none.
 	Unreached []string `json:"unreached,omitempty"`
 	// Status and Checks are the member's own status and readiness checks. A member with an older version of Sett reports no

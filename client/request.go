@@ -38,8 +38,10 @@ type request struct {
 	countable, numbered bool
 	// forwarded is true if the leader serves the request, so that the client tries it first.
 	forwarded bool
-	// newest is true if the request reads the newest data, and accepts no stale data. stale is true if it does.
-	newest, stale bool
+	// newest is true if the request reads the newest data, and accepts no stale data.
+	newest bool
+	// stale is true if the request accepts stale data, and so that of any site.
+	stale bool
 	// only is the one cluster that may serve this attempt if it takes writes, or "".
 	only string
 	// untimed is true if the request gets no timeout parameter from newRequest.

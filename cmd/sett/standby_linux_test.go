@@ -117,5 +117,6 @@ func TestStandbyFollowsAClosedClusterAndSwitches(t *testing.T) {
 	container.run("health", exitDone, "^ready")
 	east.await("standby switch --force --yes", "(?s)^forced.*after revision 4 are missing.*WILL BE FENCED")
 	east.do("put k forced")
+	east.do("standby confirm --yes") // west may have stopped before it had enrolled its new standby
 	allSay(east, exitDone, "")
 }

@@ -61,7 +61,13 @@ func TestNodeWithCorruptDataFindsItsClusterByURL(t *testing.T) {
 	member := form(t, r, 1)[0]
 	cfg := startNode(t, r, "n2", nil).cfg
 	cfg.Join = []string{signAt(t, func() *testNode { return member })}
-	if ids, err := SeenClusters(t.Context(), cfg); err != nil || len(ids) != 1 || ids[0] != member.ClusterID() {
+	var ids []string
+	var err error
+	eventually(t, "the member's gossip names its new cluster", func() bool {
+		ids, err = SeenClusters(t.Context(), cfg)
+		return err != nil || len(ids) > 0
+	})
+	if err != nil || len(ids) != 1 || ids[0] != member.ClusterID() {
 		t.Errorf("%q, %v", ids, err)
 	}
 }

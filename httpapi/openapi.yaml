@@ -8,6 +8,8 @@ info:
     Sett-Leader and Sett-Cluster (if known) and Sett-Request-Id, and those to writes Sett-Feature-Level; an unauthenticated client gets only Sett-Node and Sett-Request-Id. Every error is application/problem+json; a method that a resource does
     not have is 405 with Allow. The schema of application/x-ndjson is that of each of its lines. Unknown query parameters and unknown JSON fields are errors (400).
     On a standby and on a fenced source, every response has the phase in Sett-Standby.
+    A request can name a cluster in Sett-Only-Cluster; any other cluster that takes writes rejects it, and adds Sett-Other-Cluster to a 401.
+    After a switch, Sett-Old-Sites has the ids of the clusters whose writes this one has taken over.
   license:
     name: Apache-2.0
     identifier: Apache-2.0

@@ -194,3 +194,14 @@ func (c *Cluster) inConfiguration(serverID string) bool {
 	_, ok := c.server(serverID)
 	return ok
 }
+
+// AwaitsThirdVote reports whether the cluster has two voters, and the leader will make this node the third.
+func (c *Cluster) AwaitsThirdVote() bool {
+	voters := slices.DeleteFunc(slices.Clone(c.cfg.Consensus.Configuration()), func(s kv.Server) bool { return !s.Voter })
+	own, member := c.server(c.cfg.ServerID)
+	nonvoter := c.cfg.Nonvoter
+	if r, ok := c.cfg.Directory.Record(c.cfg.ServerID); ok {
+		nonvoter = r.Nonvoter
+	}
+	return len(voters) == 2 && member && !own.Voter && !nonvoter
+}

@@ -99,6 +99,7 @@ type Replica struct {
 	rounds     *consensus.Rounds // requests for a read index, if another server leads
 	leaseCalls chan leaseCall    // see sendLeaseBatches
 	caughtUp   atomic.Pointer[time.Time]
+	wasReady   atomic.Bool  // see voteCheck
 	confirmed  atomic.Int64 // when this node last got a read index, as the time since started
 	trials     trialLog
 	ownWrites  ownWrites

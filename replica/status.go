@@ -79,8 +79,9 @@ func (r *Replica) Ready() []kv.Check {
 	if !disk.OK {
 		disk.OK, disk.Finding = true, finding.DiskFull
 	}
-	return slices.Concat([]kv.Check{{Name: "running", OK: stopped == "", Detail: stopped}}, membership,
+	checks := slices.Concat([]kv.Check{{Name: "running", OK: stopped == "", Detail: stopped}}, membership,
 		[]kv.Check{leader, caughtUp, disk}, r.servingCheck(), r.takeoverCheck(), r.certificateCheck(), r.sourceCheck())
+	return append(checks, r.voteCheck(checks)...)
 }
 
 const notCaughtUp = "this node has not caught up with the cluster since it started"

@@ -76,7 +76,8 @@ func (s systemd) follow(ctx context.Context, checks func() []kv.Check, patience 
 		} else if i := slices.IndexFunc(all, func(c kv.Check) bool { return c.Finding == finding.DiskFull }); i >= 0 {
 			message += ", but " + advice.OneLine(all[i].Detail)
 		}
-		if poll == startingPoll && (!fails("caught-up") || fails("leader") && time.Since(hadLeader) >= patience) {
+		started := !fails("caught-up") && !fails("vote")
+		if poll == startingPoll && (started || fails("leader") && time.Since(hadLeader) >= patience) {
 			poll = startedPoll
 			s.notify("READY=1\n" + message)
 		} else if message != sent {

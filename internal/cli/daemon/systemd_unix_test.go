@@ -53,6 +53,7 @@ func TestWhenSystemdLearnsThatANodeHasStarted(t *testing.T) {
 			{[]kv.Check{noLeader, behind}, "STATUS=not ready: no leader"}, {[]kv.Check{behind}, "STATUS=not ready: behind"}, {nil, "READY=1\nSTATUS=ready"},
 		}},
 		"not while it catches up": {0, []step{{[]kv.Check{behind}, "STATUS=not ready: behind"}}},
+		"not before its vote":     {0, []step{{[]kv.Check{{Name: "vote", Detail: "waits"}}, "STATUS=not ready: waits"}}},
 		"without a quorum":        {0, []step{{[]kv.Check{noLeader, behind}, "READY=1\nSTATUS=not ready: no leader"}, {nil, "STATUS=ready"}}},
 		"with a full disk":        {time.Hour, []step{{[]kv.Check{full}, "READY=1\nSTATUS=ready, but full; READY=0"}}},
 	} {

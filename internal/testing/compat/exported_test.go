@@ -38,6 +38,8 @@ var newNames = map[string]string{
 	"cluster.Config.DemoteDeadAfter": "the setting demote-dead-after",
 	"cluster.Cluster.SecureNode":     "a member without the setting must not open the cluster",
 
+	"cluster.Cluster.AwaitsThirdVote": "replica is not ready until the cluster can spare another voter",
+
 	"peer.Streams.VetWith":  "cluster asks each server whether it knows another process as this one",
 	"peer.Streams.Bar":      "cluster keeps a copy of a data directory out of Raft",
 	"cluster.Cluster.Clone": "node reports a copy of its data directory as a finding",

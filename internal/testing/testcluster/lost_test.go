@@ -54,6 +54,9 @@ func TestLostDataComesBackAsNewServer(t *testing.T) {
 			put(t, cl, cl.Nodes[0], "while-away", "v")
 			must(t, victim.Start())
 			cl.AwaitReady(60 * time.Second)
+			if victim.Running().Replica().Nonvoter() {
+				t.Errorf("%s is ready without a vote, so the cluster would not survive the next node's turn", victim.ID)
+			}
 			if victim.Running().ServerID() == old {
 				t.Fatalf("%s lost %s and kept its identity %s", victim.ID, c.name, old)
 			}

@@ -46,6 +46,10 @@ stays, and the same command brings the cluster back with it.`,
 			return fmt.Errorf("find this program: %w", err)
 		}
 		o.Program, o.Environ, o.Out = program, a.environ, a.out
+		if name, _, err := a.chooseContext("", nil); err == nil && name != "" {
+			a.warnOf(fmt.Sprintf("commands go to the context %q; for this cluster give them --endpoints, "+
+				"or run sett context unset", name))
+		}
 		ctx, cancel := daemon.WhileTerminal(cmd.Context())
 		defer cancel()
 		return devcluster.Run(ctx, o)

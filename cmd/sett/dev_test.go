@@ -108,6 +108,22 @@ func (d *devRun) until(pattern string) []string {
 	}
 }
 
+func TestDevWarnsOfACurrentContext(t *testing.T) {
+	t.Parallel()
+	set := program(t, "context", "set", "production", "--endpoints", "127.0.0.1:1", "--use")
+	if out, err := set.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	dev := program(t, "dev", "--nodes", "1", "--http-base", "0", "--data-dir", t.TempDir())
+	dev.Env = set.Env
+	d := follow(t, dev)
+	d.until(`warning: commands go to the context "production"`)
+	d.endpoints(1)
+	if err := d.end(); err != nil {
+		t.Error(err)
+	}
+}
+
 // processes reads the process id of each node from the output.
 func (d *devRun) processes(nodes int) []int {
 	d.t.Helper()

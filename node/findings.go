@@ -40,6 +40,7 @@ func (n *Node) facts() finding.Node {
 		NeedsToken: n.cfg.Secure || access.Enabled(), Tokens: n.endingTokens(access),
 		Discovery: *n.cluster.Discovery(),
 		Backups:   record.Target != "" || n.cfg.BackupTarget != "", DiskFull: disk{n}.Full(),
+		Volumes: n.volumes,
 	}
 	f.Clone, f.CloneServes = n.cluster.Clone()
 	if n.opts.WallClock != nil {

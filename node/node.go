@@ -127,6 +127,7 @@ type Node struct {
 	replica   atomic.Pointer[replica.Replica] // nil until the node is assembled; consensus runs earlier
 	backups   *schedule.Schedule              // nil without backup-target
 	monitor   *backupMonitor                  // of the backups
+	volumes   finding.Volumes
 	follower  *standby.Follower
 	http      *httpapi.Server
 	etcd      *etcdapi.Server // nil without etcd-addr

@@ -74,6 +74,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 	// No step below may fail, because abort does not stop these parts.
 	memory := budget.New(n.cfg.MaxInflightBytes)
 	n.openBackups(backups)
+	n.volumes = n.volumeFacts()
 	n.openReplica(memory)
 	n.monitor.start()
 	n.follower.Start()

@@ -20,7 +20,7 @@ import (
 
 func TestAdviceIsShownUnlessItIsSwitchedOff(t *testing.T) {
 	t.Parallel()
-	o := newOperator(t, t.TempDir(), "--ignore-advice", "few-voters,forms-new-cluster")
+	o := newOperator(t, t.TempDir(), "--ignore-advice", "few-voters,forms-new-cluster,unsafe-file-system")
 	o.do("put k v")
 	for _, line := range []string{"status", "health --cluster"} {
 		o.run(line, exitDone, `only one\nsett: advice: .*set backup-target.* \[no-backup\]\n$`)
@@ -35,6 +35,13 @@ func TestAdviceIsShownUnlessItIsSwitchedOff(t *testing.T) {
 	}
 	o.run("serve --print-config --ignore-advice no-backups", exitUsage, "no-backups.*no-backup,")
 	o.run("serve --print-config --ignore-advice disk-full", exitUsage, "only advice")
+}
+
+func TestTargetOnTheDiskOfTheDataGetsAdvice(t *testing.T) {
+	t.Parallel()
+	o := newOperator(t, t.TempDir(), "--backup-target", t.TempDir())
+	o.do("put k v")
+	o.run("status", exitDone, `sett: advice: .*on the disk of its data.* \[backup-on-data-disk\]`)
 }
 
 func TestOnlyAnAdministratorLearnsWhichTokenEnds(t *testing.T) {

@@ -39,10 +39,12 @@ const (
 	OtherCluster kv.FindingCode = "other-cluster"
 	Cloned       kv.FindingCode = "node-cloned"
 	DiskFull     kv.FindingCode = "disk-full"
+	UnsafeDisk   kv.FindingCode = "unsafe-file-system"
 	DataDiffers  kv.FindingCode = "data-differs"
 
 	NoBackup       kv.FindingCode = "no-backup"
 	BackupAtRisk   kv.FindingCode = "backup-at-risk"
+	BackupOnDisk   kv.FindingCode = "backup-on-data-disk"
 	BackupDiffers  kv.FindingCode = "backup-settings-differ"
 	BackupWeakened kv.FindingCode = "backup-weakened"
 )
@@ -50,7 +52,7 @@ const (
 var gravities = map[kv.Gravity][]kv.FindingCode{
 	kv.GravityAdvice: {
 		Open, NoTLS, NoSecret, TokenEnds, CertEnds, CertLacksHost, ClientCAEnds, FormsCluster, FewVoters, SharedHost,
-		LevelHeld, NoBackup, PreferredLeaderMissing,
+		LevelHeld, NoBackup, PreferredLeaderMissing, UnsafeDisk, BackupOnDisk,
 	},
 	kv.GravityWarning: {
 		SecureDiffers, CertInvalid, ClientCAExpired, SplitsCluster, NodeDown, NotReady, CannotServe, VoterGone,

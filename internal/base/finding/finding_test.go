@@ -74,6 +74,8 @@ func TestFindingsOfANode(t *testing.T) {
 		"two voters":        {func(n *Node) { n.Servers[2].Voter = false }, "few-voters"},
 		"two hosts":         {func(n *Node) { n.Servers[2].Addr = "b:3" }, "voters-share-host"},
 		"no backups":        {func(n *Node) { n.Backups = false }, "no-backup"},
+		"in memory":         {func(n *Node) { n.Volumes.Unsafe = "in memory" }, "unsafe-file-system@n1"},
+		"one disk":          {func(n *Node) { n.Volumes.HoldBackups = true }, "backup-on-data-disk@n1"},
 		"full":              {func(n *Node) { n.DiskFull = true }, "disk-full@n1"},
 	} {
 		t.Run(name, func(t *testing.T) {

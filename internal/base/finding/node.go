@@ -28,6 +28,14 @@ type Port struct {
 	Verifies bool
 }
 
+// Volumes has the facts about the file systems of a node's data.
+type Volumes struct {
+	// Unsafe says where the data is and what can happen to it there. It is empty if nothing is wrong.
+	Unsafe string
+	// HoldBackups is set if the backup target is on one of them.
+	HoldBackups bool
+}
+
 // Node has the facts that a node knows without asking another one.
 type Node struct {
 	ID    string
@@ -44,6 +52,7 @@ type Node struct {
 	// Backups is set if the cluster or the node has a backup target.
 	Backups  bool
 	DiskFull bool
+	Volumes  Volumes
 	// Clone is the Raft address of another process that runs as the same server. CloneServes is set if both have a leader.
 	Clone       string
 	CloneServes bool
@@ -51,7 +60,7 @@ type Node struct {
 
 // OfNode returns the findings about a node, and those about its cluster that it knows by itself.
 func OfNode(n Node) []kv.Finding {
-	list := slices.Concat(n.exposure(), n.certificate(), n.authorities(), n.tokens())
+	list := slices.Concat(n.exposure(), n.certificate(), n.authorities(), n.tokens(), n.volumes())
 	if n.DiskFull {
 		list = append(list, FullDisk(n.ID))
 	}
@@ -69,6 +78,19 @@ func OfNode(n Node) []kv.Finding {
 func FullDisk(id string) kv.Finding {
 	return New(DiskFull, id, id+" has a nearly full disk, so writes fail unless a majority of the voters has space",
 		"grow the volume, free space on it or delete keys; don't delete files in the data directory")
+}
+
+func (n Node) volumes() (list []kv.Finding) {
+	if why := n.Volumes.Unsafe; why != "" {
+		list = append(list, New(UnsafeDisk, n.ID, n.ID+" has its data "+why,
+			"use a volume on a disk, with the default mount options"))
+	}
+	if n.Volumes.HoldBackups {
+		list = append(list, New(BackupOnDisk, n.ID,
+			n.ID+"'s backup-target is on the disk of its data, so both can be lost together",
+			"use a bucket or a network directory, and check that it is mounted"))
+	}
+	return list
 }
 
 // exposure checks the ports that other machines can reach.

@@ -1,0 +1,72 @@
+package node
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/settkv/sett/backup/target"
+	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/base/finding"
+)
+
+// volumeFacts describes the file systems of this node. Call it only at the start: a network directory can block it.
+func (n *Node) volumeFacts() (v finding.Volumes) {
+	mounts, _ := os.ReadFile("/proc/self/mounts") // only Linux has it
+	local := n.cfg.BackupTarget != "" && !target.Remote(n.cfg.BackupTarget)
+	for _, dir := range n.dir.places() {
+		if why := unsafeMount(string(mounts), resolved(dir)); why != "" {
+			v.Unsafe = why
+		}
+		v.HoldBackups = v.HoldBackups || local && sameVolume(dir, n.cfg.BackupTarget)
+	}
+	return v
+}
+
+// mountEscapes undoes the escapes of the kernel's list of mounts.
+var mountEscapes = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
+
+// unsafeMount returns why the file system of path may not keep what was synced, or "". mounts is the kernel's list.
+func unsafeMount(mounts, path string) string {
+	var point, kind string
+	var options []string
+	for line := range strings.Lines(mounts) {
+		fields := strings.Split(line, " ")
+		if len(fields) < 4 {
+			continue
+		}
+		at := mountEscapes.Replace(fields[1])
+		if _, inside := files.Within(at, path); inside && len(at) >= len(point) {
+			point, kind = at, fields[2]
+			options = strings.Split(fields[3], ",")
+		}
+	}
+	switch {
+	case kind == "tmpfs", kind == "ramfs":
+		return "in memory (" + kind + "), so a reboot deletes it"
+	case kind == "overlay":
+		return "in a container's own files, so it is deleted with the container"
+	case slices.Contains(options, "nobarrier"):
+		return "on a file system with nobarrier, so a power cut can lose acknowledged writes"
+	case slices.Contains(options, "data=writeback"):
+		return "on a file system with data=writeback, so its Raft log can count as corrupt after a power cut"
+	}
+	return ""
+}
+
+// sameVolume reports whether two paths are on one file system. A path that is absent is on that of its parent.
+func sameVolume(a, b string) bool {
+	infoA, infoB := nearest(a), nearest(b)
+	return infoA != nil && infoB != nil && files.SameVolume(infoA, infoB)
+}
+
+// nearest describes path or the first of its parents that exists. It returns nil if none can be read.
+func nearest(path string) fs.FileInfo {
+	info, err := os.Stat(path)
+	if parent := filepath.Dir(path); err != nil && parent != path {
+		return nearest(parent)
+	}
+	return info
+}

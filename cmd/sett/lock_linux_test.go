@@ -6,6 +6,9 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"path/filepath"
+	"regexp"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -69,4 +72,46 @@ func TestLockAtTerminal(t *testing.T) {
 		}
 		_ = cmd.Wait() // the output has the result
 	}
+}
+
+// timeout makes a process group of its own. The output of sett ends only when that group has ended.
+func TestStepInAnotherGroupEndsWithTheLock(t *testing.T) {
+	t.Parallel()
+	c := startCoordinator(t)
+	script := `timeout 1h sh -c 'echo $SETT_LOCK_LEASE; sleep 30; echo survived'; echo next step`
+	start := func(name string) *running { return c.start(t, "lock", name, "--", "sh", "-c", script) }
+
+	r := start("ended")
+	must(t, r.Process.Signal(syscall.SIGTERM))
+	r.end(t, 128+int(syscall.SIGTERM))
+
+	r = start("revoked")
+	sett(t, "", c.env, "lease", "revoke", r.first[0])
+	r.end(t, exitOutcomeUnknown)
+
+	r = start("killall")
+	for _, pid := range childrenNamedLike(t, r.Process.Pid) {
+		must(t, syscall.Kill(pid, syscall.SIGKILL))
+	}
+	must(t, r.Process.Kill())
+	r.end(t, -1)
+}
+
+// childrenNamedLike returns the children of a process that killall would end with it.
+func childrenNamedLike(t *testing.T, parent int) (pids []int) {
+	t.Helper()
+	name, err := os.ReadFile(fmt.Sprintf("/proc/%d/comm", parent))
+	must(t, err)
+	all, err := filepath.Glob("/proc/[0-9]*/stat")
+	must(t, err)
+	quoted := regexp.QuoteMeta(strings.TrimSpace(string(name)))
+	child := regexp.MustCompile(fmt.Sprintf(`^\d+ \(%s\) . %d `, quoted, parent))
+	for _, path := range all {
+		if stat, _ := os.ReadFile(path); child.Match(stat) {
+			pid, err := strconv.Atoi(filepath.Base(filepath.Dir(path)))
+			must(t, err)
+			pids = append(pids, pid)
+		}
+	}
+	return pids
 }

@@ -4,7 +4,8 @@
 // The command of a lock or a leadership runs in a process group of its own, and gets the signals that this process
 // gets. The command of a job runs in a session of its own, without a terminal and without those signals. If the claim
 // is lost, the group or the session gets SIGTERM, and SIGKILL one grace later. Only Linux lists the processes of a
-// session. On other systems the signals reach the process group of the command.
+// session, and the groups that have split off from a lock's command. On other systems the signals reach only the
+// process group of the command.
 //
 // This process may itself be killed or stopped, and then renews no lease. So on Unix two helpers take part, which are
 // this program under other names. The guard kills the group or the session when this process dies or stops extending

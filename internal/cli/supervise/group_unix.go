@@ -82,12 +82,20 @@ func (g *processGroup) start(cmd *exec.Cmd) error {
 	out, _ := cmd.Stdout.(*os.File)
 	g.tookTerminal.Store(inForeground(in) && inForeground(out))
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Foreground: g.tookTerminal.Load(), Ctty: int(in.Fd())}
+	dieWithParent(cmd.SysProcAttr)
+	cmd.Env = append(cmd.Env, groupMark(g.guard.Process.Pid, os.Getpid()))
 	if err := cmd.Start(); err != nil {
 		return err
 	}
 	g.id = cmd.Process.Pid
 	g.resumer.Go(g.resume)
 	return nil
+}
+
+// groupMark returns the variable of all processes of a command under a lock. A step such as "timeout 1h dump" leaves
+// the group, and keeps the variable. Its name differs for each guard, so that nested locks don't replace it.
+func groupMark(guard, supervisor int) string {
+	return fmt.Sprintf("SETT_GUARD_%d=%d", guard, supervisor)
 }
 
 // startSession starts the command of a job in a new session, which has no terminal. A process that makes a group of
@@ -160,11 +168,15 @@ func (g *processGroup) allow(d time.Duration) {
 	_, _ = fmt.Fprintln(g.orders, orderAllow, int64(d)) // it fails only if the guard is dead
 }
 
-// signal signals the group or the session, if it has been started.
+// signal signals the group or the session, if it has been started. SIGKILL also reaches the groups that have split off.
+// Other signals don't, because a nested supervisor passes them on.
 func (g *processGroup) signal(sig os.Signal) {
 	if s, ok := sig.(syscall.Signal); ok {
 		signalSession(g.session, s)
 		signalGroup(g.id, s)
+	}
+	if sig == os.Kill && g.id != 0 {
+		killMarkedGroups(groupMark(g.guard.Process.Pid, os.Getpid()))
 	}
 }
 
@@ -252,6 +264,8 @@ func runStarter(orders, path string, args []string) error {
 // the group.
 func runGuard() {
 	signal.Ignore(append(forwardedSignals, syscall.SIGPIPE)...)
+	rename("lock-guard") // killall sett must not end the guard too
+	mark := groupMark(os.Getpid(), os.Getppid())
 	stops := make(chan os.Signal, 1)
 	signal.Notify(stops, syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU)
 	go func() {
@@ -261,13 +275,17 @@ func runGuard() {
 		}
 	}()
 	var expected, session atomic.Int64
-	kill := func() {
+	kill := sync.OnceFunc(func() { // a second call would end the guard before the first one has killed all
 		if start := expected.Load(); start != 0 {
 			killMarked(startMark(os.Getpid(), start))
 		}
 		signalSession(int(session.Load()), syscall.SIGKILL)
+		if group := syscall.Getpgrp(); group != os.Getpid() && syscall.Setpgid(0, 0) == nil {
+			signalGroup(group, syscall.SIGKILL) // first, or a script would go on with its next step
+			killMarkedGroups(mark)
+		}
 		_ = syscall.Kill(0, syscall.SIGKILL)
-	}
+	})
 	timer := time.AfterFunc(time.Hour, kill)
 	allow := func(d time.Duration) {
 		if !timer.Reset(d) { // it has fired, so the guard must accept no further job

@@ -16,13 +16,42 @@ func sessionAttributes() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
 }
 
+// dieWithParent makes a process die with the thread that starts it.
+func dieWithParent(attr *syscall.SysProcAttr) { attr.Pdeathsig = syscall.SIGKILL }
+
+// rename sets the name by which ps and killall know this process.
+func rename(name string) {
+	_ = os.WriteFile("/proc/self/comm", []byte(name), 0) // /proc may be missing
+}
+
+// hasVariable reports whether a process has started with this variable in its environment.
+func hasVariable(pid int, variable string) bool {
+	environ, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/environ") // it may have ended, or be another user's
+	return slices.Contains(strings.Split(string(environ), "\x00"), variable)
+}
+
 // killMarked kills the sessions of the processes that have this variable in their environment.
 func killMarked(variable string) {
 	for _, pid := range processes() {
-		environ, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/environ") // it may have ended, or be another user's
-		if slices.Contains(strings.Split(string(environ), "\x00"), variable) {
-			if id, err := unix.Getsid(pid); err == nil {
-				signalSession(id, syscall.SIGKILL)
+		if id, err := unix.Getsid(pid); err == nil && hasVariable(pid, variable) {
+			signalSession(id, syscall.SIGKILL)
+		}
+	}
+}
+
+// killMarkedGroups kills the process groups in this session that have a process with this variable. They may start
+// others meanwhile, so it repeats the search until it finds no new one.
+func killMarkedGroups(variable string) {
+	own, _ := unix.Getsid(0) // it can't fail
+	killed := map[int]bool{syscall.Getpgrp(): true}
+	for known := 0; known < len(killed); {
+		known = len(killed)
+		for _, pid := range processes() {
+			session, _ := unix.Getsid(pid) // after an error, Getpgid fails too
+			group, err := syscall.Getpgid(pid)
+			if err == nil && session == own && !killed[group] && hasVariable(pid, variable) {
+				killed[group] = true
+				signalGroup(group, syscall.SIGKILL)
 			}
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -71,6 +72,8 @@ func (c *Command) Run(ctx context.Context, s *client.Session, g Grant) (*os.Proc
 		return nil, err
 	}
 	defer group.close()
+	runtime.LockOSThread() // Linux kills the command when the thread that has started it ends
+	defer runtime.UnlockOSThread()
 	cl := claim{held: g.Context(), deadline: s.Deadline, signals: signals, start: group.start}
 	state, err := c.run(ctx, cmd, group, cl)
 	if errors.Is(err, ErrLost) {

@@ -14,6 +14,7 @@ import (
 	"fmt"
 
 	"github.com/settkv/sett/internal/base/input"
+	sites "github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/kv"
 )
 
@@ -91,12 +92,23 @@ func (r *run) baseWithoutFork(ctx context.Context, h kv.BackupHeader, standby kv
 		}
 		parted = err != nil || h.Revision < restores.Last.Revision
 	}
+	if !parted && mayBeOldSite(h, r.cluster.ID, standby.Fork) {
+		r.result.Warn("this cluster was forced to take the writes, and the backup may be the old site's after a recovery " +
+			"or a restore, so no key is replaced; sett restore --prefix or --missing-only takes the backup's values")
+		return &base{revision: 1, until: standby.Fork.Resumed}, nil
+	}
 	if !parted {
 		return nil, nil
 	}
 	r.result.Warn("the writes have moved between two sites, and no common revision with the backup is known, so no key " +
 		"is replaced; sett restore --prefix or --missing-only takes the backup's values")
 	return &base{revision: 1, until: 1}, nil
+}
+
+// mayBeOldSite reports whether h may stem from the site that the cluster self has replaced at the fork f. A recovery
+// or a restore gives that site another id, and only its skipped revisions show that.
+func mayBeOldSite(h kv.BackupHeader, self string, f kv.StandbyFork) bool {
+	return f.Resumed != 0 && h.ClusterID != self && h.Revision > sites.LostRevisions
 }
 
 // baseOfSnapshot returns the base of a snapshot of etcd. That names no cluster, so after any switch it may be the

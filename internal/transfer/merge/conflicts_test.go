@@ -106,6 +106,9 @@ func TestWritesComeHomeAfterAForcedSwitch(t *testing.T) {
 	other := rolledBack.save(0)
 	other.cluster = st.SourceID
 	here.merges(other, o, "p/b:conflict p/d:conflict", "only the changes after revision")
+	rebuilt := newSite(t)
+	rebuilt.restore(old.save(0), client.RestoreOptions{})
+	here.merges(rebuilt.save(0), o, "p/a:conflict p/c:conflict", "after a recovery or a restore")
 	snapshot := old.save(0)
 	snapshot.kind = format.Etcd
 	here.merges(snapshot, o, "p/a:conflict p/c:conflict", "may be the old site's")

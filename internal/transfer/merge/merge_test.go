@@ -1,6 +1,7 @@
 package merge
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/base/jobkey"
 	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/internal/testing/testnode"
 	"github.com/settkv/sett/internal/transfer"
@@ -141,6 +143,41 @@ func TestRestoreCountsJobsThatRunAgain(t *testing.T) {
 		s.write("p/q/_jobs/1 p/q/_jobs/2 p/banner")
 		s.merges(file, transfer.Options{Mode: mode, Prefix: "p/"}, "p/banner:add p/q/_jobs/1:add p/q/_jobs/2:add",
 			"2 jobs of queues come back and will run again")
+	}
+}
+
+func TestRestoreFreesNoJobThatItRemoves(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	s.write("q/banner=x")
+	file := s.save(0)
+	for id := range 3000 / batchKeys {
+		var add kv.Txn
+		for i := range batchKeys / 2 {
+			for _, directory := range []string{jobkey.Idle, jobkey.Jobs} {
+				add.Then = append(add.Then, kv.Op{Kind: kv.OpPut, Key: fmt.Sprint("q", directory, id, "-", i)})
+			}
+		}
+		_, err := s.Txn(t.Context(), add)
+		check.Must(t, err)
+	}
+	before := s.write("other=x")
+	o := transfer.Options{Mode: transfer.Replace, Prefix: "q/"}
+	done, err := Job{Client: s.Client, Source: file, Options: o, Found: func(string, transfer.Action) {}}.Run(t.Context())
+	check.Must(t, err)
+	if done.Revision < before+2 {
+		t.Fatal("the restore took only one revision")
+	}
+	for rev := before; rev <= done.Revision; rev++ {
+		count := func(directory string) int {
+			at := client.ListOptions{ReadOptions: kv.ReadOptions{Revision: rev}, Limit: 2000}
+			page, err := s.List(t.Context(), kv.PrefixRange("q"+directory), at)
+			check.Must(t, err)
+			return len(page.Items)
+		}
+		if jobs, delays := count(jobkey.Jobs), count(jobkey.Idle); jobs > delays {
+			t.Fatalf("revision %d has %d jobs, and only %d delays", rev, jobs, delays)
+		}
 	}
 }
 

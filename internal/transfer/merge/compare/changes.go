@@ -7,6 +7,7 @@ import (
 	"iter"
 	"time"
 
+	"github.com/settkv/sett/internal/base/jobkey"
 	"github.com/settkv/sett/kv"
 )
 
@@ -50,23 +51,35 @@ func (x *Index) Planned(visit func(key string, kind Kind)) error {
 // Changes yields the planned changes, the deletes first. A value is valid until the next change. A put can't bring back
 // a lease, so a key with a lease gets an expiry instead: the lease's time to live from now.
 //
+// Only the delays of jobs are deleted last, or a worker could take a job that is yet to be deleted or replaced.
+//
 // b is the source, read again. Only items that were compared are put. If any entry of the range differs from the first
 // reading, the sequence ends with ErrChanged.
 func (x *Index) Changes(ctx context.Context, b kv.Backup) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
-		err := scan(x, spacePlan, func(key string, p planned) error {
-			if p.Kind == Deleted && !yield(Change{kv.Item{Key: key}, p.Kind, p.Seen}, nil) {
-				return errStopped
-			}
-			return nil
-		})
+		err := x.deletes(false, yield)
 		if err == nil {
 			err = x.puts(ctx, b, yield)
+		}
+		if err == nil {
+			err = x.deletes(true, yield)
 		}
 		if err != nil && !errors.Is(err, errStopped) {
 			yield(Change{}, err)
 		}
 	}
+}
+
+// deletes yields the planned deletes of the jobs' delays, or all others.
+func (x *Index) deletes(ofDelays bool, yield func(Change, error) bool) error {
+	return scan(x, spacePlan, func(key string, p planned) error {
+		_, directory, _ := jobkey.Split(key)
+		wanted := p.Kind == Deleted && (directory == jobkey.Idle) == ofDelays
+		if wanted && !yield(Change{kv.Item{Key: key}, p.Kind, p.Seen}, nil) {
+			return errStopped
+		}
+		return nil
+	})
 }
 
 func (x *Index) puts(ctx context.Context, b kv.Backup, yield func(Change, error) bool) error {

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"strconv"
+	"strings"
 
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/internal/base/pair"
@@ -63,7 +64,8 @@ func (s *Server) confirmCluster(x *exchange) {
 		return
 	}
 	if leader, ok := s.cfg.Store.Leader(); ok && pair.Means(probe, s.clusterID(), leader.HTTPAddr) {
-		x.Header().Set(pair.ExpectHeader, s.clusterID())
+		wanted, _, _ := strings.Cut(probe, " ")
+		x.Header().Set(pair.ExpectHeader, wanted)
 	}
 }
 

@@ -30,6 +30,10 @@ func (s *Session) distrusted() error {
 		return kv.NotApplied(kv.CodeForbidden, "this cluster is fenced, and can't know whether the token %s is still "+
 			"valid; use the cluster that takes the writes, or get a token of this one with sett auth recover", s.name)
 	}
+	if record, _, _ := s.r.fsm.Standby(); record.Stopped != "" {
+		return kv.NotApplied(kv.CodeForbidden, "this standby has stopped, and can't know whether the token %s is still "+
+			"valid; see sett standby status, or get a token of the standby with sett auth recover", s.name)
+	}
 	return kv.NotApplied(kv.CodeForbidden, "the source rejects this standby, which can't know whether the token %s is "+
 		"still valid; run sett standby follow with the same endpoints and new credentials, or get a token of the "+
 		"standby with sett auth recover", s.name)

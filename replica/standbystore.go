@@ -214,6 +214,15 @@ func (s standbyStore) SetSetup(ctx context.Context, version uint64, to pair.Setu
 	return nil
 }
 
+func (s standbyStore) AllowsMore(than pair.Setup) (bool, error) {
+	have, ownClosed := s.r.fsm.StandbyAccess()
+	m, err := setup.NewMirror(have, than.Access, ownClosed || have.Closed && than.NeedsCertificate)
+	if err != nil {
+		return false, err
+	}
+	return m.Restricts(have), nil
+}
+
 func (s standbyStore) setAccess(ctx context.Context, version uint64, to *pair.Setup) error {
 	for {
 		have, ownClosed := s.r.fsm.StandbyAccess()

@@ -103,6 +103,19 @@ func (j *job) mirrorSetup(ctx context.Context) error {
 	return nil
 }
 
+// checkRevocations locks a stopped standby out once its source has revoked or changed a token or a policy. It copies
+// nothing, because the source's setup may have gone back in time too.
+func (j *job) checkRevocations(ctx context.Context) error {
+	s, err := j.src.Setup(ctx)
+	if err != nil {
+		return j.noteLockout(err)
+	}
+	if more, err := j.store.AllowsMore(s); err != nil || !more {
+		return err
+	}
+	return j.done(func(r *pair.Record) { r.LockedOut = true })
+}
+
 // noteLockout returns err, which may be nil, or a verdict if it is the source's first rejection of the credentials.
 //
 // Invariant (as closed as the source): the tokens can't be copied then, so only the standby's own ones read its data.

@@ -30,7 +30,11 @@ func (f *Follower) standbyFindings(rec pair.Record, writer string) []kv.Finding 
 	add := func(code kv.FindingCode, message, remedy string) {
 		found = append(found, finding.New(code, "", message, remedy))
 	}
-	if rec.LockedOut {
+	if rec.LockedOut && rec.Stopped != "" {
+		add(finding.StandbyLockedOut,
+			"the source has changed tokens or policies that the stopped standby has, so copied tokens read nothing here",
+			"end the stop as sett standby status says; sett auth recover makes a token that reads the data")
+	} else if rec.LockedOut {
 		add(finding.StandbyLockedOut,
 			"the source rejects the standby's credentials, so the copied tokens may be revoked, and read nothing here",
 			"run sett standby follow with new credentials; sett auth recover makes a token for that command")

@@ -119,6 +119,9 @@ func (j *job) tasks() []action {
 			return j.src.Unfence(ctx, j.rec.Fence)
 		}))
 	}
+	if j.rec.Stopped != "" && !j.rec.LockedOut {
+		all = append(all, j.every(mirrorPause, taskData, j.checkRevocations))
+	}
 	if j.rec.Stopped != "" {
 		return all
 	}

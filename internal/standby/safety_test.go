@@ -39,6 +39,7 @@ func (s *modelSource) WasRestored(ctx context.Context, _ kv.Revision) (bool, err
 }
 
 func (s modelStore) Erase(context.Context, uint64, kv.Revision) error { return nil }
+func (s modelStore) AllowsMore(pair.Setup) (bool, error)              { return false, nil }
 func (s modelStore) HasRevoked(kv.Token) bool                         { return false }
 func (s modelStore) KeptCopy() kv.Revision                            { return 0 }
 func (s modelStore) DelayedQueue() (string, error)                    { return "", nil }

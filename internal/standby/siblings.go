@@ -67,8 +67,8 @@ func (f *Follower) confirm(ctx context.Context) error {
 	})
 }
 
-// takesWrites reports whether the rival w takes writes at the endpoint.
-func (f *Follower) takesWrites(ctx context.Context, w pair.Watch, endpoint string) bool {
+// takesWrites reports whether the cluster that p means takes writes at an endpoint of w.
+func (f *Follower) takesWrites(ctx context.Context, w pair.Watch, endpoint string, p pair.Probe) bool {
 	src, err := f.cfg.Open(only(w.Source, endpoint), w.ID)
 	if err != nil {
 		return false
@@ -77,12 +77,12 @@ func (f *Follower) takesWrites(ctx context.Context, w pair.Watch, endpoint strin
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	sibling, ok := src.(pair.SiblingSource)
-	return ok && sibling.TakesWrites(ctx, f.self().ProbeFor(w.ID))
+	return ok && sibling.TakesWrites(ctx, p)
 }
 
 // checkRival returns an error if the rival w forbids a forced switch.
 func (f *Follower) checkRival(ctx context.Context, w pair.Watch, endpoint string) error {
-	if !f.takesWrites(ctx, w, endpoint) {
+	if !f.takesWrites(ctx, w, endpoint, f.self().ProbeFor(w.ID)) {
 		return nil
 	}
 	if w.ID == f.cfg.Cluster.ID(kv.SourceSett) {
@@ -92,29 +92,4 @@ func (f *Follower) checkRival(ctx context.Context, w pair.Watch, endpoint string
 	return refuse("another standby of the source, the cluster %.64s at %s, takes writes already: run sett standby "+
 		"follow with its endpoints, or stop all of its members first. If it has other clients, run sett standby forget",
 		w.ID, endpoint)
-}
-
-// watchedRivals returns the rivals of a cluster that takes writes.
-func (f *Follower) watchedRivals(rec pair.Record) []pair.Watch {
-	if rec.Phase != kv.StandbyNone || len(rec.Watches) == 0 { // each status asks, and self lists the members
-		return nil
-	}
-	return rec.Rivals(f.self())
-}
-
-// watchRival keeps the sight of a rival until ctx ends. That is Alive only while the rival takes writes.
-func (f *Follower) watchRival(ctx context.Context, w pair.Watch, endpoint string) {
-	for ok := true; ok; ok = sleep.For(ctx, returnPause) {
-		writes := f.takesWrites(ctx, w, endpoint)
-		if ctx.Err() != nil {
-			return
-		}
-		f.sights.mu.Lock()
-		wrote := f.sights.at[placeOf(w, endpoint)].Alive
-		f.sights.at[placeOf(w, endpoint)] = pair.Sight{Alive: writes}
-		f.sights.mu.Unlock()
-		if writes && !wrote {
-			f.log.Error(pair.SiblingWrites.Advice(), "event", "standby-source-returned", "other", w.ID, "endpoint", endpoint)
-		}
-	}
 }

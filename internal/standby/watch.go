@@ -23,13 +23,16 @@ const (
 	returnTime = 30 * 24 * time.Hour
 )
 
-// place is an endpoint of a watch.
+// place is an endpoint of a watch, or of a rival.
 type place struct {
 	id, endpoint string
 	since        int64
+	rival        pair.Situation
 }
 
-func placeOf(w pair.Watch, endpoint string) place { return place{w.ID, endpoint, w.Since.UnixMilli()} }
+func placeOf(w pair.Watch, endpoint string) place {
+	return place{id: w.ID, endpoint: endpoint, since: w.Since.UnixMilli()}
+}
 
 // sights has this node's last sight of each place.
 type sights struct {
@@ -49,10 +52,10 @@ func (f *Follower) watchAll(ctx context.Context, rec pair.Record) {
 			watchers.Go(func() { f.watch(ctx, rec, w, endpoint) })
 		}
 	}
-	for _, w := range f.watchedRivals(rec) {
-		for _, endpoint := range w.Source.Endpoints {
-			current[placeOf(w, endpoint)] = true
-			watchers.Go(func() { f.watchRival(ctx, w, endpoint) })
+	for _, r := range f.rivals(rec) {
+		for _, endpoint := range r.Source.Endpoints {
+			current[r.place(endpoint)] = true
+			watchers.Go(func() { f.watchRival(ctx, r, endpoint) })
 		}
 	}
 	f.sights.mu.Lock()
@@ -143,16 +146,14 @@ func (f *Follower) situationLocked(rec pair.Record, w pair.Watch) (worst pair.Si
 
 // situations returns those of the watched clusters that need an operator, the highest first.
 func (f *Follower) situations(rec pair.Record) (all []pair.Situation) {
+	if writing := f.writingRivals(rec); len(writing) > 0 { // a sibling comes first, and is often a standby too
+		all = append(all, writing[0].writes)
+	}
 	f.sights.mu.Lock()
 	defer f.sights.mu.Unlock()
 	for _, w := range rec.Watched() {
 		if s := f.situationLocked(rec, w); s > pair.Rejoined {
 			all = append(all, s)
-		}
-	}
-	for _, w := range f.watchedRivals(rec) {
-		if slices.ContainsFunc(w.Source.Endpoints, func(e string) bool { return f.sights.at[placeOf(w, e)].Alive }) {
-			all = append(all, pair.SiblingWrites)
 		}
 	}
 	if rec.Unconfirmed {
@@ -198,9 +199,13 @@ func (f *Follower) fenceOld(ctx context.Context, rec pair.Record, w pair.Watch, 
 	return err
 }
 
-// forget ends all watches, and so drops their credentials. It also drops the siblings.
+// forget ends all watches, and so drops their credentials. It also drops the siblings, and the standbys at whose
+// addresses a cluster takes writes.
 func (f *Follower) forget(ctx context.Context) error {
 	return f.update(ctx, func(r *pair.Record) error {
+		for _, writing := range f.writingRivals(*r) {
+			r.DropStandby(writing.ID)
+		}
 		r.Forget()
 		return nil
 	})

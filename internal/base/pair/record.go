@@ -51,6 +51,7 @@ type Record struct {
 	// NeedsCertificate is set once the source and all members of the standby have demanded one from their clients.
 	NeedsCertificate bool `json:"needs_certificate,omitzero"`
 	// LockedOut is set from the source's rejection of the standby's credentials until its setup is copied again.
+	// A stopped standby also sets it when the source changes a token.
 	// A fenced source sets it after a Superseded order, or once it MissesRevocations.
 	LockedOut bool `json:"locked_out,omitzero"`
 	// Traits are the source's at the last contact. They need feature.SourceSurveys.

@@ -26,6 +26,9 @@ const (
 	// ExpectHeader has a Probe. Only the cluster that it means repeats the id, so the probe needs no token.
 	ExpectHeader = "Sett-Expect-Cluster"
 
+	// anyBut precedes the id in a Probe that means all other clusters.
+	anyBut = "!"
+
 	maxSiblings     = 16
 	maxEndpoints    = 16
 	maxSiblingBytes = 2 << 10
@@ -60,6 +63,9 @@ func (s Sibling) ProbeFor(id string) Probe {
 	return Probe{ID: id, Except: s.Endpoints}
 }
 
+// ProbeForOthers returns the probe that means every cluster but s.
+func (s Sibling) ProbeForOthers() Probe { return Probe{ID: anyBut + s.ID} }
+
 // Header returns the id and the endpoints, separated by spaces.
 func (p Probe) Header() string { return strings.Join(append([]string{p.ID}, p.Except...), " ") }
 
@@ -70,6 +76,9 @@ func Means(header, id, leader string) bool {
 		if endpoint == leader || strings.HasSuffix(endpoint, "://"+leader) {
 			return false
 		}
+	}
+	if prober, others := strings.CutPrefix(wanted, anyBut); others {
+		return id != "" && id != prober
 	}
 	return id != "" && wanted == id
 }
@@ -209,4 +218,21 @@ func (r Record) Rivals(self Sibling) (all []Watch) {
 		}
 	}
 	return all
+}
+
+// StandbyPlaces returns the standbys of a cluster that takes writes, unless it watches them as old sides. No other
+// cluster must take writes at their addresses, because the clients' proxy leads there. For example, a standby loses its
+// disks, and is restored from its own backups. It is then a new cluster that knows nothing of its source.
+func (r Record) StandbyPlaces() (all []Watch) {
+	for _, s := range r.Standbys {
+		if r.Phase == kv.StandbyNone && !r.watches(s.ID) {
+			all = append(all, Watch{ID: s.ID, Source: kv.StandbySource{Kind: kv.SourceSett, Endpoints: s.Endpoints}})
+		}
+	}
+	return all
+}
+
+// DropStandby removes the standby id from its source.
+func (r *Record) DropStandby(id string) {
+	r.Standbys = slices.DeleteFunc(slices.Clone(r.Standbys), func(s Sibling) bool { return s.ID == id })
 }

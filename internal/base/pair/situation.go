@@ -19,6 +19,7 @@ const (
 	Unidentified
 	AwaitsMerge
 	ThirdCluster
+	StandbyWrites
 	SiblingWrites
 	Returned
 
@@ -47,6 +48,10 @@ var findings = map[Situation]kv.Finding{
 		"the old source has returned and is fenced; it may have writes that are missing here", mergeAndFollow),
 	ThirdCluster: finding.New(finding.OldSource, "", "another cluster runs at the old source's endpoints, or has taken "+
 		"over from it, so BOTH CLUSTERS MAY TAKE WRITES", stopOrForget),
+	StandbyWrites: finding.New(finding.OldSource, "",
+		"a cluster at the addresses of this one's standby was forced, restored or replaced, so BOTH CLUSTERS TAKE WRITES",
+		"the log names it. Save a backup of the one that must give way, stop all its members, and merge the backup with "+
+			"sett import; then follow with an empty cluster. If the two have different clients, run sett standby forget"),
 	SiblingWrites: finding.New(finding.OldSource, "",
 		"another standby of the old source, or a copy of this one's disks, has taken the writes too, "+
 			"so BOTH CLUSTERS TAKE WRITES",

@@ -33,6 +33,8 @@ type Store interface {
 	AddResults(ctx context.Context, version uint64, some []Result) error
 	// SetSetup makes the setup equal to s. The cluster's own tokens stay.
 	SetSetup(ctx context.Context, version uint64, s Setup) error
+	// AllowsMore reports whether the copied tokens or policies may allow something that s does not.
+	AllowsMore(s Setup) (bool, error)
 	// Erase discards the history up to rev, as sett compact now did at the source. It does nothing if the store has yet
 	// to reach rev, or while a pin holds that history. It needs feature.SourceSurveys.
 	Erase(ctx context.Context, version uint64, rev kv.Revision) error

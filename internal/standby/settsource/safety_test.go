@@ -143,6 +143,28 @@ func TestCopiedTokensReadNothingDuringALockout(t *testing.T) {
 	await(t, func() error { return b.read("rotated", "k", kv.ReadOptions{}) })
 }
 
+func TestStoppedStandbyMissesNoRevocation(t *testing.T) {
+	a, b := startTwo(t)
+	ctx := t.Context()
+	a.close()
+	a.put("k", "v")
+	check.Must(t, a.PutToken(ctx, "leaked", "admin", "leaked", time.Time{}))
+	b.follow(a, a.url)
+	a.restore()
+	b.awaitProblem("has stopped")
+	check.Must(t, a.PutToken(ctx, "new", "admin", "new", time.Time{}))
+	setup := must(a.source(way(a.url)).Setup(ctx))(t)
+	if must(b.node.Replica().StandbyStore().AllowsMore(setup))(t) {
+		t.Error("a new token at the source locks the standby out")
+	}
+	check.Must(t, b.read("leaked", "k", kv.ReadOptions{}), a.PutToken(ctx, "leaked", "admin", "rotated", time.Time{}))
+	await(t, func() error { return textIn(b.read("leaked", "k", kv.ReadOptions{}), "has stopped") })
+	again := way(a.url)
+	again.Discard = true
+	must(b.Follow(ctx, *again))(t)
+	await(t, func() error { return b.read("rotated", "k", kv.ReadOptions{}) })
+}
+
 func TestErasureReachesTheStandby(t *testing.T) {
 	a, b := startTwo(t)
 	b.follow(a, a.url)

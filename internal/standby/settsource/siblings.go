@@ -36,13 +36,16 @@ func (s *Source) Siblings(ctx context.Context, self pair.Sibling) (named []pair.
 // TakesWrites implements pair.SiblingSource. A sibling may have an authority that this cluster does not know. It is
 // then asked without verification, and without the client certificate. A false response can't change any data or role.
 func (s *Source) TakesWrites(ctx context.Context, p pair.Probe) bool {
-	writes, err := probeActive(ctx, s.link.transport, s.link.endpoints[0], p)
-	if _, unknown := errors.AsType[*tls.CertificateVerificationError](err); unknown {
-		anonymous := s.link.transport.Clone()
-		defer anonymous.CloseIdleConnections()
-		anonymous.TLSClientConfig = &tls.Config{InsecureSkipVerify: true}
-		writes, _ = probeActive(ctx, anonymous, s.link.endpoints[0], p)
+	if s.link.transport.TLSClientConfig != nil { // it may have a client certificate
+		writes, err := probeActive(ctx, s.link.transport, s.link.endpoints[0], p)
+		if _, unknown := errors.AsType[*tls.CertificateVerificationError](err); !unknown {
+			return writes
+		}
 	}
+	anonymous := s.link.transport.Clone()
+	defer anonymous.CloseIdleConnections()
+	anonymous.TLSClientConfig = &tls.Config{InsecureSkipVerify: true}
+	writes, _ := probeActive(ctx, anonymous, s.link.endpoints[0], p)
 	return writes
 }
 

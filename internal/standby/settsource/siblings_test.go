@@ -159,3 +159,24 @@ func TestCopiesThatTheSourceNeverSawAreUnconfirmed(t *testing.T) {
 		s.awaitProblem(pair.Unconfirmed.Advice())
 	}
 }
+
+func TestSourceReportsAWriterInThePlaceOfItsStandby(t *testing.T) {
+	east, west := startTwo(t)
+	east.put("k", "v")
+	west.follow(east, east.url)
+	self := pair.Sibling{ID: east.id}
+	if east.source(way(east.url)).TakesWrites(t.Context(), self.ProbeForOthers()) {
+		t.Error("the source takes itself for another cluster")
+	}
+	check.Must(t, west.node.Shutdown(t.Context()))
+	restored := start(t, func(c *config.Config, _ *node.Options) { c.HTTPAddr = west.node.HTTPAddr() })
+	restored.put("k", "stale")
+	north := start(t)
+	north.follow(east, east.url) // east looks at once, because its record changes
+	east.awaitProblem(pair.StandbyWrites.Advice())
+	east.steps(kv.SwitchForget)
+	east.awaitProblem("")
+	if left := east.record().Standbys; len(left) != 1 || left[0].ID != north.id {
+		t.Errorf("the source has kept the standbys %v, want only the one that follows", left)
+	}
+}

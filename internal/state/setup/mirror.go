@@ -59,6 +59,23 @@ func NewMirror(have command.Mirror, source []kv.AccessChange, stayClosed bool) (
 	return m, nil
 }
 
+// Restricts reports whether the plan for have closes the cluster, or changes or drops one of its entries.
+func (m *Mirror) Restricts(have command.Mirror) bool {
+	if m.Change == nil {
+		return false
+	}
+	c, had := m.Change, map[string]bool{}
+	for _, t := range have.Tokens {
+		had["token "+t.Entry.Name] = true
+	}
+	for _, p := range have.Policies {
+		had["policy "+p.Entry.Name] = true
+	}
+	return c.Closed && !have.Closed || len(c.DropTokens)+len(c.DropPolicies) > 0 ||
+		slices.ContainsFunc(c.Tokens, func(t mirroredToken) bool { return had["token "+t.Entry.Name] }) ||
+		slices.ContainsFunc(c.Policies, func(p mirroredPolicy) bool { return had["policy "+p.Entry.Name] })
+}
+
 func (m *Mirror) addSource(c kv.AccessChange, old *Mirror) error {
 	if c.DropPolicy != "" || c.DropToken != "" || c.Edit != nil && c.Edit.Kind != kv.EditEnable {
 		return kv.NotApplied(kv.CodeInvalidArgument, "they may only be set, but %s is edited", c.Subject())

@@ -77,6 +77,11 @@ func FindMoment(ctx context.Context, address string, m Moment, secret *backup.Se
 	if err != nil {
 		return nil, err
 	}
+	if m.Rescue && c.Warning == "" && c.archive.OfStandby(ctx, c.Plan) {
+		c.Warning = "these are the backups of a standby, and the restored cluster takes writes instead of following. " +
+			"If the source still runs, keep its clients away from this one; to replace a lost standby, run sett standby " +
+			"follow on an empty cluster"
+	}
 	full := c.Plan.Full.Name()
 	c.files = []transfer.File{{Name: input.Printable(full), Open: c.Plan.OpenFull}}
 	if c.Plan.Journals() > 0 {

@@ -53,6 +53,21 @@ func (a *Archive) MadeBy(ctx context.Context, p *Plan) (kv.Revision, error) {
 	return s.result(&PendingError{a.TimeOfDay(s.due)})
 }
 
+// OfStandby reports whether a standby has saved the last file of p. It is false if that file can't be read.
+func (a *Archive) OfStandby(ctx context.Context, p *Plan) bool {
+	last := p.Full
+	if len(p.parts) > 0 {
+		last = p.parts[len(p.parts)-1].File
+	}
+	_, m, err := a.head(ctx, last)
+	return err == nil && savedByStandby(last, m)
+}
+
+// savedByStandby is like OfStandby for f and its manifest. A journal may have the times of a former source.
+func savedByStandby(f File, m *manifest.Manifest) bool {
+	return m.Source != nil && (f.Base == 0 || !m.Source.Due.IsZero())
+}
+
 // filesFrom returns the last file before the cluster time at and all later ones, in the order of their times.
 func (a *Archive) filesFrom(at time.Time) []File {
 	files := slices.Concat(a.journals, a.fulls)
@@ -93,8 +108,7 @@ func (s *lateSearch) endsWith(f File, m *manifest.Manifest) bool {
 	if m.Source == nil {
 		return !f.Time.Before(s.at)
 	}
-	follows := f.Base == 0 || !m.Source.Due.IsZero() // a journal may have the times of a former source
-	s.early, s.due = follows && !f.Time.After(s.at.Add(manifest.FarBehind)), m.Source.Due
+	s.early, s.due = savedByStandby(f, m) && !f.Time.After(s.at.Add(manifest.FarBehind)), m.Source.Due
 	if later, ok := manifest.TickAfter(m.Source.Ticks, s.at); ok {
 		s.rev, s.behind = max(s.rev, later.From-1), false
 		return true

@@ -104,7 +104,11 @@ func (e *Engine) store(txn []tree.Change, seq uint64, entry LogEntry, direct boo
 	// Invariant (a kill takes nothing back): the entry is in the file before anybody sees its commit. A replay does not
 	// lower it, because the process may be killed again.
 	if entry.Index > e.reached.Index {
-		if _, err := e.reachedFile.WriteAt(entry.encode(), 0); err != nil {
+		err := e.supervisor.Brief(func() error {
+			_, err := e.reachedFile.WriteAt(entry.encode(), 0)
+			return err
+		})
+		if err != nil {
 			return err
 		}
 		e.reached = entry

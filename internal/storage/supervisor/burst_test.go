@@ -45,3 +45,21 @@ func TestWritesContinueWhileTheTablesOfABurstAreCompacted(t *testing.T) {
 		}
 	}
 }
+
+func TestBriefWriteHangsBeforeTheStallTimeout(t *testing.T) {
+	for took, want := range map[time.Duration]error{briefTimeout / 2: nil, 2 * briefTimeout: ErrStalled} {
+		synctest.Test(t, func(t *testing.T) {
+			k := keep(t, func(c *Config, _ *DatabaseConfig) { c.StallTimeout, c.PollInterval = time.Hour, time.Second })
+			k.Start()
+			for range 5 {
+				_ = k.Brief(func() error {
+					<-time.After(took)
+					return nil
+				})
+			}
+			if err := k.Err(); !errors.Is(err, want) {
+				t.Errorf("after writes of %v: %v, want %v", took, err, want)
+			}
+		})
+	}
+}

@@ -84,6 +84,8 @@ type Supervisor struct {
 	full     atomic.Bool
 	measured atomic.Int64 // time of the last measurement, in UnixNano
 
+	briefs atomic.Uint64 // twice the ended calls of Brief, plus one during a call
+
 	closing   atomic.Bool
 	stop      context.CancelFunc // ends the tasks
 	tasks     sync.WaitGroup
@@ -210,6 +212,17 @@ func (s *Supervisor) Await(f func() error) error {
 	}
 }
 
+// briefTimeout replaces a longer StallTimeout for Brief.
+const briefTimeout = 10 * time.Second
+
+// Brief calls f, a write that waits for nothing but the disk. So it counts as hanging sooner than a write of a
+// database, which may wait for compactions. Calls must not overlap.
+func (s *Supervisor) Brief(f func() error) error {
+	s.briefs.Add(1)
+	defer s.briefs.Add(1)
+	return f()
+}
+
 // FreeBytes returns the free space at the last measurement, which is at most PollInterval old.
 func (s *Supervisor) FreeBytes() uint64 { return s.free.Load() }
 
@@ -284,6 +297,8 @@ func (s *Supervisor) noSpace() error {
 func (s *Supervisor) watch() {
 	var awake sleep.Stopwatch
 	moved := make([]time.Duration, len(s.databases)) // the reading of awake when each database last made progress
+	var briefs uint64
+	var briefMoved time.Duration
 	for {
 		pause := s.cfg.PollInterval
 		if s.full.Load() {
@@ -298,6 +313,11 @@ func (s *Supervisor) watch() {
 		case <-time.After(pause):
 		}
 		now := awake.Read(2 * s.cfg.PollInterval)
+		if n := s.briefs.Load(); n != briefs || n%2 == 0 {
+			briefs, briefMoved = n, now
+		} else if still := now - briefMoved; still > min(briefTimeout, s.cfg.StallTimeout) {
+			_ = s.Fail(fmt.Errorf("%w: the disk has made no progress for %v", ErrStalled, still.Round(time.Millisecond)))
+		}
 		for i, d := range s.databases {
 			_, still := d.Pending()
 			if moved[i] = max(moved[i], now-still); now-moved[i] > s.cfg.StallTimeout {

@@ -14,6 +14,9 @@ import (
 // database whose log is elsewhere or unreadable.
 func CheckDatabase(ctx context.Context, path string) error {
 	abs, _ := filepath.Abs(path) // an empty one is no database
+	if target, err := filepath.EvalSymlinks(abs); err == nil && filepath.Base(filepath.Dir(abs)) != "snap" {
+		abs = target
+	}
 	snap := filepath.Dir(abs)
 	logs, _ := walFiles(filepath.Join(filepath.Dir(snap), "wal"))
 	if filepath.Base(abs) != "db" || filepath.Base(snap) != "snap" || len(logs) == 0 {

@@ -7,14 +7,33 @@ set -euo pipefail
 read -r -a sett <<<"${SETT:-sett}"
 limit=${LIMIT:-600}
 
-in_compose() {
-  local compose=(docker-compose) node=$1 volume
+label() { docker inspect -f "{{index .Config.Labels \"com.docker.compose.project.$2\"}}" "$1"; }
+
+# files_of prints the files from which Compose has made a container, as a value of COMPOSE_FILE. It prints nothing if
+# one is gone.
+files_of() {
+  local dir names name all=
+  dir=$(label "$1" working_dir)
+  IFS=, read -r -a names <<<"$(label "$1" config_files)"
+  for name in "${names[@]}"; do
+    [[ $name == /* ]] || name=$dir/$name
+    [ -f "$name" ] || return 0
+    all+=${all:+:}$name
+  done
+  echo "$all"
+}
+
+in_compose() (
+  local compose=(docker-compose) node=$1 container volume files
   if [ -n "${COMPOSE:-}" ]; then read -r -a compose <<<"$COMPOSE"; elif docker compose version >/dev/null 2>&1; then compose=(docker compose); fi
-  volume=$(docker inspect -f '{{range .Mounts}}{{if eq .Destination "/data"}}{{.Name}}{{end}}{{end}}' "$("${compose[@]}" ps -q "$node")")
+  container=$("${compose[@]}" ps -q "$node")
+  volume=$(docker inspect -f '{{range .Mounts}}{{if eq .Destination "/data"}}{{.Name}}{{end}}{{end}}' "$container")
+  files=$(files_of "$container")
+  [ -z "$files" ] || export COMPOSE_FILE=$files # or the new container would lack TLS and backups
   "${compose[@]}" rm --stop --force "$node" >/dev/null
   docker volume rm "$volume" >/dev/null
   "${compose[@]}" up -d --no-build --no-deps "$node" >/dev/null
-}
+)
 
 # members prints id, role, vote and state of every member.
 members() { "${sett[@]}" members | awk 'NR > 1 { print $1, $2, $3, $4 }'; }

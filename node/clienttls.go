@@ -102,7 +102,7 @@ func (c *clientTLS) reload() (changed bool, err error) {
 	if err := c.verifyClients(next); err != nil {
 		return false, err
 	}
-	c.clientCAs.Store(new(certificatesIn(c.cfg.ClientCA)))
+	c.clientCAs.Store(new(input.Certificates(c.cfg.ClientCA)))
 	c.seen = seen
 	c.now.Store(next)
 	return true, nil

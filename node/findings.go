@@ -2,13 +2,11 @@ package node
 
 import (
 	"crypto/x509"
-	"encoding/pem"
 	"slices"
 	"time"
 
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/base/finding"
-	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/kv"
 )
 
@@ -40,7 +38,7 @@ func (n *Node) facts() finding.Node {
 		NeedsToken: n.cfg.Secure || access.Enabled(), Tokens: n.endingTokens(access),
 		Discovery: *n.cluster.Discovery(),
 		Backups:   record.Target != "" || n.cfg.BackupTarget != "", DiskFull: disk{n}.Full(),
-		Volumes: n.volumes,
+		Volumes: n.volumes, Secrets: len(n.recovery), AtQuota: n.probes.atQuota(),
 	}
 	f.Clone, f.CloneServes = n.cluster.Clone()
 	if n.opts.WallClock != nil {
@@ -89,18 +87,4 @@ func (n *Node) endingTokens(a fsm.Access) []kv.Token {
 	slices.SortStableFunc(tokens, func(a, b kv.Token) int { return a.ExpiresAt.Compare(b.ExpiresAt) })
 	n.tokenEnds.Store(&tokenEnds{a, tokens})
 	return tokens
-}
-
-// certificatesIn returns the certificates of a file in PEM, which an x509.CertPool does not list. path may be empty.
-func certificatesIn(path string) (certs []*x509.Certificate) {
-	if path == "" {
-		return nil
-	}
-	text, _ := input.Source(input.ReadFile).PEM(path) // the caller has just read it, and reads it again after a change
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
-			certs = append(certs, c)
-		}
-	}
-	return certs
 }

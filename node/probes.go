@@ -45,6 +45,16 @@ func (r started) Ready() []kv.Check {
 	return r.etcd.WithQuota(r.served.Ready())
 }
 
+// atQuota reports whether the node has started, and its etcd's API rejects puts because of the quota.
+func (p *probes) atQuota() bool {
+	shown := p.shown.Load()
+	if shown == nil {
+		return false
+	}
+	s, ok := shown.Health.(started)
+	return ok && s.etcd != nil && s.etcd.OverQuota()
+}
+
 // openProbes listens on probe-addr, if it is set.
 func (n *Node) openProbes() error {
 	if n.cfg.ProbeAddr == "" {

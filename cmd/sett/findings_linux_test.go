@@ -6,6 +6,8 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -79,6 +81,15 @@ func TestLocalHealthFailsOnAnExpiredCertificate(t *testing.T) {
 	file := certificateUntil(t, time.Now().Add(-time.Hour))
 	_, addr := serveNode(t, t.TempDir(), "--tls-cert", file, "--tls-key", file)
 	operator{t, "", []string{"SETT_HTTP_ADDR=" + addr}}.run("health --live", 1, "expired")
+	probes := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Sett-Node", "n1")
+	}))
+	defer probes.Close()
+	own := operator{t, "", []string{
+		"SETT_PROBE_ADDR=" + probes.Listener.Addr().String(), "SETT_TLS_CERT=" + file, "SETT_TLS_KEY=" + file,
+	}}
+	own.run("health", 1, "tls-cert.*expired")
+	own.run("health --live", 0, "live")
 }
 
 func TestStatusTellsThatCertificatesEnd(t *testing.T) {

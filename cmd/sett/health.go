@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -16,6 +17,7 @@ import (
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/base/authority"
 	"github.com/settkv/sett/internal/base/finding"
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/base/signpost"
 	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/internal/cli/survey"
@@ -75,7 +77,8 @@ probe-addr and a context, the http-addr of SETT_HTTP_ADDR or of that file is ask
 // because health probes expect only 0 and 1.
 func (c *connection) probe(ctx context.Context, cl *client.Client, live bool) (err error) {
 	setting := ""
-	switch node := c.localNode(); {
+	node := c.localNode()
+	switch {
 	case node.ProbeAddr != "":
 		setting = "probe-addr"
 		cl, err = client.New(client.Config{Endpoints: []string{localURL(node.ProbeAddr, false)}})
@@ -121,6 +124,11 @@ func (c *connection) probe(ctx context.Context, cl *client.Client, live bool) (e
 			line += " (this is the first endpoint only; --cluster checks the cluster)"
 		}
 		return fmt.Errorf("not %s: %s", state, line)
+	}
+	if !live && setting == "probe-addr" { // that port shows no certificate
+		if err := checkDates(tls.ConnectionState{PeerCertificates: input.Certificates(node.TLS.Cert)}); err != nil {
+			return fmt.Errorf("not ready: clients reject tls-cert, so replace it: %w", err)
+		}
 	}
 	ownNode := setting != "" || c.app.getenv("SETT_DEFAULT_HTTP_ADDR") != "" && len(c.profile.Endpoints) == 0
 	if !live && !ownNode {
@@ -180,7 +188,7 @@ func (c *connection) localNode() (none config.Config) {
 	var environ []string
 	switch {
 	case isSet("SETT_PROBE_ADDR"):
-		environ = only("SETT_PROBE_ADDR")
+		environ = slices.Concat(only("SETT_PROBE_ADDR"), only("SETT_TLS_CERT"), only("SETT_TLS_KEY"))
 	case isSet("SETT_CONFIG"):
 		environ = a.environ
 	case isSet("SETT_HTTP_ADDR"):

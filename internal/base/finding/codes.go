@@ -13,6 +13,7 @@ const (
 	NoTLS           kv.FindingCode = "no-tls"
 	NoSecret        kv.FindingCode = "no-cluster-secret"
 	SecureDiffers   kv.FindingCode = "secure-differs"
+	SeveralSecrets  kv.FindingCode = "several-secrets"
 	TokenEnds       kv.FindingCode = "token-ends"
 	CertEnds        kv.FindingCode = "certificate-ends"
 	CertInvalid     kv.FindingCode = "certificate-invalid"
@@ -57,6 +58,7 @@ var gravities = map[kv.Gravity][]kv.FindingCode{
 	kv.GravityWarning: {
 		SecureDiffers, CertInvalid, ClientCAExpired, SplitsCluster, NodeDown, NotReady, CannotServe, VoterGone,
 		LinkBroken, OtherCluster, DiskFull, BackupAtRisk, BackupDiffers, BackupWeakened, LevelPassed, TLSUnusable, Cloned,
+		SeveralSecrets,
 	},
 	kv.GravityGrave: {DataDiffers, Split},
 }

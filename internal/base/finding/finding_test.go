@@ -76,6 +76,8 @@ func TestFindingsOfANode(t *testing.T) {
 		"no backups":        {func(n *Node) { n.Backups = false }, "no-backup"},
 		"in memory":         {func(n *Node) { n.Volumes.Unsafe = "in memory" }, "unsafe-file-system@n1"},
 		"one disk":          {func(n *Node) { n.Volumes.HoldBackups = true }, "backup-on-data-disk@n1"},
+		"at the quota":      {func(n *Node) { n.AtQuota = true }, "disk-full@n1"},
+		"two secrets":       {func(n *Node) { n.Secrets = 2 }, "several-secrets@n1"},
 		"full":              {func(n *Node) { n.DiskFull = true }, "disk-full@n1"},
 	} {
 		t.Run(name, func(t *testing.T) {

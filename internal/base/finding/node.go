@@ -43,6 +43,8 @@ type Node struct {
 	Ports []Port
 	// NeedsToken is set if the node serves no client without a token.
 	NeedsToken bool
+	// Secrets is the number of cluster secrets that the node accepts.
+	Secrets int
 	// Tokens has the tokens that end, the earliest first.
 	Tokens []kv.Token
 	TLS    TLS
@@ -52,7 +54,9 @@ type Node struct {
 	// Backups is set if the cluster or the node has a backup target.
 	Backups  bool
 	DiskFull bool
-	Volumes  Volumes
+	// AtQuota is set while the node rejects puts because of etcd's --quota-backend-bytes.
+	AtQuota bool
+	Volumes Volumes
 	// Clone is the Raft address of another process that runs as the same server. CloneServes is set if both have a leader.
 	Clone       string
 	CloneServes bool
@@ -63,6 +67,14 @@ func OfNode(n Node) []kv.Finding {
 	list := slices.Concat(n.exposure(), n.certificate(), n.authorities(), n.tokens(), n.volumes())
 	if n.DiskFull {
 		list = append(list, FullDisk(n.ID))
+	} else if n.AtQuota {
+		list = append(list, New(DiskFull, n.ID, n.ID+" rejects puts of etcd's API, because the data has reached "+
+			"--quota-backend-bytes", "compact the history, delete keys, or raise the quota"))
+	}
+	if n.Secrets > 1 {
+		list = append(list, New(SeveralSecrets, n.ID,
+			fmt.Sprintf("%s accepts %d cluster secrets, and each gives all rights", n.ID, n.Secrets),
+			"finish the change of the secret: restart the node with only the new one"))
 	}
 	if len(n.Servers) == 0 {
 		return list

@@ -39,7 +39,7 @@ func (a adminService) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.Stat
 	if st.Standby.Warning != "" {
 		resp.Errors = append(resp.Errors, "sett: "+st.Standby.Warning)
 	}
-	if st.Disk.Full || a.overQuota() {
+	if st.Disk.Full || a.OverQuota() {
 		resp.Errors = append(resp.Errors, (&pb.AlarmMember{MemberID: a.memberID(a.cfg.ServerID), Alarm: pb.AlarmType_NOSPACE}).String())
 	}
 	return resp, nil

@@ -76,16 +76,16 @@ func (s *Server) write(ctx context.Context, r proto.Message, t kv.Txn) (kv.TxnRe
 	return res, err
 }
 
-// overQuota reports whether Limits.QuotaBytes has raised the alarm NOSPACE, and the data has not shrunk since. The alarm is
-// listed until it is disarmed, but a member whose cause is gone is healthy without that.
-func (s *Server) overQuota() bool {
+// OverQuota reports whether Limits.QuotaBytes has raised the alarm NOSPACE, and the data has not shrunk since. The
+// alarm is listed until it is disarmed, but a member whose cause is gone is healthy without that.
+func (s *Server) OverQuota() bool {
 	raised := s.alarmBytes.Load()
 	return raised > 0 && s.cfg.StoredBytes() >= raised
 }
 
-// WithQuota returns a node's readiness checks, with the alarm of overQuota as the detail of the check disk.
+// WithQuota returns a node's readiness checks, with the alarm of OverQuota as the detail of the check disk.
 func (s *Server) WithQuota(ready []kv.Check) []kv.Check {
-	if i := slices.IndexFunc(ready, func(c kv.Check) bool { return c.Name == "disk" }); i >= 0 && s.overQuota() {
+	if i := slices.IndexFunc(ready, func(c kv.Check) bool { return c.Name == "disk" }); i >= 0 && s.OverQuota() {
 		ready = slices.Clone(ready)
 		ready[i].Finding = finding.DiskFull
 		ready[i].Detail = "ALARM NOSPACE: the data has reached --quota-backend-bytes; compact the history, delete keys, or raise the quota"

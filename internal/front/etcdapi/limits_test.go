@@ -34,6 +34,7 @@ func TestQuotaRejectsPutsUntilHistoryIsCompacted(t *testing.T) {
 	}
 	wantAlarms(1)
 	w.want("GET /health", "", 503, "NOSPACE")
+	w.want("GET /v1/status", "", 200, "has reached --quota-backend-bytes")
 	w.want("GET /health?exclude=NOSPACE", "", 200, "true")
 	if r, err := c.AlarmDisarm(ctx, &clientv3.AlarmMember{}); err != nil || len(r.Alarms) != 1 {
 		t.Fatalf("disarm: %v, %v", r, err)

@@ -240,6 +240,7 @@ type Cluster struct {
 
 	rejection       atomic.Pointer[rejection]   // the last reason for which a leader refused this node
 	lateReservation atomic.Pointer[reservation] // see Displaced
+	successor       atomic.Pointer[string]      // see LeftBehind
 	rival           atomic.Pointer[rejection]   // see noteRival
 	tokens          atomic.Bool                 // see AnnounceTokens
 	tokensSeen      atomic.Bool                 // see TokensAnnounced
@@ -292,6 +293,7 @@ func Open(ctx context.Context, cfg Config) (*Cluster, error) {
 	run, c.cancel = context.WithCancel(context.Background())
 	for _, loop := range []func(context.Context){
 		g.runJoin, g.runUpdates, g.runMoves, g.runOwnName, c.runHasten, c.form.run, c.recon.run, c.runRemovalCheck, c.runDiagnosis,
+		c.runSuccessorCheck,
 		c.runReservations, c.runLone, c.runRestoreCheck, c.runCallerCheck, c.runCloneCheck,
 	} {
 		c.wg.Go(func() { loop(run) })

@@ -19,6 +19,8 @@ type finding struct {
 	voter bool
 	// up is true if the server itself responded, as a member of this cluster.
 	up bool
+	// led is true if it also knows a leader. It is false for the examining server.
+	led bool
 	// cause and remedy are for people. cause is a clause that begins with the name.
 	cause, remedy string
 	// cluster is the id of the node's cluster, if that is another one.
@@ -83,7 +85,7 @@ func (c *Cluster) examine(ctx context.Context, s kv.Server) finding {
 		return say("check the addresses of both clusters; if one replaces the other, stop the nodes of the old one",
 			"is not at its address, where node %s of another cluster (%s) responds", id.ID, id.ClusterID)
 	case id.ServerID == s.ID:
-		f.up = true
+		f.up, f.led = true, id.HasLeader
 		return say("ask again", "responds only at times")
 	case id.ID == f.name && id.EtcdMember != 0:
 		return say(finishHandback, "has the data of etcd again, as after sett handback")

@@ -195,13 +195,22 @@ func (c *Cluster) inConfiguration(serverID string) bool {
 	return ok
 }
 
-// AwaitsThirdVote reports whether the cluster has two voters, and the leader will make this node the third.
+// AwaitsThirdVote reports whether the cluster has fewer than three voters, and will have three once the leader has
+// promoted this node and the other nonvoters that run.
 func (c *Cluster) AwaitsThirdVote() bool {
-	voters := slices.DeleteFunc(slices.Clone(c.cfg.Consensus.Configuration()), func(s kv.Server) bool { return !s.Voter })
-	own, member := c.server(c.cfg.ServerID)
-	nonvoter := c.cfg.Nonvoter
-	if r, ok := c.cfg.Directory.Record(c.cfg.ServerID); ok {
-		nonvoter = r.Nonvoter
+	var voters, others int
+	var awaits bool
+	for _, s := range c.cfg.Consensus.Configuration() {
+		r, recorded := c.cfg.Directory.Record(s.ID)
+		_, runs := c.gossip.peer(s.ID)
+		switch {
+		case s.Voter:
+			voters++
+		case s.ID == c.cfg.ServerID:
+			awaits = !r.Nonvoter && (recorded || !c.cfg.Nonvoter)
+		case recorded && !r.Nonvoter && runs:
+			others++
+		}
 	}
-	return len(voters) == 2 && member && !own.Voter && !nonvoter
+	return awaits && voters < 3 && voters+others >= 2
 }

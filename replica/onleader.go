@@ -47,7 +47,7 @@ func (r *Replica) ask(ctx context.Context, leader kv.LeaderInfo, q request) (pee
 
 // serveFollower is serveRequest for a leader that may serve clients. Its followers must not serve in its place.
 func (r *Replica) serveFollower(ctx context.Context, b []byte) (peer.Answer, error) {
-	if why := r.cluster.Displaced(); why != "" {
+	if why := cmp.Or(r.cluster.Displaced(), r.cluster.LeftBehind()); why != "" {
 		return peer.Answer{}, retryLater(kv.CodeNotReady, "the leader says: %s", why)
 	}
 	return r.serveRequest(ctx, b)

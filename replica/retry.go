@@ -51,6 +51,13 @@ func (r *Replica) onLeader(ctx context.Context, how retryPolicy, do func(context
 
 // tryLeader calls do if a leader is known. final is set if this node will never know one.
 func (r *Replica) tryLeader(ctx context.Context, do func(context.Context, kv.LeaderInfo) error) (final bool, _ error) {
+	if r.cluster != nil {
+		if why := r.cluster.LeftBehind(); why != "" {
+			e := notReady(why)
+			e.Final, e.Outcome = true, kv.OutcomeNotApplied
+			return true, e
+		}
+	}
 	if leader, ok := r.leadership.Leader(); ok {
 		return false, do(ctx, leader)
 	}

@@ -59,6 +59,9 @@ func (r *Replica) Ready() []kv.Check {
 	if !membership[0].OK && r.cluster.Installing() != nil { // the configuration that names this node is in the snapshot
 		membership[0].Detail = "this node is being added to the cluster"
 	}
+	if why := r.cluster.LeftBehind(); why != "" {
+		membership[0].OK, membership[0].Detail = false, why
+	}
 	who, known := r.Leader()
 	leader, caughtUp := kv.Check{Name: "leader", OK: known}, kv.Check{Name: "caught-up", OK: r.caughtUp.Load() != nil}
 	// If a check fails only because an earlier one has failed, it gives no advice. The advice would not fit the real
@@ -81,7 +84,7 @@ func (r *Replica) Ready() []kv.Check {
 	}
 	checks := slices.Concat([]kv.Check{{Name: "running", OK: stopped == "", Detail: stopped}}, membership,
 		[]kv.Check{leader, caughtUp, disk}, r.servingCheck(), r.takeoverCheck(), r.certificateCheck(), r.sourceCheck())
-	return append(checks, r.voteCheck(checks)...)
+	return append(checks, r.voteCheck(membership[0].OK, checks)...)
 }
 
 const notCaughtUp = "this node has not caught up with the cluster since it started"

@@ -6,17 +6,20 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// voteCheck fails while this node is about to become the third voter. A script that replaces one node after the other
-// waits for readiness, and would otherwise empty one of the only two voters. before has the other checks.
+// voteCheck fails while this node is about to become one of three voters. A script that replaces one node after the
+// other waits for readiness, and would otherwise empty a voter that the quorum needs. before has the other checks.
 //
-// A node that has been ready is not held again. So the second and the third node of a growing cluster, which get their
-// votes one after the other, stay ready in between.
-func (r *Replica) voteCheck(before []kv.Check) []kv.Check {
+// A member that has been ready is not held again. So the second node of a growing cluster stays ready when the third
+// one comes.
+func (r *Replica) voteCheck(member bool, before []kv.Check) []kv.Check {
+	if !member {
+		r.wasReady.Store(false)
+	}
 	if r.wasReady.Load() || slices.ContainsFunc(before, func(c kv.Check) bool { return !c.OK }) {
 		return nil
 	}
 	if r.cluster.AwaitsThirdVote() {
-		return []kv.Check{{Name: "vote", Detail: "this node waits for its vote; until then both other voters must run"}}
+		return []kv.Check{{Name: "vote", Detail: "this node waits for its vote; until then all voters must run"}}
 	}
 	r.wasReady.Store(true)
 	return nil

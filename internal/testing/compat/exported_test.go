@@ -38,6 +38,7 @@ var newNames = map[string]string{
 	"cluster.Config.DemoteDeadAfter": "the setting demote-dead-after",
 	"cluster.Cluster.SecureNode":     "a member without the setting must not open the cluster",
 
+	"cluster.Cluster.LeftBehind":      "replica takes no writes beside a recovered successor",
 	"cluster.Cluster.AwaitsThirdVote": "replica is not ready until the cluster can spare another voter",
 
 	"peer.Streams.VetWith":  "cluster asks each server whether it knows another process as this one",

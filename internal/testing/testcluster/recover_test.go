@@ -2,6 +2,7 @@ package testcluster
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -175,4 +176,41 @@ func TestRecoveryBesideAMajorityIsGraveThere(t *testing.T) {
 			return f.Code == "several-clusters" && f.Gravity == kv.GravityGrave && f.Node == recovered.ID
 		})
 	})
+}
+
+func TestOldMajorityThatReturnsTakesNoWrites(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	c := Start(t, 3, seedOf(t))
+	old, recovered := c.Nodes[:2], c.Nodes[2]
+	for _, n := range c.Nodes {
+		must(t, n.Stop())
+	}
+	must(t, node.Recover(t.Context(), recovered.cfg.DataDir, nil))
+	must(t, recovered.Start())
+	awaitPut := func(n *Node, want int, text string) {
+		t.Helper()
+		c.Await(30*time.Second, "a put at "+n.ID, func() error {
+			a, err := c.Do(t.Context(), n, Request{Method: http.MethodPut, Path: "/v1/kv/k?timeout=1s"})
+			if err == nil && (a.Status/100 != want/100 || !strings.Contains(string(a.Body), text)) {
+				return fmt.Errorf("%d %s", a.Status, a.Body)
+			}
+			return err
+		})
+	}
+	awaitPut(recovered, http.StatusOK, "")
+	for _, n := range old {
+		must(t, n.Start())
+	}
+	c.Await(30*time.Second, "the old cluster's election", func() error {
+		if old[0].Running().Consensus().Leader() == "" {
+			return errors.New("no leader")
+		}
+		return nil
+	})
+	for _, n := range old {
+		awaitPut(n, http.StatusServiceUnavailable, "so this node takes no writes")
+	}
+	must(t, recovered.Stop())
+	awaitPut(old[0], http.StatusOK, "")
 }

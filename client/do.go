@@ -149,7 +149,7 @@ func (c *Client) doUnbounded(ctx context.Context, r request) (*response, error) 
 				reached = true
 			}
 			if !unknown && r.idempotent && (try.resent || try.sent && last.Outcome == kv.OutcomeUnknown) {
-				unknown = true
+				unknown, r.doubted = true, began
 				var done context.CancelFunc
 				ctx, done = context.WithDeadline(ctx, began.Add(onceBudget))
 				defer done()

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/settkv/sett/kv"
 )
@@ -74,10 +75,21 @@ func finalError(e *kv.Error, r *request, unknown bool) *kv.Error {
 	u := kv.Unknown(e.Err, "%s: retry it, which is safe", text)
 	if r.once != "" {
 		const advice = "retry it with the idempotency key"
-		u = kv.Unknown(e.Err, "%s: %s %s within 10 minutes to get its result", text, advice, r.once).Mark(kv.HintGetResult, advice)
+		u = kv.Unknown(e.Err, "%s: %s %s within %s to get its result", text, advice, r.once, retryTime(r.doubted))
+		u = u.Mark(kv.HintGetResult, advice)
 	}
 	u.Leader = e.Leader
 	return u
+}
+
+// retryTime returns how much longer the cluster keeps the result of an attempt that began at the given time. The
+// zero time stands for now.
+func retryTime(began time.Time) string {
+	left := kv.OnceWindow
+	if !began.IsZero() {
+		left = max(left-time.Since(began), 0)
+	}
+	return kv.FormatDuration(left.Truncate(time.Second))
 }
 
 // withoutHint returns the message of e without the advice at its end.

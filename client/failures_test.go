@@ -149,3 +149,26 @@ func TestAdviceAboutAConnectionHasAHint(t *testing.T) {
 		}
 	}
 }
+
+// losesResponses breaks each connection after the request.
+type losesResponses struct{}
+
+func (losesResponses) RoundTrip(*http.Request) (*http.Response, error) {
+	return nil, &net.OpError{Op: "read", Net: "tcp", Err: syscall.ECONNRESET}
+}
+
+func TestUnknownOutcomeNamesTheTimeThatIsLeft(t *testing.T) {
+	t.Parallel()
+	for timeout, want := range map[time.Duration]string{time.Minute: "within 9m ", time.Hour: "within 2m "} {
+		synctest.Test(t, func(t *testing.T) {
+			via := &http.Client{Transport: losesResponses{}}
+			c, err := client.New(client.Config{Endpoints: []string{"node"}, Timeout: timeout, HTTPClient: via})
+			if err == nil {
+				_, err = c.Put(t.Context(), "k", nil, client.WriteOptions{IdempotencyKey: "once"})
+			}
+			if err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("after a timeout of %v: %v, want %q", timeout, err, want)
+			}
+		})
+	}
+}

@@ -34,6 +34,8 @@ type request struct {
 	idempotent bool
 	// once is the idempotency key, or "".
 	once string
+	// doubted is the beginning of the first attempt with an unknown outcome, or zero.
+	doubted time.Time
 	// countable is true if the client has chosen once, and may replace it by a numbered key. numbered is true if once is such a key.
 	countable, numbered bool
 	// forwarded is true if the leader serves the request, so that the client tries it first.

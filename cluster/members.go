@@ -208,7 +208,7 @@ func (c *Cluster) AwaitsThirdVote() bool {
 			voters++
 		case s.ID == c.cfg.ServerID:
 			awaits = !r.Nonvoter && (recorded || !c.cfg.Nonvoter)
-		case recorded && !r.Nonvoter && runs:
+		case !r.Nonvoter && runs:
 			others++
 		}
 	}

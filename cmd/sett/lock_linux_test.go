@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/testing/long"
 )
 
@@ -95,6 +96,15 @@ func TestStepInAnotherGroupEndsWithTheLock(t *testing.T) {
 	}
 	must(t, r.Process.Kill())
 	r.end(t, -1)
+}
+
+func TestNodeAcceptsTheVariablesOfALock(t *testing.T) {
+	t.Parallel()
+	r := startCoordinator(t).start(t, "lock", "node", "--", "sh", "-c", "env | grep GUARD")
+	r.end(t, exitDone)
+	if _, err := config.Load(config.Sources{Environ: r.first}); err != nil {
+		t.Error(err)
+	}
 }
 
 // childrenNamedLike returns the children of a process that killall would end with it.

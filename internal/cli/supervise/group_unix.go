@@ -94,8 +94,9 @@ func (g *processGroup) start(cmd *exec.Cmd) error {
 
 // groupMark returns the variable of all processes of a command under a lock. A step such as "timeout 1h dump" leaves
 // the group, and keeps the variable. Its name differs for each guard, so that nested locks don't replace it.
+// It does not begin with SETT_, because a node rejects such a variable unless it is a setting.
 func groupMark(guard, supervisor int) string {
-	return fmt.Sprintf("SETT_GUARD_%d=%d", guard, supervisor)
+	return fmt.Sprintf("_SETT_GUARD_%d=%d", guard, supervisor)
 }
 
 // startSession starts the command of a job in a new session, which has no terminal. A process that makes a group of

@@ -241,6 +241,7 @@ type Cluster struct {
 	rejection       atomic.Pointer[rejection]   // the last reason for which a leader refused this node
 	lateReservation atomic.Pointer[reservation] // see Displaced
 	successor       atomic.Pointer[string]      // see LeftBehind
+	ledAt           atomic.Pointer[time.Time]   // see hadLeader
 	rival           atomic.Pointer[rejection]   // see noteRival
 	tokens          atomic.Bool                 // see AnnounceTokens
 	tokensSeen      atomic.Bool                 // see TokensAnnounced

@@ -19,7 +19,7 @@ type finding struct {
 	voter bool
 	// up is true if the server itself responded, as a member of this cluster.
 	up bool
-	// led is true if it also knows a leader. It is false for the examining server.
+	// led is true if it has also had a leader lately, and is not left behind. It is false for the examining server.
 	led bool
 	// cause and remedy are for people. cause is a clause that begins with the name.
 	cause, remedy string
@@ -85,7 +85,7 @@ func (c *Cluster) examine(ctx context.Context, s kv.Server) finding {
 		return say("check the addresses of both clusters; if one replaces the other, stop the nodes of the old one",
 			"is not at its address, where node %s of another cluster (%s) responds", id.ID, id.ClusterID)
 	case id.ServerID == s.ID:
-		f.up, f.led = true, id.HasLeader
+		f.up, f.led = true, (id.HasLeader || id.HadLeader) && !id.LeftBehind
 		return say("ask again", "responds only at times")
 	case id.ID == f.name && id.EtcdMember != 0:
 		return say(finishHandback, "has the data of etcd again, as after sett handback")
@@ -166,6 +166,7 @@ func (c *Cluster) runDiagnosis(ctx context.Context) {
 		changed := c.LeaderChanged()
 		if c.cfg.Consensus.Leader() != "" {
 			c.diagnosis.Store(nil)
+			c.ledAt.Store(new(time.Now()))
 		}
 		select {
 		case <-ctx.Done():

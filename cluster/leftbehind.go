@@ -3,37 +3,54 @@ package cluster
 // A recovery makes one member a new cluster, because the others seem lost. If a majority of those start again, they
 // elect a leader, and both clusters take writes. So a node that starts beside its successor serves no writes.
 //
-// A recovery may also be a mistake beside a majority that runs. That majority must serve on, so only the first look
-// after a start counts, and only if no member of the old cluster has a leader then.
+// A recovery may also be a mistake beside a majority that runs. That majority must serve on. So a node looks only
+// after its start, and only if no member of the old cluster serves then.
 
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/settkv/sett/internal/base/sleep"
 )
 
-// runSuccessorCheck sets the result of LeftBehind, which holds only while the successor serves.
+// successorWait is how long a node looks for a successor, in steps of the reconciler. After a power cut, that may start
+// later than this node. A cluster also counts as serving for so long, because a restart may cost its quorum.
+const successorWait = 120
+
+// runSuccessorCheck sets the result of LeftBehind, which holds only while the successor runs.
 func (c *Cluster) runSuccessorCheck(ctx context.Context) {
-	for first := true; first || sleep.For(ctx, diagnoseEvery*c.cfg.Timing.Reconcile); first = false {
+	examineAll := func() []finding {
 		asking, cancel := context.WithTimeout(ctx, ReportTimeout)
-		all := forEachServer(asking, c, c.examine)
-		cancel()
-		i := slices.IndexFunc(all, func(f finding) bool { return f.recovered && f.seceded })
-		if first && (i < 0 || slices.ContainsFunc(all, func(f finding) bool { return f.led })) {
+		defer cancel()
+		return forEachServer(asking, c, c.examine)
+	}
+	all := examineAll()
+	if len(all) < 2 || slices.ContainsFunc(all, func(f finding) bool { return f.led }) {
+		return
+	}
+	end := time.Now().Add(successorWait * c.cfg.Timing.Reconcile)
+	for seen := c.noteSuccessor(all); seen || time.Now().Before(end); { // one that was seen may only restart
+		if !sleep.For(ctx, diagnoseEvery*c.cfg.Timing.Reconcile) {
 			return
 		}
-		if i < 0 { // it may only restart
-			c.successor.Store(nil)
-			continue
-		}
-		why := all[i].cause + ", so this node takes no writes: " + leftBehind +
-			". If the recovery was a mistake, stop " + all[i].name + " instead"
-		c.successor.Store(&why)
-		if first {
-			c.log.Error("this node's cluster has been replaced", "why", why)
-		}
+		seen = c.noteSuccessor(examineAll()) || seen
 	}
+}
+
+// noteSuccessor sets the result of LeftBehind, and reports whether there is one.
+func (c *Cluster) noteSuccessor(all []finding) bool {
+	i := slices.IndexFunc(all, func(f finding) bool { return f.recovered })
+	if i < 0 {
+		c.successor.Store(nil)
+		return false
+	}
+	why := all[i].cause + ", so this node takes no writes. If the recovery was a mistake, stop " + all[i].name +
+		". Otherwise " + leftBehind
+	if c.successor.Swap(&why) == nil {
+		c.log.Error("this node's cluster has been replaced", "why", why)
+	}
+	return true
 }
 
 // LeftBehind returns why this node must serve no request that needs a leader, with the remedy. It returns "" unless the
@@ -43,4 +60,10 @@ func (c *Cluster) LeftBehind() string {
 		return *why
 	}
 	return ""
+}
+
+// hadLeader reports whether runDiagnosis has seen a leader within successorWait.
+func (c *Cluster) hadLeader() bool {
+	at := c.ledAt.Load()
+	return at != nil && time.Since(*at) < successorWait*c.cfg.Timing.Reconcile
 }

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"testing"
+	"time"
 
 	"github.com/settkv/sett/internal/base/feature"
 	"github.com/settkv/sett/kv"
@@ -53,6 +54,19 @@ func TestChosenVoterIsPromotedAsTheSecond(t *testing.T) {
 		}
 		if steps := w.plan(); len(steps) != tt.steps {
 			t.Errorf("%+v: %s", tt, show(steps))
+		}
+	}
+}
+
+func TestLatestNodeGetsTheThirdVote(t *testing.T) {
+	for _, earliest := range []string{"b", "c"} {
+		w := testWorld("a")
+		w.join("b", false)
+		w.join("c", false)
+		w.caughtUp["b"], w.caughtUp["c"] = w.now.Add(-time.Hour), w.now.Add(-time.Hour)
+		w.caughtUp[earliest] = w.now.Add(-2 * time.Hour)
+		if steps := w.plan(); len(steps) == 0 || steps[0].server.ID != earliest {
+			t.Errorf("%s has caught up first: %s", earliest, show(steps))
 		}
 	}
 }

@@ -54,6 +54,10 @@ type identity struct {
 	HasLeader   bool   `json:"has_leader,omitempty"`
 	// KeepsOut is true if the node takes no entries, because another process runs or ran as its server.
 	KeepsOut bool `json:"keeps_out,omitempty"`
+	// HadLeader is true if the node has known a leader lately.
+	HadLeader bool `json:"had_leader,omitempty"`
+	// LeftBehind is true while Cluster.LeftBehind has a result.
+	LeftBehind bool `json:"left_behind,omitempty"`
 	// Promise is the first configuration to which the node has promised itself, nil if there is none.
 	Promise *promise `json:"promise,omitempty"`
 	// Application is nil unless the node has a token and no cluster.
@@ -205,6 +209,7 @@ func (c *Cluster) identity() identity {
 		HTTPAddr: cfg.HTTPAddr, GossipAddr: c.GossipAddr(), Nonvoter: cfg.Nonvoter, Version: cfg.Version,
 		Application: c.application(), EtcdMember: c.etcdMember(), UsedNumbers: c.usedNumbers(),
 		HasLeader: cfg.Consensus.Leader() != "", KeepsOut: c.clones.refuses(),
+		HadLeader: c.hadLeader(), LeftBehind: c.LeftBehind() != "",
 	}
 }
 

@@ -332,6 +332,8 @@ func (w *world) promotions(servers []kv.Server) []step {
 			ready = append(ready, step{kind: stepPromote, server: s})
 		}
 	}
+	// The earliest may report ready without a vote. So the last vote goes to a node whose readiness waits for it.
+	slices.SortStableFunc(ready, func(a, b step) int { return w.caughtUp[a.server.ID].Compare(w.caughtUp[b.server.ID]) })
 	if voters, _ := w.voters(""); voters == 1 {
 		if len(ready) == 1 {
 			return chosen

@@ -211,6 +211,36 @@ func TestOldMajorityThatReturnsTakesNoWrites(t *testing.T) {
 	for _, n := range old {
 		awaitPut(n, http.StatusServiceUnavailable, "so this node takes no writes")
 	}
+	must(t, old[0].Stop())
+	must(t, old[0].Start()) // the other one still knows a leader
+	c.Await(30*time.Second, "the restarted node to refuse by itself", func() error {
+		refuses := func(k kv.Check) bool { return k.Name == "membership" && strings.Contains(k.Detail, "takes no writes") }
+		if all := old[0].Running().Replica().Ready(); !slices.ContainsFunc(all, refuses) {
+			return fmt.Errorf("%+v", all)
+		}
+		return nil
+	})
 	must(t, recovered.Stop())
 	awaitPut(old[0], http.StatusOK, "")
+}
+
+func TestMajorityBesideAMistakenRecoveryOutlastsARestart(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	c := Start(t, 3, seedOf(t))
+	restarts, stays := c.Nodes[0], c.Nodes[1]
+	recovered := c.Nodes[2]
+	put(t, c, recovered, "k", "v")
+	must(t, recovered.Stop())
+	must(t, node.Recover(t.Context(), recovered.cfg.DataDir, nil))
+	must(t, recovered.Start())
+	must(t, restarts.Stop())
+	c.Await(30*time.Second, "the loss of the leader", func() error {
+		if stays.Running().Consensus().Leader() != "" {
+			return errors.New("it has one")
+		}
+		return nil
+	})
+	must(t, restarts.Start())
+	c.AwaitReady(30 * time.Second)
 }

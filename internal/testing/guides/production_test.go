@@ -39,7 +39,8 @@ func (p production) setUp() {
 	out := p.follow(productionPage, "Set up three hosts")
 	curl := regexp.MustCompile(`curl .*`).FindString(out)
 	p.prints("status 200", curl+` -w 'status %{http_code}'`)
-	p.await(`sett status -o json | jq -e 'length == 3 and all(.findings == [])'`)
+	// The disks of these hosts are in memory.
+	p.await(`sett status -o json | jq -e 'length == 3 and all([.findings[].code] == ["unsafe-file-system"])'`)
 	p.prints("https://host1:8080,https://host2:8080,https://host3:8080", "sett init host1 --cluster-secret-file secret")
 	p.sh("cp .config/sett/default/ca.pem first.pem; sett put shop/greeting hello")
 	p.ordinaryClients("first.pem")

@@ -95,7 +95,8 @@ function backup({nodes, findings}, leader) {
   const schedules = nodes.flatMap(node => node.backups ?? []);
   if (!states.length && !schedules.length) return ["Not scheduled", ["Set ", code("backup-target"), " on the nodes"]];
   const state = states.find(s => s.id === leader), known = state ?? states[0];
-  const warned = findings.some(f => f.code.startsWith("backup-")), time = Date.parse(known?.restorable_time);
+  const warned = findings.some(f => f.code.startsWith("backup-") && f.gravity !== "advice");
+  const time = Date.parse(known?.restorable_time);
   const problem = warned ? "See the findings" : !state && "No leader checks the backup target";
   if (!time) return [status("Nothing known", problem ? "bad" : "warn"), problem || "The target is being checked"];
   const age = `${span(Math.max(now() - time, 0) / 1000)} ago`;

@@ -86,7 +86,7 @@ func TestLocalHealthFailsOnAnExpiredCertificate(t *testing.T) {
 	}))
 	defer probes.Close()
 	own := operator{t, "", []string{
-		"SETT_PROBE_ADDR=" + probes.Listener.Addr().String(), "SETT_TLS_CERT=" + file, "SETT_TLS_KEY=" + file,
+		"SETT_PROBE_ADDR=" + probes.Listener.Addr().String(), "SETT_TLS_CERT=" + file, // a flag may give the key
 	}}
 	own.run("health", 1, "tls-cert.*expired")
 	own.run("health --live", 0, "live")

@@ -126,7 +126,8 @@ func (c *connection) probe(ctx context.Context, cl *client.Client, live bool) (e
 		return fmt.Errorf("not %s: %s", state, line)
 	}
 	if !live && setting == "probe-addr" { // that port shows no certificate
-		if err := checkDates(tls.ConnectionState{PeerCertificates: input.Certificates(node.TLS.Cert)}); err != nil {
+		chain := input.Certificates(cmp.Or(node.TLS.Cert, c.app.getenv("SETT_TLS_CERT")))
+		if err := checkDates(tls.ConnectionState{PeerCertificates: chain}); err != nil {
 			return fmt.Errorf("not ready: clients reject tls-cert, so replace it: %w", err)
 		}
 	}
@@ -188,7 +189,7 @@ func (c *connection) localNode() (none config.Config) {
 	var environ []string
 	switch {
 	case isSet("SETT_PROBE_ADDR"):
-		environ = slices.Concat(only("SETT_PROBE_ADDR"), only("SETT_TLS_CERT"), only("SETT_TLS_KEY"))
+		environ = only("SETT_PROBE_ADDR")
 	case isSet("SETT_CONFIG"):
 		environ = a.environ
 	case isSet("SETT_HTTP_ADDR"):

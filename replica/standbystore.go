@@ -214,9 +214,15 @@ func (s standbyStore) SetSetup(ctx context.Context, version uint64, to pair.Setu
 	return nil
 }
 
-func (s standbyStore) AllowsMore(than pair.Setup) (bool, error) {
+// planAccess returns the standby's tokens and policies, and the way from them to those of to.
+func (s standbyStore) planAccess(to *pair.Setup) (format.Mirror, *setup.Mirror, error) {
 	have, ownClosed := s.r.fsm.StandbyAccess()
-	m, err := setup.NewMirror(have, than.Access, ownClosed || have.Closed && than.NeedsCertificate)
+	m, err := setup.NewMirror(have, to.Access, ownClosed || have.Closed && to.NeedsCertificate)
+	return have, m, err
+}
+
+func (s standbyStore) AllowsMore(than pair.Setup) (bool, error) {
+	have, m, err := s.planAccess(&than)
 	if err != nil {
 		return false, err
 	}
@@ -225,8 +231,7 @@ func (s standbyStore) AllowsMore(than pair.Setup) (bool, error) {
 
 func (s standbyStore) setAccess(ctx context.Context, version uint64, to *pair.Setup) error {
 	for {
-		have, ownClosed := s.r.fsm.StandbyAccess()
-		m, err := setup.NewMirror(have, to.Access, ownClosed || have.Closed && to.NeedsCertificate)
+		_, m, err := s.planAccess(to)
 		if err != nil || m.Change == nil {
 			return err
 		}

@@ -3,6 +3,7 @@ package standby
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/settkv/sett/internal/base/pair"
@@ -46,6 +47,28 @@ func (f *Follower) writingRivals(rec pair.Record) []rival {
 	return slices.DeleteFunc(all, func(r rival) bool {
 		return !slices.ContainsFunc(r.Source.Endpoints, func(e string) bool { return f.sights.at[r.place(e)].Alive })
 	})
+}
+
+// replacedStandbys looks at all standbys, and returns those at whose addresses a cluster takes writes. The sights can't
+// tell that: they may be standbyPause old, and a standby has none as a rival while it is watched as an old side.
+func (f *Follower) replacedStandbys(ctx context.Context) (ids []string) {
+	var mu sync.Mutex
+	var looks sync.WaitGroup
+	next := f.record()
+	next.Forget()
+	for _, w := range next.StandbyPlaces() {
+		for _, endpoint := range w.Source.Endpoints {
+			looks.Go(func() {
+				if f.takesWrites(ctx, w, endpoint, f.self().ProbeForOthers()) {
+					mu.Lock()
+					defer mu.Unlock()
+					ids = append(ids, w.ID)
+				}
+			})
+		}
+	}
+	looks.Wait()
+	return ids
 }
 
 // watchRival keeps the sight of a rival until ctx ends. That is Alive only while the rival takes writes.

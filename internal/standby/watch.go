@@ -202,9 +202,13 @@ func (f *Follower) fenceOld(ctx context.Context, rec pair.Record, w pair.Watch, 
 // forget ends all watches, and so drops their credentials. It also drops the siblings, and the standbys at whose
 // addresses a cluster takes writes.
 func (f *Follower) forget(ctx context.Context) error {
+	replaced := f.replacedStandbys(ctx)
 	return f.update(ctx, func(r *pair.Record) error {
 		for _, writing := range f.writingRivals(*r) {
 			r.DropStandby(writing.ID)
+		}
+		for _, id := range replaced {
+			r.DropStandby(id)
 		}
 		r.Forget()
 		return nil

@@ -210,6 +210,9 @@ func TestSidesThatWereBothForcedReportEachOther(t *testing.T) {
 	for _, s := range []*site{a, b} {
 		s.put("k", "v")
 		s.steps(kv.SwitchForget)
+		if left := s.record().StandbyPlaces(); len(left) > 0 {
+			t.Errorf("the other writer is still expected to follow: %v", left)
+		}
 		s.awaitProblem("")
 		if strings.Contains(fmt.Sprint(s.record()), adminToken) {
 			t.Error("the credentials outlast the watch")

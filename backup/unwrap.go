@@ -32,10 +32,10 @@ func UnwrapManifests(r io.Reader, secret *Secret, found func(*manifest.Manifest)
 	return (&unwrapper{secret: secret, found: found}).open(r)
 }
 
-// UnwrapProtection is like [Unwrap] without a secret, for this module. It keeps in p whether the newest setup so far
-// required tokens. Unlike [UnwrapManifests], it needs constant memory, and accepts a manifest that it can't parse.
-func UnwrapProtection(r io.Reader, p *manifest.Protection) (io.ReadCloser, error) {
-	return (&unwrapper{protected: p}).open(r)
+// UnwrapSummary is like [Unwrap] without a secret, for this module. It adds each manifest to s. Unlike
+// [UnwrapManifests], it needs constant memory, and accepts a manifest that it can't parse.
+func UnwrapSummary(r io.Reader, s *manifest.Summary) (io.ReadCloser, error) {
+	return (&unwrapper{summary: s}).open(r)
 }
 
 func (u *unwrapper) open(r io.Reader) (io.ReadCloser, error) {
@@ -67,7 +67,7 @@ type unwrapper struct {
 	in        *bufio.Reader
 	secret    *Secret
 	found     func(*manifest.Manifest)
-	protected *manifest.Protection
+	summary   *manifest.Summary
 	decrypted bool // in is the content of an encrypted file
 	decoder   *zstd.Decoder
 	file      io.Reader
@@ -125,8 +125,7 @@ func (u *unwrapper) next() error {
 func (u *unwrapper) readManifest() (err error) {
 	var m *manifest.Manifest
 	if u.found == nil {
-		p := cmp.Or(u.protected, new(manifest.Protection))
-		*p, err = manifest.Skip(u.in, *p)
+		err = cmp.Or(u.summary, new(manifest.Summary)).Add(u.in)
 	} else if m, err = manifest.Read(u.in); err == nil {
 		err = cmp.Or(m.ReadAuthors(u.in), m.ReadSource(u.in))
 		u.found(m)

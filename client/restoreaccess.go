@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"strconv"
 
+	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -26,6 +27,9 @@ func (c *Client) RestoreWithAccess(
 	put.header = http.Header{"Content-Type": {"application/octet-stream"}}
 	if o.KeepRevisions {
 		put.query.Set("keep_revisions", "true")
+	}
+	if o.OfStandby {
+		put.header.Set(pair.OfStandbyHeader, "true")
 	}
 	if len(access) > 0 {
 		lines, err := accessLines(access)

@@ -37,6 +37,35 @@ func TestOnlyTheSecretMakesTokensAtAFencedSource(t *testing.T) {
 	}
 }
 
+func TestSwitchOfARestoreMarksTheBackupOfAStandby(t *testing.T) {
+	t.Parallel()
+	l := newPaired(t)
+	l.must(EncodeLevel(feature.Level5))
+	marked := func() bool {
+		r, _, _ := l.Standby()
+		return r.Restored
+	}
+	mark := command.Restore{Step: command.RestoreOfStandby, ID: 7}.Encode()
+	if _, err := Check(mark); err != nil || CommandLevel(mark) != feature.Level5 {
+		t.Errorf("the command has the level %d: %v", CommandLevel(mark), err)
+	}
+	l.must(EncodeRestoreBegin(7, 0), mark)
+	l.rejects(kv.CodeConflict, EncodeRestoreExact(7, 0, 1, [32]byte{}))
+	if marked() {
+		t.Error("a failed restore has marked the cluster")
+	}
+	l.must(EncodeRestoreBegin(7, 0), mark, EncodeRestoreKeep(7))
+	stored := (&restoring{id: 7, ofStandby: true}).encode()
+	out := fmt.Appendf(nil, "command: %q\nstored, its end: %q\n", mark, stored[len(stored)-8:])
+	checkGolden(t, "restoredstandby.golden", out)
+	l.restart()
+	l.must(EncodeRestoreSwitch(7, 0, 9, [32]byte{1}))
+	l.restart()
+	if !marked() {
+		t.Error("the restore has left no mark")
+	}
+}
+
 func TestStandbyOfTheFifthLevelIsGolden(t *testing.T) {
 	t.Parallel()
 	l := newStandby(t, sourceKey("a", 5, 5))

@@ -35,12 +35,17 @@ type restoring struct {
 	live    uint64 // size of the keys in the store, in bytes
 	values  uint32 // number of values written in pieces
 	digest  integrity.Digest
+	// ofStandby needs feature.Watches, and is stored only if it is set.
+	ofStandby bool
 }
 
 func (r *restoring) encode() []byte {
 	e := codec.Encoder{Buf: make([]byte, 0, integrity.DigestBytes+64)}
 	e.Byte(restoringVersion)
 	e.Uvarint(r.id, uint64(r.set), r.next, r.touched, r.keys, r.live, uint64(r.values))
+	if r.ofStandby {
+		return append(r.digest.Append(e.Buf), 1)
+	}
 	return r.digest.Append(e.Buf)
 }
 
@@ -51,6 +56,7 @@ func decodeRestoring(b []byte) (*restoring, error) {
 		id: d.Uvarint(), set: mvcc.DataSet(d.Uvarint()), next: d.Uvarint(), touched: d.Uvarint(), keys: d.Uvarint(), live: d.Uvarint(), values: uint32(d.Uvarint()),
 	}
 	integrity.DecodeDigest(&d, &r.digest)
+	r.ofStandby = len(d.Buf) > 0 && d.Byte() == 1
 	return r, d.End()
 }
 
@@ -119,8 +125,9 @@ func (b *batch) applyRestore(d *codec.Decoder) (res Result, err error) {
 	case c.Step == command.RestoreBegin: // retried
 	case r == nil:
 		res.Err = kv.NotApplied(kv.CodeConflict, "the restore has ended without an effect, because nothing arrived for it for %v; start it again", RestoreIdle)
-	case c.Step == command.RestoreKeep:
+	case c.Step == command.RestoreKeep, c.Step == command.RestoreOfStandby:
 		kept := *r
+		kept.ofStandby = r.ofStandby || c.Step == command.RestoreOfStandby
 		b.restoring(&kept)
 	case c.Step == command.RestoreLoad && c.Seq < r.next: // retried
 	case c.Seq != r.next:
@@ -191,6 +198,9 @@ func (b *batch) switchTo(r *restoring, c command.Restore) (kv.Restored, *kv.Erro
 		b.noteCopy(next.Revision)
 	} else {
 		b.keepReplaced(next.Revision)
+	}
+	if marked := *f.metadata.role; r.ofStandby && marked.NoteRestore() {
+		b.enterRole(marked)
 	}
 	s.Rev, s.Set, s.Base, s.Compact, s.Trimmed = next.Revision, r.set, next.Revision, next.Revision, next.Revision
 	s.Keys, s.Live, s.History = r.keys, r.live, 0

@@ -137,6 +137,7 @@ func (s *Server) putBackup(_ context.Context, x *exchange) error {
 	defer context.AfterFunc(s.gate.Draining, func() { _ = x.ctl.SetReadDeadline(time.Now()) })()
 	res, err := x.session.Restore(gate.RestoreRequest{
 		Body: &x.body, Exact: x.params.flag("keep_revisions"), AccessBytes: accessBytes, ParseAccess: parseAccess,
+		OfStandby: x.r.Header.Get(pair.OfStandbyHeader) == "true",
 	})
 	if err != nil && errors.Is(x.body.err, os.ErrDeadlineExceeded) {
 		return cmp.Or(s.gate.Stopping(), x.errSlowBody(err))

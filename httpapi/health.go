@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/settkv/sett/internal/base/backend"
+	"github.com/settkv/sett/internal/base/finding"
+	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/kv"
 )
@@ -22,7 +24,7 @@ func probeChecks(h Health, r *http.Request) func() []kv.Check {
 		return live
 	case "/readyz":
 		p, _ := parseParams(nil, r.URL.RawQuery, probeParams(r)) // the caller reports an error
-		return func() []kv.Check { return readyChecks(h, p) }
+		return func() []kv.Check { return readyChecks(h, p, r.Header.Get(pair.ExpectHeader) != "") }
 	case "/health": // etcd's probe. With serializable=true it is a liveness probe, which must not fail without a quorum.
 		if r.URL.Query().Get("serializable") == "true" {
 			return live
@@ -41,13 +43,18 @@ func probeParams(r *http.Request) []string {
 	return []string{"verbose"}
 }
 
-// readyChecks returns the checks of /readyz. A node that fails anyway does not ask for the quorum.
-func readyChecks(h Health, p params) []kv.Check {
+// readyChecks returns the checks of /readyz. A node that fails anyway does not ask for the quorum. Another cluster
+// probes for a second writer, and must also find one that gets no clients from a proxy.
+func readyChecks(h Health, p params, fromCluster bool) []kv.Check {
 	checks := slices.Clip(h.Ready())
 	if p.flag("writable") || p.flag("active") {
 		checks = append(checks, writableCheck(h))
 	}
-	if p.flag("active") {
+	switch restored := slices.IndexFunc(checks, func(c kv.Check) bool { return c.Finding == finding.Unconfirmed }); {
+	case !p.flag("active"):
+	case restored >= 0 && !fromCluster:
+		checks = append(checks, kv.Check{Name: "active", Detail: checks[restored].Detail})
+	default:
 		checks = append(checks, activeCheck(h))
 	}
 	q, can := h.(backend.QuorumChecker)

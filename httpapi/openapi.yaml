@@ -2331,6 +2331,12 @@ paths:
             `{"token":TOKEN}` and `{"enable":true}`, where the policy or token has its `name`. They take effect in their
             order together with the keys, or nothing changes. This needs the permission auth and feature level 5.
           schema: {type: integer, minimum: 0, maximum: 8388608}
+        - name: Sett-Of-Standby
+          in: header
+          description: >-
+            The cluster continues a standby. From feature level 5 it then has the finding standby-unconfirmed, unless it
+            has standbys itself. A new cluster needs no header for that if the body is a standby's scheduled backup.
+          schema: {type: string, enum: ["true"]}
         - name: keep_revisions
           in: query
           description: >-

@@ -138,7 +138,7 @@ const (
 	// SwitchForget ends the watch for the return of an old source.
 	SwitchForget SwitchStep = "forget"
 	// SwitchConfirm says that no other standby of the old source takes writes. It ends the finding of a forced cluster
-	// that can't know that, and keeps the watch.
+	// that can't know that, and keeps the watch. It also ends that of a cluster restored from a standby's backup.
 	SwitchConfirm SwitchStep = "confirm"
 )
 

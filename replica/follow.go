@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/settkv/sett/fsm"
@@ -42,13 +43,18 @@ func (r *Replica) certificateCheck() []kv.Check {
 	return []kv.Check{{Name: "standby", Detail: tooOpenAdvice}}
 }
 
-// sourceCheck reports a source that has returned after a forced switch. It passes, because this cluster must serve on.
-func (r *Replica) sourceCheck() []kv.Check {
+// sourceCheck reports a source that has returned after a forced switch, or that may run beside a restored standby.
+// It passes, because this cluster must serve on.
+func (r *Replica) sourceCheck() (checks []kv.Check) {
+	restored := pair.Restored.Advice()
 	s := r.standbyState()
-	if s.Phase == kv.StandbyNone && s.Warning != "" && s.Warning != pair.Unconfirmed.Advice() {
-		return []kv.Check{{Name: "old-source", OK: true, Detail: s.Warning, Finding: finding.OldSource}}
+	if s.Phase == kv.StandbyNone && !slices.Contains([]string{"", pair.Unconfirmed.Advice(), restored}, s.Warning) {
+		checks = append(checks, kv.Check{Name: "old-source", OK: true, Detail: s.Warning, Finding: finding.OldSource})
 	}
-	return nil
+	if record, _, _ := r.fsm.Standby(); record.Restored {
+		checks = append(checks, kv.Check{Name: "restored", OK: true, Detail: restored, Finding: finding.Unconfirmed})
+	}
+	return checks
 }
 
 // Standby returns the leader's view of the standby. Causes can name keys, so they need kv.PermissionSnapshots.

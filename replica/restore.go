@@ -72,6 +72,9 @@ func (s *Session) restore(ctx context.Context, b kv.BackupFiles, exact bool, w *
 		entries = delays.Checked(entries, kv.Range{}, s.r.FeatureLevel())
 	}
 	loads, err := s.restoreEntries(ctx, id, entries, exact)
+	if _, marks := b.(pair.StandbyBackup); marks && err == nil && s.r.FeatureLevel() >= feature.Watches {
+		_, err = s.restoreStep(ctx, format.Restore{Step: format.RestoreOfStandby, ID: id}.Encode(), &kv.Trace{})
+	}
 	rev, encodeSwitch := b.Header().Revision, fsm.EncodeRestoreExact
 	if err == nil && !exact {
 		rev, encodeSwitch, err = s.restoreRevision(ctx, id, b.Header())

@@ -122,19 +122,6 @@ func TestWayHomeRevertsNoWritesOfTheOtherSite(t *testing.T) {
 	says(east, "get k", exitDone, "^west")
 }
 
-func TestRescueFromTheBackupsOfAStandbyWarns(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	dir := t.TempDir()
-	east, west := newOperator(t, ""), newSavingOperator(t, dir)
-	west.do("standby follow --from " + strings.TrimPrefix(east.env[0], "SETT_ENDPOINTS="))
-	east.do("put k v")
-	west.await("snapshot verify DIR", "up to revision 2,")
-	if _, _, err := newOperator(t, dir).try("restore DIR --with-setup", "backups of a standby"); err != nil {
-		t.Error(err)
-	}
-}
-
 func TestFencedSiteThatCannotReachTheWriterDistrustsItsTokens(t *testing.T) {
 	long.Test(t)
 	t.Parallel()

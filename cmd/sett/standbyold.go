@@ -33,10 +33,13 @@ for 30 days. This command ends that, for example because another cluster has got
 func (a *app) confirmCommand() *cobra.Command {
 	return a.oldSiteCommand((*switchover.Operator).ConfirmWriter, &cobra.Command{
 		Use:   "confirm",
-		Short: "Confirm that a forced standby is the only one that takes writes",
+		Short: "Confirm that a forced or restored standby is the only one that takes writes",
 		Long: `The standbys of etcd, or of Sett below feature level 5, don't know each other. So after
 --force, the status has a grave finding until you confirm that no other one takes writes.
-The cluster goes on watching its old source.`,
+The cluster goes on watching its old source.
+
+A cluster that was restored from a standby's scheduled backups has that finding too, and
+fails /readyz?active. Confirm it if the standby's source is lost, or has other clients.`,
 	})
 }
 

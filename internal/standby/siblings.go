@@ -56,16 +56,8 @@ func (j *job) trackSiblings(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// confirm ends the situation pair.Unconfirmed.
-func (f *Follower) confirm(ctx context.Context) error {
-	return f.update(ctx, func(r *pair.Record) error {
-		if r.Phase != kv.StandbyNone {
-			return refuse("this cluster takes no writes, so it has nothing to confirm; see sett standby status")
-		}
-		r.Unconfirmed = false
-		return nil
-	})
-}
+// confirm ends the situations pair.Unconfirmed and pair.Restored.
+func (f *Follower) confirm(ctx context.Context) error { return f.update(ctx, (*pair.Record).Confirm) }
 
 // takesWrites reports whether the cluster that p means takes writes at an endpoint of w.
 func (f *Follower) takesWrites(ctx context.Context, w pair.Watch, endpoint string, p pair.Probe) bool {

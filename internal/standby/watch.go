@@ -159,6 +159,9 @@ func (f *Follower) situations(rec pair.Record) (all []pair.Situation) {
 	if rec.Unconfirmed {
 		all = append(all, pair.Unconfirmed)
 	}
+	if rec.Restored {
+		all = append(all, pair.Restored)
+	}
 	slices.Sort(all)
 	slices.Reverse(all)
 	return slices.Compact(all)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/kv"
 )
 
@@ -91,6 +92,9 @@ func (l Local) loadKeys(ctx context.Context, from Source, p *Plan) (res kv.Resto
 		files, ok := b.(kv.BackupFiles)
 		if !ok || p.Prefix != "" {
 			files = selection{b, p.Keys()}
+		}
+		if p.ContinuesStandby(from.Describe()) {
+			files = pair.StandbyBackup{BackupFiles: files}
 		}
 		res, err = restore(ctx, files, &kv.Trace{})
 		if err == nil && p.Prefix != "" && res.Keys == 0 {

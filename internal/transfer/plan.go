@@ -94,6 +94,7 @@ func Decide(from Description, to State, o Options) (*Plan, error) {
 	p.warnIfOpen()
 	p.announceUndo()
 	p.warnOfUsedKeys()
+	p.warnOfStandby()
 	return p, nil
 }
 

@@ -30,7 +30,7 @@ func (r *Record) Follow(q FollowRequest) error {
 		r.Fence, r.Final = Fence{}, 0
 		r.Copied, r.Comparison = false, nil
 		r.Stopped, r.Recopy = "", false
-		r.Failure = ""
+		r.Failure, r.Restored = "", false
 	case r.Phase == kv.StandbyFenced:
 		return refuse("%s", Fenced.Advice())
 	case moves && q.Head.Role.SourceID != r.SourceID && q.Head.ClusterID != q.Writer:

@@ -30,9 +30,10 @@ func TestHistoriesKeepOneWriter(t *testing.T) {
 		w.leadOut()
 	}
 	events := []string{"is promoted from sett", "is promoted from etcd", "switch --force", "unfence", "is emptied"}
-	events = append(events, "moves", "refuses to be forced beside a sibling")
+	events = append(events, "moves", "refuses to be forced beside a sibling", "is restored from its backups")
 	for _, s := range []Situation{
-		Unconfirmed, AwaitsMerge, ThirdCluster, SiblingWrites, Returned, Unfinished, Fenced, Superseded,
+		Unconfirmed, Restored, AwaitsMerge, ThirdCluster, StandbyWrites, SiblingWrites, Returned, Unfinished, Fenced,
+		Superseded,
 	} {
 		events = append(events, fmt.Sprint("leaves situation ", s))
 	}
@@ -120,6 +121,8 @@ func (w *world) event() {
 		}
 	case n < 99 && len(w.late) > 0:
 		w.late[w.rng.IntN(len(w.late))]()
+	case n == 99 && w.seed%3 == 1 && s.rec.IsStandby():
+		w.restore(s)
 	case n == 99:
 		w.note(s, "is emptied", "")
 		w.empty(s)
@@ -136,6 +139,7 @@ func (w *world) checkWatches() {
 	for _, s := range w.sites {
 		status, _ := w.watch(s)
 		grave[s] = status.Finding().Gravity == kv.GravityGrave
+		w.want(!s.restored || s.down || s.vouched || grave[s], "a restored standby has a grave finding of its own")
 	}
 	for _, s := range w.sites {
 		for _, other := range w.sites {

@@ -56,6 +56,8 @@ func (r Record) Obey(rev kv.Revision, o Order) (*Record, error) {
 			return reject("the source is fenced for a switch to the cluster %s; finish or abort that one", r.Fence.Standby)
 		case r.IsStandby():
 			return reject("the source is itself a standby of the cluster %s, so it has no writes to hand over", r.SourceID)
+		case r.Restored && !o.Superseded: // the switch would end the finding
+			return reject("the source was restored from the backup of a standby; see sett standby status there")
 		case full:
 			return reject("%d other standbys have tried to switch with the source, which remembers no more", maxStandbys)
 		case o.Step == kv.SwitchCheck:

@@ -137,7 +137,8 @@ func (r Record) Family() []Sibling { return united(r.Standbys, r.Siblings) }
 // itself can't promise that, because others may follow its writer.
 func (r Record) FamilyFor(id string) []Sibling {
 	isCaller := func(s Sibling) bool { return s.ID == id }
-	all, complete := r.Family(), !r.IsStandby() && !r.Unconfirmed && slices.ContainsFunc(r.Standbys, isCaller)
+	onlyWriter := !r.IsStandby() && !r.Unconfirmed && !r.Restored
+	all, complete := r.Family(), onlyWriter && slices.ContainsFunc(r.Standbys, isCaller)
 	for _, w := range r.Watches {
 		if w.Source.Kind == kv.SourceSett {
 			all = united(all, []Sibling{{ID: w.ID, Endpoints: w.Source.Endpoints}})

@@ -16,6 +16,7 @@ const (
 	Rejoined
 
 	Unconfirmed
+	Restored
 	Unidentified
 	AwaitsMerge
 	ThirdCluster
@@ -41,6 +42,10 @@ var findings = map[Situation]kv.Finding{
 		"other standbys, or never saw it at these addresses; if another standby or a copy of its disks was switched too, "+
 		"BOTH CLUSTERS TAKE WRITES",
 		"if another standby takes writes, stop all its members, and keep their data; then run sett standby confirm"),
+	Restored: finding.New(finding.Unconfirmed, "", "this cluster was restored from the backup of a standby, and fails "+
+		"/readyz?active; if that standby's source runs, BOTH CLUSTERS TAKE WRITES",
+		"if the source is lost or has other clients, run sett standby confirm. To replace a lost standby, delete this "+
+			"cluster's data, and run sett standby follow"),
 	Unidentified: finding.New(finding.OldSource, "", "a server at the old source's endpoints has no quorum, rejects the "+
 		"stored credentials, or fails the TLS handshake; if it is the old source, BOTH CLUSTERS MAY TAKE WRITES",
 		stopOrForget),

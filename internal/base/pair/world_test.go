@@ -38,13 +38,15 @@ type site struct {
 	vouched bool
 	// planned is set if the site has last taken the writes by a planned switch from Sett, or has lifted a fence since.
 	planned bool
+	// restored is set while the site takes writes since a restore of a standby's backup.
+	restored bool
 }
 
 func (s *site) way() kv.StandbySource {
 	return kv.StandbySource{Kind: s.kind, Endpoints: []string{s.address}}
 }
 
-// active is the probe of the proxy.
+// active is the probe of another cluster for a writer.
 func (s *site) active() bool {
 	return s.rec.Phase == kv.StandbyNone && s.data != 0 && s.alarm == Fence{}
 }
@@ -93,6 +95,16 @@ func (w *world) empty(s *site) {
 	}
 }
 
+// restore replaces the standby s by a new cluster with its data.
+func (w *world) restore(s *site) {
+	data := s.data
+	w.note(s, "is restored from its backups", "")
+	w.empty(s)
+	s.data, s.rev = data, kv.Revision(1000*w.clock)
+	s.rec.NoteRestore()
+	s.restored, w.overruled = true, true
+}
+
 func line(a, b *site) string { return min(a.address, b.address) + max(a.address, b.address) }
 
 func (w *world) of(address string) *site { return w.sites[address[0]-'a'] }
@@ -117,6 +129,7 @@ func (w *world) change(s *site, edit func(*Record)) {
 	next.Settle(s.rec, time.Unix(int64(s.attempt), 0))
 	next.Version++
 	s.rec = next
+	s.restored = s.restored && next.Phase == kv.StandbyNone
 	for _, other := range w.sites {
 		if s.rec.Phase == kv.StandbyFollowing {
 			delete(other.took, s.id)
@@ -262,6 +275,14 @@ func (w *world) rival(s *site) *site {
 	return nil
 }
 
+// replaced returns the standbys of s at whose addresses it sees a writer.
+func (w *world) replaced(s *site) []Watch {
+	return slices.DeleteFunc(s.rec.StandbyPlaces(), func(place Watch) bool {
+		other := w.at(place.Source)
+		return !other.active() || !Means(Sibling{ID: s.id}.ProbeForOthers().Header(), w.look(s, other).ID, other.address)
+	})
+}
+
 // mayForce is the check before a forced switch.
 func (w *world) mayForce(s *site) bool {
 	blocks := func(address string) bool { return !s.rec.MayForce(s.id, w.look(s, w.of(address))) }
@@ -309,7 +330,8 @@ func (w *world) watch(s *site) (status Situation, about *site) {
 			if s.rec.ShouldFence(s.rev, watch, w.look(s, old)) {
 				w.want(old.kind == kv.SourceSett, "a returning etcd is not fenced")
 				fence := Fence{Standby: s.id, Number: watch.Fence, Back: new(s.way())}
-				w.order(s, old, int(watch.Since.Unix()), Order{Source: watch.ID, Step: kv.SwitchDrain, Fence: fence})
+				o := Order{Source: watch.ID, Step: kv.SwitchDrain, Fence: fence, Superseded: true}
+				w.order(s, old, int(watch.Since.Unix()), o)
 			}
 			if now := s.rec.Judge(s.id, watch, w.look(s, old)); now > worst {
 				worst, at = now, old
@@ -323,6 +345,12 @@ func (w *world) watch(s *site) (status Situation, about *site) {
 	}
 	if rival := w.rival(s); rival != nil && s.rec.Phase == kv.StandbyNone {
 		report(SiblingWrites, rival)
+	}
+	for _, place := range w.replaced(s) {
+		report(StandbyWrites, w.at(place.Source))
+	}
+	if s.rec.Restored {
+		report(Restored, s)
 	}
 	if s.rec.Unconfirmed {
 		report(Unconfirmed, s)
@@ -353,11 +381,14 @@ func (w *world) run(command string, s, other *site) (ok bool) {
 		}
 	case "forget":
 		w.change(s, (*Record).Forget)
+		for _, place := range w.replaced(s) {
+			w.change(s, func(r *Record) { r.DropStandby(place.ID) })
+		}
 		clear(s.took)
 		ok, s.vouched = true, true
 	case "confirm":
-		w.change(s, func(r *Record) { r.Unconfirmed = false })
-		ok, s.vouched = true, true
+		w.change(s, func(r *Record) { ok = r.Confirm() == nil })
+		s.vouched = s.vouched || ok
 	}
 	if ok {
 		w.note(s, command, "")

@@ -37,14 +37,14 @@ func (o *Operator) Forget(ctx context.Context) (Result, error) {
 	return Result{Status: st, Sentence: "this cluster watches no old source"}, err
 }
 
-// ConfirmWriter ends the finding of a forced cluster that can't know the other standbys of its old source.
+// ConfirmWriter ends the finding of a forced or restored cluster that can't know whether another one takes writes.
 func (o *Operator) ConfirmWriter(ctx context.Context) (Result, error) {
-	o.say("If another standby of the old source takes writes too, nothing may report that any more.")
+	o.say("If the old source or another of its standbys takes writes too, nothing may report that any more.")
 	if err := o.Confirm(ctx); err != nil {
 		return Result{}, err
 	}
 	st, err := o.step(ctx, kv.Switch{Step: kv.SwitchConfirm})
-	return Result{Status: st, Sentence: "confirmed: no other standby of the old source takes writes"}, err
+	return Result{Status: st, Sentence: "confirmed: no other cluster takes the writes of this one's clients"}, err
 }
 
 // afterSwitch is like Trouble for a cluster that takes writes. It only prints the need for a confirmation, because the

@@ -22,6 +22,8 @@ type RestoreRequest struct {
 	Body io.Reader
 	// Exact keeps the backup's revisions.
 	Exact bool
+	// OfStandby stands for the result of transfer.Plan.ContinuesStandby at a client.
+	OfStandby bool
 	// The first AccessBytes of Body are changes of tokens and policies, one a line, which ParseAccess parses. They take
 	// effect together with the keys.
 	AccessBytes int
@@ -61,12 +63,12 @@ func (c *Call) restore(q RestoreRequest) (res Restored, err error) {
 		return res, err
 	}
 	c.stream(&c.in)
-	job := restoreJob{c: c}
+	job := restoreJob{c: c, ofStandby: q.OfStandby}
 	job.access, err = c.readAccess(q)
 	if err != nil {
 		return res, err
 	}
-	plain, err := backup.UnwrapProtection(upload{q.Body, c}, &job.protection)
+	plain, err := backup.UnwrapSummary(upload{q.Body, c}, &job.manifests)
 	if err != nil {
 		return res, err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/internal/storage/manifest"
 	"github.com/settkv/sett/internal/transfer"
 	"github.com/settkv/sett/internal/transfer/format"
@@ -12,10 +13,11 @@ import (
 
 // restoreJob is the transfer of one upload. It describes the source, and is the transfer.Destination.
 type restoreJob struct {
-	c          *Call
-	files      kv.BackupFiles
-	protection manifest.Protection // by the newest manifest so far
-	access     []kv.AccessChange
+	c         *Call
+	files     kv.BackupFiles
+	manifests manifest.Summary
+	ofStandby bool
+	access    []kv.AccessChange
 }
 
 func (j *restoreJob) run(exact bool) (Restored, error) {
@@ -39,9 +41,9 @@ func (j *restoreJob) run(exact bool) (Restored, error) {
 }
 
 func (j *restoreJob) describeSource() transfer.Description {
-	d := transfer.Description{Format: format.Sett, Header: j.files.Header()}
-	if j.protection != manifest.ProtectionUnknown {
-		d.Setup = &transfer.Setup{RequiresTokens: j.protection == manifest.Protected}
+	d := transfer.Description{Format: format.Sett, Header: j.files.Header(), OfStandby: j.manifests.OfStandby}
+	if p := j.manifests.Protection; p != manifest.ProtectionUnknown {
+		d.Setup = &transfer.Setup{RequiresTokens: p == manifest.Protected}
 	}
 	return d
 }
@@ -75,12 +77,15 @@ func errNoLimits() error {
 
 // Replace implements transfer.Destination.
 func (j *restoreJob) Replace(ctx context.Context, r transfer.Replacement) (kv.Restored, error) {
-	c := j.c
+	c, files := j.c, j.files
+	if j.ofStandby || r.Plan.ContinuesStandby(r.Plan.From) {
+		files = pair.StandbyBackup{BackupFiles: files}
+	}
 	switch {
 	case len(j.access) > 0:
-		return c.backend.RestoreWithAccess(ctx, j.files, r.Plan.KeepRevisions, j.access, &c.Trace)
+		return c.backend.RestoreWithAccess(ctx, files, r.Plan.KeepRevisions, j.access, &c.Trace)
 	case r.Plan.KeepRevisions:
-		return c.backend.RestoreExactly(ctx, j.files, &c.Trace)
+		return c.backend.RestoreExactly(ctx, files, &c.Trace)
 	}
-	return c.backend.Restore(ctx, j.files, &c.Trace)
+	return c.backend.Restore(ctx, files, &c.Trace)
 }

@@ -27,6 +27,8 @@ const (
 	RestoreAbove  = 7 // like RestoreSwitch, but the cluster continues at the given revision or a higher one
 	RestoreForget = 8 // body: an unused id, a revision; discards the replaced data before that revision
 	RestoreOrigin = 9 // body: id, revision and cluster id of the backup; follows the switch
+
+	RestoreOfStandby = 10 // body: id; the switch also applies pair.Record.NoteRestore
 )
 
 // Restore is a command of a restore without its entries. The step decides which fields are set.
@@ -62,7 +64,7 @@ func (c Restore) Encode() []byte {
 func DecodeRestore(d *codec.Decoder) Restore {
 	c := Restore{Step: d.Byte(), ID: d.Uint64()}
 	switch c.Step {
-	case RestoreAbort, RestoreKeep:
+	case RestoreAbort, RestoreKeep, RestoreOfStandby:
 	case RestoreBegin:
 		c.Bytes = d.Uvarint()
 	case RestoreLoad:
@@ -111,6 +113,8 @@ func checkRestore(d *codec.Decoder) (level uint64) {
 		level = feature.UndoOfRestore
 	case RestoreOrigin:
 		level = feature.Origins
+	case RestoreOfStandby:
+		level = feature.Watches
 	}
 	for c.Switches() && len(d.Buf) > 0 {
 		level = feature.UsersWithSwitch

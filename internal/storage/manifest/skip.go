@@ -21,6 +21,26 @@ const (
 	Protected
 )
 
+// Summary has those facts of a series of manifests that need only constant memory.
+type Summary struct {
+	// Protection is that of the newest setup so far.
+	Protection Protection
+	// OfStandby is set if a standby has saved the first file.
+	OfStandby bool
+
+	begun bool
+}
+
+// Add passes over the manifest that is next in r.
+func (s *Summary) Add(r *bufio.Reader) (err error) {
+	s.Protection, err = Skip(r, s.Protection)
+	if err == nil && !s.begun { // a full backup has no authors
+		next, _ := r.Peek(len(sourceMagic)) // the next read reports the error again
+		s.OfStandby, s.begun = string(next) == sourceMagic, true
+	}
+	return err
+}
+
 // Skip passes over a manifest in constant memory, and returns the protection of its setup. If the manifest leaves the
 // setup to an earlier file, Skip returns earlier. Content that it can't parse is no error, but ProtectionUnknown.
 func Skip(r io.Reader, earlier Protection) (Protection, error) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 	"time"
 
 	"github.com/settkv/sett/backup"
@@ -43,8 +44,12 @@ func (u upload) send(ctx context.Context) (res kv.Restored, err error) {
 	body, w := io.Pipe()
 	defer context.AfterFunc(reading, func() { _ = w.CloseWithError(reading.Err()) })()
 	written := make(chan error, 1)
+	o := client.RestoreOptions{KeepRevisions: u.plan.KeepRevisions}
+	describe := func() { // a file has revealed its manifest by its first byte
+		o.OfStandby = u.plan.ContinuesStandby(u.source.Describe())
+	}
 	go func() {
-		err := u.write(reading, w)
+		err := u.write(reading, announced{w, sync.OnceFunc(describe)})
 		written <- err
 		_ = w.CloseWithError(err)
 	}()
@@ -52,7 +57,6 @@ func (u upload) send(ctx context.Context) (res kv.Restored, err error) {
 	buffered := bufio.NewReaderSize(body, 64<<10)
 	_, err = buffered.Peek(1)
 	if err == nil {
-		o := client.RestoreOptions{KeepRevisions: u.plan.KeepRevisions}
 		res, _, err = u.client.RestoreWithAccess(ctx, buffered, o, u.access) // the plan has the same warnings
 	}
 	_ = body.Close() // it never fails
@@ -67,6 +71,17 @@ func (u upload) send(ctx context.Context) (res kv.Restored, err error) {
 		return res, local
 	}
 	return res, transfer.BadData(err)
+}
+
+// announced calls before ahead of each write.
+type announced struct {
+	w      io.Writer
+	before func()
+}
+
+func (a announced) Write(p []byte) (int, error) {
+	a.before()
+	return a.w.Write(p)
 }
 
 // await returns the result of write, after the request has ended with err. Only the files of Sett can block on a pipe;

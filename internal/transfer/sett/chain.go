@@ -134,6 +134,9 @@ func (r *chainReader) openNext() error {
 	}
 	r.file = file
 	r.plain, err = backup.UnwrapManifests(file, r.chain.secret, func(m *manifest.Manifest) {
+		if r.offset == 0 && r.chain.about.Unread {
+			r.chain.about.OfStandby = m.Source != nil
+		}
 		if m.Setup != nil && r.chain.about.Unread {
 			r.chain.about.Setup = transfer.SetupOfBackup(m.Setup)
 		}

@@ -77,11 +77,6 @@ func FindMoment(ctx context.Context, address string, m Moment, secret *backup.Se
 	if err != nil {
 		return nil, err
 	}
-	if m.Rescue && c.Warning == "" && c.archive.OfStandby(ctx, c.Plan) {
-		c.Warning = "these are the backups of a standby, and the restored cluster takes writes instead of following. " +
-			"If the source still runs, keep its clients away from this one; to replace a lost standby, run sett standby " +
-			"follow on an empty cluster"
-	}
 	full := c.Plan.Full.Name()
 	c.files = []transfer.File{{Name: input.Printable(full), Open: c.Plan.OpenFull}}
 	if c.Plan.Journals() > 0 {
@@ -102,7 +97,7 @@ func (c *Chain) describeMoment(ctx context.Context, chosen *transfer.Target) {
 	c.about = transfer.Description{
 		Format: format.Sett, Target: chosen, Setup: transfer.SetupOfBackup(setup), SetupErr: inArchive(err),
 		Header:        kv.BackupHeader{ClusterID: p.Full.Cluster, Revision: p.End.Revision, CreatedAt: p.ShownEnd().Time},
-		FirstRevision: p.FullRevision(),
+		FirstRevision: p.FullRevision(), OfStandby: c.archive.OfStandby(ctx, p),
 	}
 }
 

@@ -93,8 +93,8 @@ type RestoreOptions struct {
 	// KeepRevisions keeps the revisions of each key, and lets leases be renewed. The cluster continues at exactly the
 	// backup's revision. The restore fails with kv.ErrConflict unless that is above the cluster's.
 	KeepRevisions bool
-	// OfStandby says that the cluster continues a standby, so that it needs kv.SwitchConfirm. It has no effect
-	// below feature level 5.
+	// OfStandby says that a standby has saved the backup. From feature level 5, a new cluster then needs
+	// kv.SwitchConfirm.
 	OfStandby bool
 }
 

@@ -2021,7 +2021,7 @@ paths:
               required: [step]
               additionalProperties: false
               properties:
-                step: {enum: [check, drain, promote, abort, force, unfence, forget, confirm]}
+                step: {enum: [check, drain, promote, abort, force, unfence, forget, confirm, restored]}
                 back: {$ref: "#/components/schemas/StandbySource"}
                 allow_unfit: {type: boolean, description: lets a step pass although the standby can't replace its source}
       responses:
@@ -2334,8 +2334,8 @@ paths:
         - name: Sett-Of-Standby
           in: header
           description: >-
-            The cluster continues a standby. From feature level 5 it then has the finding standby-unconfirmed, unless it
-            has standbys itself. A new cluster needs no header for that if the body is a standby's scheduled backup.
+            A standby has saved the backup. From feature level 5 the cluster may then get the finding
+            standby-unconfirmed. A scheduled backup that is sent unchanged needs no header.
           schema: {type: string, enum: ["true"]}
         - name: keep_revisions
           in: query

@@ -140,6 +140,8 @@ const (
 	// SwitchConfirm says that no other standby of the old source takes writes. It ends the finding of a forced cluster
 	// that can't know that, and keeps the watch. It also ends that of a cluster restored from a standby's backup.
 	SwitchConfirm SwitchStep = "confirm"
+	// SwitchRestored says that the cluster gets the keys of a standby's backup, so that it needs SwitchConfirm.
+	SwitchRestored SwitchStep = "restored"
 )
 
 // Switch asks a standby for a step of its switch.

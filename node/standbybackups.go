@@ -16,6 +16,9 @@ const saveSlack = 15 * time.Second
 // noteLag adds to the manifest of a standby's backup when the standby was last far behind, and when it saves again.
 func (s backupStore) noteLag(m *manifest.Manifest) {
 	record, _, _ := s.n.fsm.Standby()
+	if record.Restored { // a restore of its own backups must not end the finding
+		m.Source = &manifest.Source{Restored: true}
+	}
 	if !record.IsStandby() || s.n.replica.Load() == nil { // the follower comes with the replica
 		return
 	}

@@ -13,10 +13,13 @@ const (
 	takesWrites role = iota
 	follows
 	isBehind
+	unconfirmed
 )
 
 func roleOf(s *manifest.Source) role {
 	switch {
+	case s != nil && s.Restored:
+		return unconfirmed
 	case s == nil || s.Due.IsZero():
 		return takesWrites
 	case s.IsBehind():

@@ -70,8 +70,19 @@ func TestClusterRestoredFromAStandbyNeedsAConfirmation(t *testing.T) {
 		"upload": online(func(o operator) { o.upload(full) }),
 		"used": online(func(o operator) {
 			o.do("put probe 1")
-			o.run("restore DIR --with-setup --yes", exitDone, advice)
+			o.run("restore DIR --yes", exitDone, advice)
 		}),
+		"prefix": online(func(o operator) { o.run("restore DIR --prefix k --yes", exitDone, advice) }),
+		"import": online(func(o operator) { o.run("import "+full, exitDone, advice) }),
+		"twice": func(t *testing.T) operator {
+			own := t.TempDir()
+			first := newSavingOperator(t, own)
+			restored := first.run("restore "+dir+" --yes", exitDone, `at revision (\d+)`)[1]
+			first.await("snapshot verify DIR", "up to revision "+restored)
+			o := newOperator(t, own)
+			o.run("restore DIR --yes", exitDone, advice)
+			return o
+		},
 		"offline": func(t *testing.T) operator {
 			data := t.TempDir()
 			operator{t, dir, nil}.run("node restore DIR --id n1 --data-dir "+data+"/data", exitDone, advice)

@@ -59,6 +59,14 @@ func (j *job) trackSiblings(ctx context.Context) error {
 // confirm ends the situations pair.Unconfirmed and pair.Restored.
 func (f *Follower) confirm(ctx context.Context) error { return f.update(ctx, (*pair.Record).Confirm) }
 
+// noteRestore begins the situation pair.Restored.
+func (f *Follower) noteRestore(ctx context.Context) error {
+	return f.update(ctx, func(r *pair.Record) error {
+		r.NoteRestore()
+		return nil
+	})
+}
+
 // takesWrites reports whether the cluster that p means takes writes at an endpoint of w.
 func (f *Follower) takesWrites(ctx context.Context, w pair.Watch, endpoint string, p pair.Probe) bool {
 	src, err := f.cfg.Open(only(w.Source, endpoint), w.ID)

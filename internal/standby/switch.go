@@ -33,13 +33,15 @@ func (f *Follower) Switch(ctx context.Context, s kv.Switch) error {
 		kv.SwitchDrain:   func(ctx context.Context) error { return f.askDrain(ctx, s.Back) },
 		kv.SwitchPromote: f.askPromotion, kv.SwitchAbort: f.askAbort, kv.SwitchForce: f.force,
 		kv.SwitchUnfence: f.liftFence, kv.SwitchForget: f.forget, kv.SwitchConfirm: f.confirm,
+		kv.SwitchRestored: f.noteRestore,
 	}[s.Step]
 	switch rec := f.record(); {
 	case step == nil:
 		return kv.NotApplied(kv.CodeInvalidArgument,
-			"a switch has no step %.40q: use check, drain, promote, abort, force, unfence, forget or confirm", s.Step)
+			"a switch has no step %.40q: use check, drain, promote, abort, force, unfence, forget, confirm or restored",
+			s.Step)
 	case s.Step == kv.SwitchForce && rec.SourceID != "", s.Step == kv.SwitchUnfence:
-	case s.Step == kv.SwitchForget, s.Step == kv.SwitchConfirm:
+	case s.Step == kv.SwitchForget, s.Step == kv.SwitchConfirm, s.Step == kv.SwitchRestored:
 	case rec.Phase == kv.StandbyFenced:
 		return refuse("%s", f.watchAdvice(rec))
 	case rec.Phase == kv.StandbyNone && rec.Fence.Standby != f.cfg.Cluster.ID(kv.SourceSett):

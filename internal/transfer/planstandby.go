@@ -1,19 +1,54 @@
 package transfer
 
-// ContinuesStandby reports whether the destination takes the place of a standby, and so may be a second writer.
-// One that has had keys and keeps its setup only goes back in time. from may be newer than the plan's description.
-func (p *Plan) ContinuesStandby(from Description) bool {
-	return from.OfStandby && p.Switches() && (!p.To.used() || p.Users != nil)
+import (
+	"context"
+	"fmt"
+
+	"github.com/settkv/sett/internal/base/pair"
+)
+
+// Marker is a Merger that can apply pair.Record.NoteRestore. A replacement does that with its switch.
+type Marker interface {
+	MarkRestored(context.Context) error
 }
 
-// warnOfStandby says what a cluster that ContinuesStandby needs.
+// ContinuesStandby reports whether the destination may take the place of a standby, and so be a second writer. One that
+// has continued a lost cluster already only goes back in time. from may be newer than the plan's description.
+func (p *Plan) ContinuesStandby(from Description) bool {
+	replaced := p.Switches() && p.To.Status.Revision < pair.LostRevisions && from.Header.ClusterID != p.To.Cluster.ID
+	return from.OfStandby && (p.To.Status.Revision == newRevision || replaced) // a proxy may withhold the revision
+}
+
+// warnOfStandby says what a cluster that ContinuesStandby needs. Only the cluster knows whether it has standbys.
 func (p *Plan) warnOfStandby() {
-	if !p.ContinuesStandby(p.From) {
-		return
+	const effect = "from feature level 5 its status and /readyz?active fail. If the standby's source is lost or has " +
+		"other clients, run sett standby confirm"
+	switch {
+	case !p.ContinuesStandby(p.From):
+	case p.To.used() && p.To.Status.Revision >= p.From.Header.Revision: // it may be the source
+		p.After.note("the backup is a standby's, so unless this cluster has standbys itself, " + effect)
+	default:
+		p.Before.warn("these are the backups of a standby, and the restored cluster takes writes instead of following. " +
+			"If the source still runs, keep its clients away from this one; to replace a lost standby, run sett standby " +
+			"follow on an empty cluster")
+		p.After.warn("this cluster continues a standby, so " + effect)
 	}
-	p.Before.warn("these are the backups of a standby, and the restored cluster takes writes instead of following. " +
-		"If the source still runs, keep its clients away from this one; to replace a lost standby, run sett standby " +
-		"follow on an empty cluster")
-	p.After.warn("this cluster continues a standby: from feature level 5 its status and /readyz?active fail, unless " +
-		"it has standbys itself. If the standby's source is lost or has other clients, run sett standby confirm")
+}
+
+// mergeAndMark marks a destination that ContinuesStandby as soon as the source has revealed that.
+func (j *Job) mergeAndMark(ctx context.Context, p *Plan) (Changes, error) {
+	m, pending := j.Destination.(Marker)
+	mark := func() {
+		if !pending || !p.ContinuesStandby(j.Source.Describe()) {
+			return
+		}
+		pending = false
+		if err := m.MarkRestored(ctx); err != nil { // a merge needs only the rights to its keys
+			j.Report.Warn(fmt.Sprintf("the keys are a standby's, but this cluster's status will not show that it may "+
+				"be a second writer: %v", err))
+		}
+	}
+	mark()
+	defer mark()
+	return j.merge(ctx, p.Options, j.Found)
 }

@@ -108,7 +108,7 @@ func (j *Job) Run(ctx context.Context, p *Plan) (res Result, err error) {
 	case p.Switches():
 		res.Restored, err = j.replace(ctx, p)
 	default:
-		res.Changes, err = j.merge(ctx, p.Options, j.Found)
+		res.Changes, err = j.mergeAndMark(ctx, p)
 		j.show(res.Changes.Warnings)
 	}
 	if err != nil {

@@ -6,19 +6,19 @@ package pair
 
 import "github.com/settkv/sett/kv"
 
-// OfStandbyHeader makes the body of a restore a StandbyBackup. It is no query parameter, because a node of level 4
-// would reject one.
+// OfStandbyHeader says that a standby has saved the body of a restore. It is no query parameter, because
+// a node of level 4 would reject one.
 const OfStandbyHeader = "Sett-Of-Standby"
 
 // StandbyBackup marks a backup whose restore calls Record.NoteRestore.
 type StandbyBackup struct{ kv.BackupFiles }
 
-// NoteRestore applies the restore of a standby's backup, and reports whether that has changed r. A cluster with
-// standbys of its own is the writer of its pair.
+// NoteRestore applies the restore of a standby's backup, and reports whether that has changed r. A cluster that
+// is part of a pair keeps its role.
 //
 // Invariant (one writer): a cluster that continues a standby does not look healthy, and gets no clients from a proxy.
 func (r *Record) NoteRestore() bool {
-	changes := !r.Restored && len(r.Standbys) == 0
+	changes := !r.Restored && r.Phase == kv.StandbyNone && len(r.Standbys)+len(r.Watches) == 0
 	r.Restored = r.Restored || changes
 	return changes
 }

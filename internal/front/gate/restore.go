@@ -22,7 +22,7 @@ type RestoreRequest struct {
 	Body io.Reader
 	// Exact keeps the backup's revisions.
 	Exact bool
-	// OfStandby stands for the result of transfer.Plan.ContinuesStandby at a client.
+	// OfStandby is set if a standby has saved the backup, whose manifests Body may lack.
 	OfStandby bool
 	// The first AccessBytes of Body are changes of tokens and policies, one a line, which ParseAccess parses. They take
 	// effect together with the keys.

@@ -41,7 +41,8 @@ func (j *restoreJob) run(exact bool) (Restored, error) {
 }
 
 func (j *restoreJob) describeSource() transfer.Description {
-	d := transfer.Description{Format: format.Sett, Header: j.files.Header(), OfStandby: j.manifests.OfStandby}
+	d := transfer.Description{Format: format.Sett, Header: j.files.Header()}
+	d.OfStandby = j.ofStandby || j.manifests.OfStandby
 	if p := j.manifests.Protection; p != manifest.ProtectionUnknown {
 		d.Setup = &transfer.Setup{RequiresTokens: p == manifest.Protected}
 	}
@@ -78,7 +79,7 @@ func errNoLimits() error {
 // Replace implements transfer.Destination.
 func (j *restoreJob) Replace(ctx context.Context, r transfer.Replacement) (kv.Restored, error) {
 	c, files := j.c, j.files
-	if j.ofStandby || r.Plan.ContinuesStandby(r.Plan.From) {
+	if r.Plan.ContinuesStandby(r.Plan.From) {
 		files = pair.StandbyBackup{BackupFiles: files}
 	}
 	switch {

@@ -27,6 +27,8 @@ type Source struct {
 	// Due is the cluster time by which a standby saves its next file, even without changes. It is zero if the cluster
 	// is no standby any more, or saves no changes.
 	Due time.Time
+	// Restored is set if the cluster is no standby, but continues one without a confirmation.
+	Restored bool
 }
 
 const (
@@ -50,7 +52,11 @@ func (s *Source) write(w io.Writer) error {
 	for _, t := range []time.Time{s.Behind.First, s.Behind.Last, s.Due} {
 		b = binary.AppendUvarint(b, uint64(max(t.UnixMilli(), 0)))
 	}
-	return writeFrame(w, sourceMagic, framing.Seal(appendTicks(b, s.Ticks)))
+	b = appendTicks(b, s.Ticks)
+	if s.Restored {
+		b = append(b, 1)
+	}
+	return writeFrame(w, sourceMagic, framing.Seal(b))
 }
 
 // ReadSource sets m.Source, if its frame is next in r.
@@ -75,6 +81,7 @@ func (m *Manifest) ReadSource(r *bufio.Reader) error {
 		}
 	}
 	s.Ticks = decodeTicks(&d)
+	s.Restored = len(d.Rest) > 0 && d.Uvarint() == 1
 	if d.Bad {
 		return kv.Errorf(kv.CodeInvalidArgument, "backup is corrupt: malformed times of the source")
 	}

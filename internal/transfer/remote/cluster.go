@@ -106,3 +106,9 @@ func (c Cluster) Merge(
 	}
 	return merge.Job{Client: c.Client, Source: from, Options: o, Found: found}.Run(ctx)
 }
+
+// MarkRestored implements transfer.Marker.
+func (c Cluster) MarkRestored(ctx context.Context) error {
+	_, err := c.Switch(ctx, kv.Switch{Step: kv.SwitchRestored})
+	return err
+}

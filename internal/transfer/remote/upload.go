@@ -46,7 +46,7 @@ func (u upload) send(ctx context.Context) (res kv.Restored, err error) {
 	written := make(chan error, 1)
 	o := client.RestoreOptions{KeepRevisions: u.plan.KeepRevisions}
 	describe := func() { // a file has revealed its manifest by its first byte
-		o.OfStandby = u.plan.ContinuesStandby(u.source.Describe())
+		o.OfStandby = u.source.Describe().OfStandby
 	}
 	go func() {
 		err := u.write(reading, announced{w, sync.OnceFunc(describe)})

@@ -53,17 +53,19 @@ func (a *Archive) MadeBy(ctx context.Context, p *Plan) (kv.Revision, error) {
 	return s.result(&PendingError{a.TimeOfDay(s.due)})
 }
 
-// OfStandby reports whether a standby has saved the last file of p. It is false if that file can't be read.
+// OfStandby reports whether a standby has saved the last file of p, or a cluster that continues one without a
+// confirmation. It is false if that file can't be read.
 func (a *Archive) OfStandby(ctx context.Context, p *Plan) bool {
 	last := p.Full
 	if len(p.parts) > 0 {
 		last = p.parts[len(p.parts)-1].File
 	}
 	_, m, err := a.head(ctx, last)
-	return err == nil && savedByStandby(last, m)
+	return err == nil && m.Source != nil && (m.Source.Restored || savedByStandby(last, m))
 }
 
-// savedByStandby is like OfStandby for f and its manifest. A journal may have the times of a former source.
+// savedByStandby reports whether a standby has saved f with that manifest. A journal may have the times of
+// a former source.
 func savedByStandby(f File, m *manifest.Manifest) bool {
 	return m.Source != nil && (f.Base == 0 || !m.Source.Due.IsZero())
 }
@@ -105,7 +107,7 @@ func (s *lateSearch) result(open error) (kv.Revision, error) {
 // endsWith takes the next file, and reports whether later ones can tell no more.
 func (s *lateSearch) endsWith(f File, m *manifest.Manifest) bool {
 	s.early = false
-	if m.Source == nil {
+	if m.Source == nil || m.Source.Restored {
 		return !f.Time.Before(s.at)
 	}
 	s.early, s.due = savedByStandby(f, m) && !f.Time.After(s.at.Add(manifest.FarBehind)), m.Source.Due

@@ -72,7 +72,10 @@ func TestClusterRestoredFromAStandbyNeedsAConfirmation(t *testing.T) {
 			o.do("put probe 1")
 			o.run("restore DIR --yes", exitDone, advice)
 		}),
-		"prefix": online(func(o operator) { o.run("restore DIR --prefix k --yes", exitDone, advice) }),
+		"prefix": online(func(o operator) {
+			o.do("put probe 1", "delete probe")
+			o.run("restore DIR --prefix k --yes", exitDone, advice)
+		}),
 		"import": online(func(o operator) { o.run("import "+full, exitDone, advice) }),
 		"twice": func(t *testing.T) operator {
 			own := t.TempDir()
@@ -104,4 +107,18 @@ func TestClusterRestoredFromAStandbyNeedsAConfirmation(t *testing.T) {
 	}
 	east.do("put k wrong", "restore DIR --yes", "status")
 	east.wantActive(http.StatusOK, http.Header{})
+}
+
+func TestOldSourceThatIsLostAsAnIdleStandbyNeedsAConfirmation(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	dir := t.TempDir()
+	east, west := newSavingOperator(t, dir), newOperator(t, dir)
+	east.do("put k v")
+	east.await("snapshot verify DIR", "up to revision 2,")
+	west.do("standby follow --from "+east.address(), "standby switch --yes")
+	o := newOperator(t, dir)
+	o.await("restore DIR --dry-run", "backups of a standby")
+	o.do("restore DIR --yes")
+	o.wantActive(http.StatusServiceUnavailable, http.Header{})
 }

@@ -3,8 +3,15 @@ package transfer
 import (
 	"context"
 	"fmt"
+)
 
-	"github.com/settkv/sett/internal/base/pair"
+// trialRevisions is the revision below which a cluster may have had only the writes of somebody who tried it.
+const trialRevisions = 100
+
+const (
+	markEffect = "from feature level 5 its status and /readyz?active fail. If the standby's source is lost or has " +
+		"other clients, run sett standby confirm"
+	markWarning = "this cluster continues a standby, so " + markEffect
 )
 
 // Marker is a Merger that can apply pair.Record.NoteRestore. A replacement does that with its switch.
@@ -12,26 +19,27 @@ type Marker interface {
 	MarkRestored(context.Context) error
 }
 
-// ContinuesStandby reports whether the destination may take the place of a standby, and so be a second writer. One that
-// has continued a lost cluster already only goes back in time. from may be newer than the plan's description.
+// ContinuesStandby reports whether the destination may take the place of a standby, and so be a second writer. The
+// standby's source is never behind its backup. from may be newer than the plan's description.
 func (p *Plan) ContinuesStandby(from Description) bool {
-	replaced := p.Switches() && p.To.Status.Revision < pair.LostRevisions && from.Header.ClusterID != p.To.Cluster.ID
-	return from.OfStandby && (p.To.Status.Revision == newRevision || replaced) // a proxy may withhold the revision
+	rev := p.To.Status.Revision
+	if !p.Switches() { // a proxy may withhold the revision
+		return from.OfStandby && rev != 0 && rev < trialRevisions && p.To.Status.Keys == 0
+	}
+	return from.OfStandby && rev < max(trialRevisions, from.Header.Revision) && from.Header.ClusterID != p.To.Cluster.ID
 }
 
 // warnOfStandby says what a cluster that ContinuesStandby needs. Only the cluster knows whether it has standbys.
 func (p *Plan) warnOfStandby() {
-	const effect = "from feature level 5 its status and /readyz?active fail. If the standby's source is lost or has " +
-		"other clients, run sett standby confirm"
 	switch {
 	case !p.ContinuesStandby(p.From):
-	case p.To.used() && p.To.Status.Revision >= p.From.Header.Revision: // it may be the source
-		p.After.note("the backup is a standby's, so unless this cluster has standbys itself, " + effect)
+	case p.To.Status.Keys > 0 && p.To.Status.Revision >= p.From.Header.Revision: // it may be the source
+		p.After.note("the backup is a standby's, so unless this cluster has standbys itself, " + markEffect)
 	default:
 		p.Before.warn("these are the backups of a standby, and the restored cluster takes writes instead of following. " +
 			"If the source still runs, keep its clients away from this one; to replace a lost standby, run sett standby " +
 			"follow on an empty cluster")
-		p.After.warn("this cluster continues a standby, so " + effect)
+		p.After.warn(markWarning)
 	}
 }
 
@@ -46,6 +54,7 @@ func (j *Job) mergeAndMark(ctx context.Context, p *Plan) (Changes, error) {
 		if err := m.MarkRestored(ctx); err != nil { // a merge needs only the rights to its keys
 			j.Report.Warn(fmt.Sprintf("the keys are a standby's, but this cluster's status will not show that it may "+
 				"be a second writer: %v", err))
+			j.shown = append(j.shown, Message{Text: markWarning, Warning: true}) // it would be untrue
 		}
 	}
 	mark()

@@ -37,7 +37,7 @@ type Description struct {
 	Unmarked bool
 	// MayLackKeys is set if the source does not say whether it has all keys of its origin.
 	MayLackKeys bool
-	// OfStandby is set if a standby has saved the last file of a Target, or else the first file.
+	// OfStandby is set if a standby has saved the newest file of a Target, or else the first file.
 	OfStandby bool
 	// Leases is the number of etcd's leases.
 	Leases int

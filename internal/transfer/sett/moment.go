@@ -97,7 +97,7 @@ func (c *Chain) describeMoment(ctx context.Context, chosen *transfer.Target) {
 	c.about = transfer.Description{
 		Format: format.Sett, Target: chosen, Setup: transfer.SetupOfBackup(setup), SetupErr: inArchive(err),
 		Header:        kv.BackupHeader{ClusterID: p.Full.Cluster, Revision: p.End.Revision, CreatedAt: p.ShownEnd().Time},
-		FirstRevision: p.FullRevision(), OfStandby: c.archive.OfStandby(ctx, p),
+		FirstRevision: p.FullRevision(), OfStandby: c.archive.OfStandby(ctx),
 	}
 }
 

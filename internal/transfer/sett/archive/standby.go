@@ -53,15 +53,24 @@ func (a *Archive) MadeBy(ctx context.Context, p *Plan) (kv.Revision, error) {
 	return s.result(&PendingError{a.TimeOfDay(s.due)})
 }
 
-// OfStandby reports whether a standby has saved the last file of p, or a cluster that continues one without a
-// confirmation. It is false if that file can't be read.
-func (a *Archive) OfStandby(ctx context.Context, p *Plan) bool {
-	last := p.Full
-	if len(p.parts) > 0 {
-		last = p.parts[len(p.parts)-1].File
+// OfStandby reports whether the cluster was a standby when it saved its newest file, or continued one without a
+// confirmation. That file may have no changes. The result is false if it can't be read.
+func (a *Archive) OfStandby(ctx context.Context) bool {
+	newest := func(files []File) File {
+		if len(files) == 0 {
+			return File{}
+		}
+		return slices.MaxFunc(files, func(f, g File) int { return f.Time.Compare(g.Time) })
 	}
-	_, m, err := a.head(ctx, last)
-	return err == nil && m.Source != nil && (m.Source.Restored || savedByStandby(last, m))
+	full, journal := newest(a.fulls), newest(a.journals)
+	tells := func(f, other File) bool { // a full backup's time has only seconds, so both may count
+		if f.Time.IsZero() || f.Time.Before(other.Time.Truncate(time.Second)) {
+			return false
+		}
+		_, m, err := a.head(ctx, f)
+		return err == nil && m.Source != nil && (m.Source.Restored || savedByStandby(f, m))
+	}
+	return tells(journal, full) || tells(full, journal)
 }
 
 // savedByStandby reports whether a standby has saved f with that manifest. A journal may have the times of

@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 )
@@ -26,7 +27,8 @@ func (p *Plan) ContinuesStandby(from Description) bool {
 	if !p.Switches() { // a proxy may withhold the revision
 		return from.OfStandby && rev != 0 && rev < trialRevisions && p.To.Status.Keys == 0
 	}
-	return from.OfStandby && rev < max(trialRevisions, from.Header.Revision) && from.Header.ClusterID != p.To.Cluster.ID
+	full := cmp.Or(from.FirstRevision, from.Header.Revision) // a node decides by the first file of an upload
+	return from.OfStandby && rev < max(trialRevisions, full) && from.Header.ClusterID != p.To.Cluster.ID
 }
 
 // warnOfStandby says what a cluster that ContinuesStandby needs. Only the cluster knows whether it has standbys.

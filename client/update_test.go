@@ -375,6 +375,25 @@ func TestUpdateBeyondTheLimitsWritesNothing(t *testing.T) {
 	}
 }
 
+// Zero bytes are valid text, and their escapes in JSON would exceed max_request_bytes.
+func TestUpdateWritesMegabytesOfZeroBytes(t *testing.T) {
+	t.Parallel()
+	s := newLiveStore(t)
+	keys, zeros := []string{"a", "b", "c"}, make([]byte, 2<<20)
+	check.Must(t, s.Update(t.Context(), func(tx *client.Tx) error {
+		for _, key := range keys {
+			check.Must(t, tx.Set(key, zeros))
+		}
+		return nil
+	}))
+	for _, key := range keys {
+		item, _, err := s.Get(t.Context(), key, kv.ReadOptions{})
+		if err != nil || !bytes.Equal(item.Value, zeros) {
+			t.Errorf("%s has %d bytes: %v", key, len(item.Value), err)
+		}
+	}
+}
+
 func TestEndlessConflictsEnd(t *testing.T) {
 	t.Parallel()
 	failed := respondWith(http.StatusOK, `{"succeeded":false,"revision":2,"results":[]}`)

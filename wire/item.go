@@ -86,15 +86,18 @@ func AppendStreamItem(dst []byte, it *kv.Item, next func([]byte) []byte) []byte 
 const maxEscapedBytes = 16 << 20
 
 // loadsAsText reports whether a line of a bulk load has the value v as text.
-func loadsAsText(v []byte) bool {
+func loadsAsText(v []byte) bool { return fitsAsText(v, maxEscapedBytes) }
+
+// fitsAsText reports whether v is valid UTF-8, and with its escapes no longer than limit or than its base64.
+func fitsAsText(v []byte, limit int) bool {
 	var longest [len(`\u0000`)]byte
 	n := len(v) // with the escapes, if they can matter
-	if len(v)*len(longest) > maxEscapedBytes {
+	if len(v)*len(longest) > limit {
 		for i := plain(v); i < len(v); i += 1 + plain(v[i+1:]) {
 			n += len(appendEscape(longest[:0], v[i])) - 1
 		}
 	}
-	return n <= max(maxEscapedBytes, base64.StdEncoding.EncodedLen(len(v))) && utf8.Valid(v)
+	return n <= max(limit, base64.StdEncoding.EncodedLen(len(v))) && utf8.Valid(v)
 }
 
 // AppendBareItem appends the JSON form of an item without its value.

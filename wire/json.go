@@ -243,6 +243,19 @@ func split[T bytesOrText](v T) (text, blob) {
 	return nil, b
 }
 
+// maxEscapedOperand is the length of an escaped value above which a transaction has base64 instead, if that is shorter.
+const maxEscapedOperand = 256
+
+// splitOperand is split for a value in a transaction. A zero byte is text whose escape takes six bytes, so a few
+// megabytes of them would exceed max_request_bytes.
+func splitOperand(v []byte) (text, blob) {
+	b := append([]byte{}, v...)
+	if fitsAsText(b, maxEscapedOperand) {
+		return b, nil
+	}
+	return nil, b
+}
+
 var errTwice = errors.New("it is given as text and as base64; give one of them")
 
 // join returns the content of the field that is set, or nil if both are absent.

@@ -48,7 +48,7 @@ func NewFence(c kv.Claim) Claim {
 
 // NewLeader returns the JSON form of the leader of an election.
 func NewLeader(c kv.Claim) Claim {
-	return Claim{newPairForm(c.Key, c.Value), c.Fence, LeaseID(c.Lease)}
+	return Claim{newPairForm(c.Key, c.Value, split), c.Fence, LeaseID(c.Lease)}
 }
 
 // NewLock returns the JSON form of a queue.

@@ -109,7 +109,7 @@ func ParseJob(data []byte) (kv.Job, error) {
 func newEnqueueForm(op *kv.Op) *enqueueForm {
 	f := &enqueueForm{ContentType: op.ContentType, TTL: TTL(op.TTL), Delay: delay(op.Delay)}
 	f.Queue, f.QueueBase64 = split(op.Key)
-	f.Value, f.ValueBase64 = split(op.Value)
+	f.Value, f.ValueBase64 = splitOperand(op.Value)
 	return f
 }
 

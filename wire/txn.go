@@ -233,7 +233,8 @@ func newOpForm(op *kv.Op) (*opForm, error) {
 	key := newKeyForm(op.Key)
 	switch op.Kind {
 	case kv.OpPut:
-		f := &putForm{newPairForm(op.Key, op.Value), op.ContentType, TTL(op.TTL), LeaseID(op.Lease), op.KeepValue, op.KeepLease}
+		pair := newPairForm(op.Key, op.Value, splitOperand)
+		f := &putForm{pair, op.ContentType, TTL(op.TTL), LeaseID(op.Lease), op.KeepValue, op.KeepLease}
 		if op.KeepValue && len(op.Value) == 0 {
 			f.Value = nil
 		}
@@ -244,7 +245,7 @@ func newOpForm(op *kv.Op) (*opForm, error) {
 		}
 		return &opForm{Txn: &txnForm{op.Txn.If, op.Txn.Then, op.Txn.Else}}, nil
 	case kv.OpAppend:
-		return &opForm{Append: new(newPairForm(op.Key, op.Value))}, nil
+		return &opForm{Append: new(newPairForm(op.Key, op.Value, splitOperand))}, nil
 	case kv.OpEnqueue:
 		if op.Lease != 0 {
 			return nil, errors.New("a job has no lease")
@@ -374,9 +375,9 @@ func newKeyForm(key string) (f keyForm) {
 	return f
 }
 
-func newPairForm(key string, value []byte) (f pairForm) {
+func newPairForm(key string, value []byte, splitValue func([]byte) (text, blob)) (f pairForm) {
 	f.keyForm = newKeyForm(key)
-	f.Value, f.ValueBase64 = split(value)
+	f.Value, f.ValueBase64 = splitValue(value)
 	return f
 }
 
@@ -457,7 +458,7 @@ func newCondForm(c *kv.Cond) (*condForm, error) {
 	case kv.CondInteger:
 		f.Value = comparison[valueOperand]{name: {integer: int64(c.Number)}}
 	case kv.CondValue:
-		if t, b := split(c.Value); t != nil {
+		if t, b := splitOperand(c.Value); t != nil {
 			f.Value = comparison[valueOperand]{name: {text: t}}
 		} else {
 			f.ValueBase64 = comparison[blob]{name: b}

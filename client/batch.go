@@ -180,7 +180,7 @@ func (c *Client) share(ctx context.Context, i int, r *request, end time.Time) (a
 			b.cancel() // the last caller has given up
 		}
 		if call.taken.CompareAndSwap(false, true) {
-			return nil, verdict{err: transportError(c.endpoints[i].String(), r, false, err)}, true
+			return nil, verdict{err: transportError(c.endpoints[i].Redacted(), r, false, err)}, true
 		}
 		select {
 		case res = <-call.done:
@@ -193,7 +193,8 @@ func (c *Client) share(ctx context.Context, i int, r *request, end time.Time) (a
 		if r.stranded != nil {
 			*r.stranded = true
 		}
-		return nil, verdict{err: transportError(c.endpoints[i].String(), r, true, res.lost), sent: true, resent: res.resent}, true
+		lost := transportError(c.endpoints[i].Redacted(), r, true, res.lost)
+		return nil, verdict{err: lost, sent: true, resent: res.resent}, true
 	case res.status == 0:
 		return nil, v, false
 	}

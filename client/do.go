@@ -347,7 +347,7 @@ func (c *Client) roundTrip(ctx context.Context, i int, r *request, token string)
 	if r.upload != nil {
 		r.upload.recall()
 	}
-	endpoint := c.endpoints[i].String()
+	endpoint := c.endpoints[i].Redacted()
 	if err == nil {
 		a = &response{endpoint: endpoint, status: resp.StatusCode, header: resp.Header}
 		if r.stream && a.succeeded() && r.checkCluster(a) == nil {

@@ -88,6 +88,16 @@ func TestErrorNamesEveryDeadEndpoint(t *testing.T) {
 	}
 }
 
+func TestErrorHidesThePasswordOfAnEndpoint(t *testing.T) {
+	t.Parallel()
+	for _, host := range []string{"dead", "frozen"} {
+		_, err := statusVia(t, client.DefaultTimeout, "http://ada:hunter2@"+host)
+		if err == nil || !strings.Contains(err.Error(), "@"+host) || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%s: %v", host, err)
+		}
+	}
+}
+
 // A node examines its voters when it is asked for the health of its cluster, so it knows the cause only after that.
 func TestSurveyHasTheLatestReasonOfALostQuorum(t *testing.T) {
 	t.Parallel()

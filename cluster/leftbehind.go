@@ -18,7 +18,8 @@ import (
 // later than this node. A cluster also counts as serving for so long, because a restart may cost its quorum.
 const successorWait = 120
 
-// runSuccessorCheck sets the result of LeftBehind, which holds only while the successor runs.
+// runSuccessorCheck sets the result of LeftBehind. That holds until this node stops, because the successor may be down
+// or cut off for a while, and then return.
 func (c *Cluster) runSuccessorCheck(ctx context.Context) {
 	examineAll := func() []finding {
 		asking, cancel := context.WithTimeout(ctx, ReportTimeout)
@@ -29,27 +30,23 @@ func (c *Cluster) runSuccessorCheck(ctx context.Context) {
 	if len(all) < 2 || slices.ContainsFunc(all, func(f finding) bool { return f.led }) {
 		return
 	}
-	end := time.Now().Add(successorWait * c.cfg.Timing.Reconcile)
-	for seen := c.noteSuccessor(all); seen || time.Now().Before(end); { // one that was seen may only restart
-		if !sleep.For(ctx, diagnoseEvery*c.cfg.Timing.Reconcile) {
+	for end := time.Now().Add(successorWait * c.cfg.Timing.Reconcile); !c.noteSuccessor(all); all = examineAll() {
+		if time.Now().After(end) || !sleep.For(ctx, diagnoseEvery*c.cfg.Timing.Reconcile) {
 			return
 		}
-		seen = c.noteSuccessor(examineAll()) || seen
 	}
 }
 
-// noteSuccessor sets the result of LeftBehind, and reports whether there is one.
+// noteSuccessor sets the result of LeftBehind if there is a successor, and reports whether there is one.
 func (c *Cluster) noteSuccessor(all []finding) bool {
 	i := slices.IndexFunc(all, func(f finding) bool { return f.recovered })
 	if i < 0 {
-		c.successor.Store(nil)
 		return false
 	}
 	why := all[i].cause + ", so this node takes no writes. If the recovery was a mistake, stop " + all[i].name +
-		". Otherwise " + leftBehind
-	if c.successor.Swap(&why) == nil {
-		c.log.Error("this node's cluster has been replaced", "why", why)
-	}
+		", and restart the other nodes. Otherwise " + leftBehind
+	c.successor.Store(&why)
+	c.log.Error("this node's cluster has been replaced", "why", why)
 	return true
 }
 

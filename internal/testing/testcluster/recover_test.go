@@ -220,8 +220,22 @@ func TestOldMajorityThatReturnsTakesNoWrites(t *testing.T) {
 		}
 		return nil
 	})
+
 	must(t, recovered.Stop())
-	awaitPut(old[0], http.StatusOK, "")
+	must(t, old[0].Stop())
+	must(t, old[0].Start()) // it knows nothing of the recovery now, and gives the other one time to notice the silence
+	c.Await(30*time.Second, "the old cluster's next election", func() error {
+		if old[0].Running().Consensus().Leader() == "" {
+			return errors.New("no leader")
+		}
+		return nil
+	})
+	awaitPut(old[1], http.StatusServiceUnavailable, "and restart the other nodes")
+	must(t, old[1].Stop())
+	must(t, old[1].Start())
+	for _, n := range old {
+		awaitPut(n, http.StatusOK, "")
+	}
 }
 
 func TestMajorityBesideAMistakenRecoveryOutlastsARestart(t *testing.T) {

@@ -315,6 +315,13 @@ fi
 "${sett[@]}" snapshot rolling "$work/backups" >/dev/null
 pass "restored, and every disk replaced, without a failed request"
 
+# For a sett that runs elsewhere, the script replaces the disks itself. It finds only the files of the old containers.
+quietly env SETT="${sett[*]}" LIMIT=60 SETT_IMAGE="$SETT_IMAGE" NODE1_PORT="$NODE1_PORT" \
+  bash "$root/scripts/rolling-restore-remote.sh" "$(ls "$work"/backups/node1-* | tail -n 1)"
+is "new disks" "$(grep -c 'has a new disk' "$work/last.log")" 4
+smoke -n 4 -timeout 30s voters "${urls[@]}"
+pass "the same for a sett that runs elsewhere; the new containers have TLS"
+
 quietly "${compose[@]}" --profile all down --volumes
 is "containers and volumes after a down without deploy/tls.yml" "$(left ps -a)$(left volume ls)" ""
 pass "a plain down removes everything"

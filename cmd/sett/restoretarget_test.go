@@ -105,7 +105,7 @@ func TestMomentBeyondTheTargetIsRejected(t *testing.T) {
 	o.do("put k new")
 	at := " --at " + o.await("snapshot verify DIR", `sett: (\S+) is revision 4`)[1]
 	for _, mode := range []string{"", " --prefix k", " --missing-only", " --dry-run"} {
-		o.run(restore+at+mode, exitOther, "has not reached.*had revision 4.*--revision 2")
+		o.run(restore+at+mode, exitOther, "has not reached.*had revision 4.*undo --since \\S+ --dry-run.*--revision 2")
 	}
 	o.do("put other 1")
 	o.await("snapshot verify DIR", "up to revision 5,")

@@ -98,8 +98,9 @@ func (c *Chain) checkUnsaved(ctx context.Context, at time.Time, into destination
 		}
 	}
 	state := "the cluster has later changes, and its history can't tell whether they were made by then"
-	if exact {
-		state = fmt.Sprintf("the cluster had revision %d by then; sett undo --since %s sets all keys back without the target",
+	if exact { // only a dry run, because the restore may be for fewer keys than the undo
+		state = fmt.Sprintf("the cluster had revision %d by then; an undo needs no target, and "+
+			"sett undo --since %s --dry-run shows its changes, which --prefix limits",
 			had, at.Local().Format(archive.TimeFormat))
 	}
 	return fmt.Errorf("nothing was restored: the target has not reached the time of --at. It ends with revision %d "+

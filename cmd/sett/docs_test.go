@@ -39,7 +39,8 @@ func TestDocsNameCommandsThatExist(t *testing.T) {
 			if foreign || code && (strings.HasPrefix(line, "helm ") || strings.HasPrefix(line, "kubectl ")) { // there, sett names a release
 				continue
 			}
-			line = strings.NewReplacer("chown sett", "", "restart sett", "").Replace(line) // the user and the unit
+			// There, sett is the user or the unit.
+			line = strings.NewReplacer("chown sett", "", "restart sett", "", "systemctl stop sett", "").Replace(line)
 			pattern := span
 			if code {
 				pattern = block

@@ -99,8 +99,7 @@ func (p production) rollingRestore() {
 		sett put shop/greeting spoilt
 		cat >replace <<'EOF'
 touch restored
-ssh "$1" 'systemctl stop sett && find /var/lib/sett -mindepth 1 -delete && systemctl start sett'
-EOF`)
+` + p.blocks("rolling.md", "How a node gets its empty disk")[0] + "EOF")
 	done := make(chan error, 1)
 	go func() {
 		_, err := p.try(`trap 'touch restored' EXIT; sett snapshot rolling-restore snapshots --yes --replace 'sh replace'`)

@@ -21,6 +21,8 @@ type finding struct {
 	up bool
 	// led is true if it has also had a leader lately, and is not left behind. It is false for the examining server.
 	led bool
+	// leftBehind is true if that server has seen a successor of this cluster.
+	leftBehind bool
 	// cause and remedy are for people. cause is a clause that begins with the name.
 	cause, remedy string
 	// cluster is the id of the node's cluster, if that is another one.
@@ -86,6 +88,7 @@ func (c *Cluster) examine(ctx context.Context, s kv.Server) finding {
 			"is not at its address, where node %s of another cluster (%s) responds", id.ID, id.ClusterID)
 	case id.ServerID == s.ID:
 		f.up, f.led = true, (id.HasLeader || id.HadLeader) && !id.LeftBehind
+		f.leftBehind = id.LeftBehind
 		return say("ask again", "responds only at times")
 	case id.ID == f.name && id.EtcdMember != 0:
 		return say(finishHandback, "has the data of etcd again, as after sett handback")

@@ -19,7 +19,7 @@ import (
 const successorWait = 120
 
 // runSuccessorCheck sets the result of LeftBehind. That holds until this node stops, because the successor may be down
-// or cut off for a while, and then return.
+// or cut off for a while, and then return. For the same reason a node that restarts takes it over from another one.
 func (c *Cluster) runSuccessorCheck(ctx context.Context) {
 	examineAll := func() []finding {
 		asking, cancel := context.WithTimeout(ctx, ReportTimeout)
@@ -39,12 +39,16 @@ func (c *Cluster) runSuccessorCheck(ctx context.Context) {
 
 // noteSuccessor sets the result of LeftBehind if there is a successor, and reports whether there is one.
 func (c *Cluster) noteSuccessor(all []finding) bool {
-	i := slices.IndexFunc(all, func(f finding) bool { return f.recovered })
-	if i < 0 {
+	var cause string
+	if i := slices.IndexFunc(all, func(f finding) bool { return f.recovered }); i >= 0 {
+		cause = all[i].cause
+	} else if i := slices.IndexFunc(all, func(f finding) bool { return f.leftBehind }); i >= 0 {
+		cause = all[i].name + " has seen a member that was made a new cluster by sett node recover"
+	} else {
 		return false
 	}
-	why := all[i].cause + ", so this node takes no writes. If the recovery was a mistake, stop " + all[i].name +
-		", and restart the other nodes. Otherwise " + leftBehind
+	why := cause + ", so this node takes no writes. If the recovery was a mistake, stop all nodes, move the " +
+		"recovered node's data directory away, and start them again. Otherwise " + leftBehind
 	c.successor.Store(&why)
 	c.log.Error("this node's cluster has been replaced", "why", why)
 	return true

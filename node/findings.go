@@ -41,6 +41,7 @@ func (n *Node) facts() finding.Node {
 		Volumes: n.volumes, Secrets: len(n.recovery), AtQuota: n.probes.atQuota(),
 	}
 	f.Clone, f.CloneServes = n.cluster.Clone()
+	f.LeftBehind = n.cluster.LeftBehind() != ""
 	if n.opts.WallClock != nil {
 		f.Now = n.opts.WallClock()
 	}

@@ -60,6 +60,8 @@ type Node struct {
 	// Clone is the Raft address of another process that runs as the same server. CloneServes is set if both have a leader.
 	Clone       string
 	CloneServes bool
+	// LeftBehind is set if the node takes no writes, because another member was recovered as a new cluster.
+	LeftBehind bool
 }
 
 // OfNode returns the findings about a node, and those about its cluster that it knows by itself.
@@ -75,6 +77,10 @@ func OfNode(n Node) []kv.Finding {
 		list = append(list, New(SeveralSecrets, n.ID,
 			fmt.Sprintf("%s accepts %d cluster secrets, and each gives all rights", n.ID, n.Secrets),
 			"finish the change of the secret: restart the node with only the new one"))
+	}
+	if n.LeftBehind {
+		list = append(list, New(Split, n.ID, n.ID+" has the data of a cluster that sett node recover has replaced",
+			"sett health at that node names the steps"))
 	}
 	if len(n.Servers) == 0 {
 		return list

@@ -211,28 +211,26 @@ func TestOldMajorityThatReturnsTakesNoWrites(t *testing.T) {
 	for _, n := range old {
 		awaitPut(n, http.StatusServiceUnavailable, "so this node takes no writes")
 	}
-	must(t, old[0].Stop())
-	must(t, old[0].Start()) // the other one still knows a leader
-	c.Await(30*time.Second, "the restarted node to refuse by itself", func() error {
-		refuses := func(k kv.Check) bool { return k.Name == "membership" && strings.Contains(k.Detail, "takes no writes") }
-		if all := old[0].Running().Replica().Ready(); !slices.ContainsFunc(all, refuses) {
-			return fmt.Errorf("%+v", all)
-		}
-		return nil
-	})
-
 	must(t, recovered.Stop())
-	must(t, old[0].Stop())
-	must(t, old[0].Start()) // it knows nothing of the recovery now, and gives the other one time to notice the silence
-	c.Await(30*time.Second, "the old cluster's next election", func() error {
-		if old[0].Running().Consensus().Leader() == "" {
-			return errors.New("no leader")
-		}
-		return nil
-	})
-	awaitPut(old[1], http.StatusServiceUnavailable, "and restart the other nodes")
-	must(t, old[1].Stop())
-	must(t, old[1].Start())
+	for _, n := range old {
+		must(t, n.Stop())
+		must(t, n.Start()) // only the other one knows of the recovery now, and it still knows a leader
+		c.Await(30*time.Second, "the restarted node to refuse by itself", func() error {
+			a, err := c.Do(t.Context(), n, Request{Method: http.MethodGet, Path: "/v1/status"})
+			if err == nil && !strings.Contains(string(a.Body), "several-clusters") {
+				return errors.New(string(a.Body))
+			}
+			return err
+		})
+		awaitPut(n, http.StatusServiceUnavailable, "has seen a member that was made a new cluster")
+	}
+
+	for _, n := range old {
+		must(t, n.Stop())
+	}
+	for _, n := range old {
+		must(t, n.Start())
+	}
 	for _, n := range old {
 		awaitPut(n, http.StatusOK, "")
 	}

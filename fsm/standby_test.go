@@ -479,7 +479,7 @@ func standbyJSON() []any {
 	record.Siblings = []pair.Sibling{{ID: "n", Endpoints: []string{"e"}}}
 	record.Standbys = record.Siblings
 	record.Enrolled, record.Unconfirmed = true, true
-	record.Restored = true
+	record.Restored, record.Vouched = true, true
 	resumed := mvcc.Resumption{At: [2]uint64{1, 2}, Clock: 3, Forced: [2]uint64{4, 5}}
 	policy := command.Mirrored[kv.Policy]{Entry: kv.Policy{Name: "p"}, Own: true}
 	return []any{

@@ -72,8 +72,13 @@ func TestClusterRestoredFromAStandbyNeedsAConfirmation(t *testing.T) {
 			o.do("put probe 1")
 			o.run("restore DIR --yes", exitDone, advice)
 		}),
+		"ahead": online(func(o operator) { // a restore raises the revision far beyond the standby's
+			own := filepath.Join(t.TempDir(), "own.backup")
+			o.do("put probe 1", "backup "+own, "restore --yes "+own)
+			o.run("restore DIR --yes", exitDone, advice)
+		}),
 		"prefix": online(func(o operator) {
-			o.do("put probe 1", "delete probe")
+			o.do("put probe 1")
 			o.run("restore DIR --prefix k --yes", exitDone, advice)
 		}),
 		"import": online(func(o operator) { o.run("import "+full, exitDone, advice) }),
@@ -102,6 +107,8 @@ func TestClusterRestoredFromAStandbyNeedsAConfirmation(t *testing.T) {
 			o.wantActive(http.StatusServiceUnavailable, http.Header{})
 			o.wantActive(http.StatusOK, http.Header{pair.ExpectHeader: {"!source"}})
 			o.do("put k newer", "standby confirm --yes", "status")
+			o.wantActive(http.StatusOK, http.Header{})
+			o.do("restore --yes "+full, "status")
 			o.wantActive(http.StatusOK, http.Header{})
 		})
 	}

@@ -1,7 +1,6 @@
 package transfer
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 )
@@ -20,15 +19,12 @@ type Marker interface {
 	MarkRestored(context.Context) error
 }
 
-// ContinuesStandby reports whether the destination may take the place of a standby, and so be a second writer. The
-// standby's source is never behind its backup. from may be newer than the plan's description.
+// ContinuesStandby reports whether the destination may take the place of a standby, and so be a second writer.
+// pair.Record.NoteRestore spares the standby's source. from may be newer than the plan's description.
 func (p *Plan) ContinuesStandby(from Description) bool {
-	rev := p.To.Status.Revision
-	if !p.Switches() { // a proxy may withhold the revision
-		return from.OfStandby && rev != 0 && rev < trialRevisions && p.To.Status.Keys == 0
-	}
-	full := cmp.Or(from.FirstRevision, from.Header.Revision) // a node decides by the first file of an upload
-	return from.OfStandby && rev < max(trialRevisions, full) && from.Header.ClusterID != p.To.Cluster.ID
+	rev := p.To.Status.Revision // 0 if a proxy withholds it
+	keepsOwnData := !p.Switches() && (rev == 0 || rev >= trialRevisions)
+	return from.OfStandby && !keepsOwnData && from.Header.ClusterID != p.To.Cluster.ID
 }
 
 // warnOfStandby says what a cluster that ContinuesStandby needs. Only the cluster knows whether it has standbys.
@@ -36,7 +32,7 @@ func (p *Plan) warnOfStandby() {
 	switch {
 	case !p.ContinuesStandby(p.From):
 	case p.To.Status.Keys > 0 && p.To.Status.Revision >= p.From.Header.Revision: // it may be the source
-		p.After.note("the backup is a standby's, so unless this cluster has standbys itself, " + markEffect)
+		p.After.note("the backup is a standby's, so unless this cluster has standbys or a confirmation, " + markEffect)
 	default:
 		p.Before.warn("these are the backups of a standby, and the restored cluster takes writes instead of following. " +
 			"If the source still runs, keep its clients away from this one; to replace a lost standby, run sett standby " +

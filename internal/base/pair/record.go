@@ -34,8 +34,9 @@ type Record struct {
 	Enrolled    bool `json:"enrolled,omitzero"`
 	Unconfirmed bool `json:"unconfirmed,omitzero"`
 	// Restored is set from the restore of a standby's backup until an operator confirms that its source takes no writes.
-	// It needs feature.Watches.
+	// Vouched is set from then on. Both need feature.Watches.
 	Restored bool `json:"restored,omitzero"`
+	Vouched  bool `json:"vouched,omitzero"`
 	// Copied is set while the data is the source's at the store's revision.
 	Copied bool `json:"copied,omitzero"`
 	// Fence is that of the current or the last switch.

@@ -14,11 +14,11 @@ const OfStandbyHeader = "Sett-Of-Standby"
 type StandbyBackup struct{ kv.BackupFiles }
 
 // NoteRestore applies the restore of a standby's backup, and reports whether that has changed r. A cluster that
-// is part of a pair keeps its role.
+// is part of a pair keeps its role. So does a confirmed one, or it would lose its clients at each later restore.
 //
 // Invariant (one writer): a cluster that continues a standby does not look healthy, and gets no clients from a proxy.
 func (r *Record) NoteRestore() bool {
-	changes := !r.Restored && r.Phase == kv.StandbyNone && len(r.Standbys)+len(r.Watches) == 0
+	changes := !r.Restored && !r.Vouched && r.Phase == kv.StandbyNone && len(r.Standbys)+len(r.Watches) == 0
 	r.Restored = r.Restored || changes
 	return changes
 }
@@ -28,6 +28,7 @@ func (r *Record) Confirm() error {
 	if r.Phase != kv.StandbyNone {
 		return refuse("this cluster takes no writes, so it has nothing to confirm; see sett standby status")
 	}
+	r.Vouched = r.Vouched || r.Restored
 	r.Unconfirmed, r.Restored = false, false
 	return nil
 }

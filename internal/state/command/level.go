@@ -97,7 +97,7 @@ func standbyLevel(body []byte) uint64 {
 	step := DecodeStandby(&d).Step
 	if step == StandbyChange {
 		r := codec.FromJSON[pair.Record](&d)
-		marked := r.Enrolled || r.Unconfirmed || r.Restored
+		marked := r.Enrolled || r.Unconfirmed || r.Restored || r.Vouched
 		if len(r.Members)+len(r.Watches)+len(r.Family()) > 0 || r.Traits != nil || marked {
 			return max(feature.Watches, feature.SourceSurveys)
 		}

@@ -9,8 +9,8 @@ import (
 const trialRevisions = 100
 
 const (
-	markEffect = "from feature level 5 its status and /readyz?active fail. If the standby's source is lost or has " +
-		"other clients, run sett standby confirm"
+	markEffect = "unless it has standbys or a confirmation, its status and /readyz?active fail from feature level 5. " +
+		"If the standby's source is lost or has other clients, run sett standby confirm"
 	markWarning = "this cluster continues a standby, so " + markEffect
 )
 
@@ -32,7 +32,7 @@ func (p *Plan) warnOfStandby() {
 	switch {
 	case !p.ContinuesStandby(p.From):
 	case p.To.Status.Keys > 0 && p.To.Status.Revision >= p.From.Header.Revision: // it may be the source
-		p.After.note("the backup is a standby's, so unless this cluster has standbys or a confirmation, " + markEffect)
+		p.After.note("this cluster has a standby's backup now, so " + markEffect)
 	default:
 		p.Before.warn("these are the backups of a standby, and the restored cluster takes writes instead of following. " +
 			"If the source still runs, keep its clients away from this one; to replace a lost standby, run sett standby " +

@@ -8,9 +8,12 @@ package cluster
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
+	"github.com/settkv/sett/internal/base/files"
 	"github.com/settkv/sett/internal/base/sleep"
 )
 
@@ -18,9 +21,16 @@ import (
 // later than this node. A cluster also counts as serving for so long, because a restart may cost its quorum.
 const successorWait = 120
 
-// runSuccessorCheck sets the result of LeftBehind. That holds until this node stops, because the successor may be down
-// or cut off for a while, and then return. For the same reason a node that restarts takes it over from another one.
+// leftBehindFile names the empty file that keeps the result of LeftBehind over a restart, because the successor may be
+// down then. It has the cluster's id, so that it does not hold after a recovery of this node.
+func (c *Cluster) leftBehindFile() string { return "replaced-" + c.ClusterID() }
+
+// runSuccessorCheck sets the result of LeftBehind, which only an operator ends.
 func (c *Cluster) runSuccessorCheck(ctx context.Context) {
+	if _, err := os.Stat(filepath.Join(c.state.dir, c.leftBehindFile())); err == nil {
+		c.leaveBehind("another member was made a new cluster by sett node recover")
+		return
+	}
 	examineAll := func() []finding {
 		asking, cancel := context.WithTimeout(ctx, ReportTimeout)
 		defer cancel()
@@ -47,11 +57,19 @@ func (c *Cluster) noteSuccessor(all []finding) bool {
 	} else {
 		return false
 	}
+	if err := files.Replace(filepath.Join(c.state.dir, c.leftBehindFile()), nil); err != nil {
+		c.log.Warn("could not store that this node's cluster has been replaced", "error", err)
+	}
+	c.leaveBehind(cause)
+	return true
+}
+
+func (c *Cluster) leaveBehind(cause string) {
 	why := cause + ", so this node takes no writes. If the recovery was a mistake, stop all nodes, move the " +
-		"recovered node's data directory away, and start them again. Otherwise " + leftBehind
+		"recovered node's data directory away, delete the file " + c.leftBehindFile() + " in the others, and start " +
+		"them again. Otherwise " + leftBehind
 	c.successor.Store(&why)
 	c.log.Error("this node's cluster has been replaced", "why", why)
-	return true
 }
 
 // LeftBehind returns why this node must serve no request that needs a leader, with the remedy. It returns "" unless the

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -211,26 +212,40 @@ func TestOldMajorityThatReturnsTakesNoWrites(t *testing.T) {
 	for _, n := range old {
 		awaitPut(n, http.StatusServiceUnavailable, "so this node takes no writes")
 	}
-	must(t, recovered.Stop())
-	for _, n := range old {
-		must(t, n.Stop())
-		must(t, n.Start()) // only the other one knows of the recovery now, and it still knows a leader
-		c.Await(30*time.Second, "the restarted node to refuse by itself", func() error {
+	// restart stops all old nodes, and starts them after it has deleted the mark of some.
+	restart := func(unmarked ...*Node) {
+		for _, n := range old {
+			must(t, n.Stop())
+		}
+		for _, n := range unmarked {
+			marks, err := filepath.Glob(filepath.Join(n.cfg.DataDir, "replaced-*"))
+			if err != nil || len(marks) != 1 {
+				t.Fatalf("%s has the marks %v: %v", n.ID, marks, err)
+			}
+			must(t, os.Remove(marks[0]))
+		}
+		for _, n := range old {
+			must(t, n.Start())
+		}
+	}
+	awaitFinding := func(n *Node) {
+		c.Await(30*time.Second, n.ID+" to refuse by itself", func() error {
 			a, err := c.Do(t.Context(), n, Request{Method: http.MethodGet, Path: "/v1/status"})
 			if err == nil && !strings.Contains(string(a.Body), "several-clusters") {
 				return errors.New(string(a.Body))
 			}
 			return err
 		})
-		awaitPut(n, http.StatusServiceUnavailable, "has seen a member that was made a new cluster")
-	}
-
-	for _, n := range old {
-		must(t, n.Stop())
 	}
 	for _, n := range old {
-		must(t, n.Start())
+		awaitFinding(n)
 	}
+	must(t, recovered.Stop())
+	restart(old[0])
+	awaitPut(old[1], http.StatusServiceUnavailable, "another member was made a new cluster")
+	awaitFinding(old[0])
+	awaitPut(old[0], http.StatusServiceUnavailable, "has seen a member that was made a new cluster")
+	restart(old...)
 	for _, n := range old {
 		awaitPut(n, http.StatusOK, "")
 	}

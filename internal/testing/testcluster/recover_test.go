@@ -212,19 +212,19 @@ func TestOldMajorityThatReturnsTakesNoWrites(t *testing.T) {
 	for _, n := range old {
 		awaitPut(n, http.StatusServiceUnavailable, "so this node takes no writes")
 	}
-	// restart stops all old nodes, and starts them after it has deleted the mark of some.
-	restart := func(unmarked ...*Node) {
-		for _, n := range old {
+	// restart stops the nodes, deletes the marks of the first few, and starts them.
+	restart := func(nodes []*Node, unmarked int) {
+		for _, n := range nodes {
 			must(t, n.Stop())
 		}
-		for _, n := range unmarked {
+		for _, n := range nodes[:unmarked] {
 			marks, err := filepath.Glob(filepath.Join(n.cfg.DataDir, "replaced-*"))
 			if err != nil || len(marks) != 1 {
 				t.Fatalf("%s has the marks %v: %v", n.ID, marks, err)
 			}
 			must(t, os.Remove(marks[0]))
 		}
-		for _, n := range old {
+		for _, n := range nodes {
 			must(t, n.Start())
 		}
 	}
@@ -241,11 +241,14 @@ func TestOldMajorityThatReturnsTakesNoWrites(t *testing.T) {
 		awaitFinding(n)
 	}
 	must(t, recovered.Stop())
-	restart(old[0])
-	awaitPut(old[1], http.StatusServiceUnavailable, "another member was made a new cluster")
+	restart(old[:1], 1) // the other one has had a leader lately
 	awaitFinding(old[0])
 	awaitPut(old[0], http.StatusServiceUnavailable, "has seen a member that was made a new cluster")
-	restart(old...)
+	restart(old, 0)
+	for _, n := range old {
+		awaitPut(n, http.StatusServiceUnavailable, "another member was made a new cluster")
+	}
+	restart(old, len(old))
 	for _, n := range old {
 		awaitPut(n, http.StatusOK, "")
 	}

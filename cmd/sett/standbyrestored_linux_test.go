@@ -72,9 +72,10 @@ func TestClusterRestoredFromAStandbyNeedsAConfirmation(t *testing.T) {
 			o.do("put probe 1")
 			o.run("restore DIR --yes", exitDone, advice)
 		}),
-		"ahead": online(func(o operator) { // a restore raises the revision far beyond the standby's
-			own := filepath.Join(t.TempDir(), "own.backup")
-			o.do("put probe 1", "backup "+own, "restore --yes "+own)
+		"ahead": online(func(o operator) { // another cluster's backup raises the revision far beyond the standby's
+			older := filepath.Join(t.TempDir(), "older.backup")
+			east.do("backup " + older)
+			o.do("restore --yes " + older)
 			o.run("restore DIR --yes", exitDone, advice)
 		}),
 		"prefix": online(func(o operator) {

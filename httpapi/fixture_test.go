@@ -20,6 +20,7 @@ import (
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/httpapi"
 	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/internal/testing/testnode"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
@@ -55,6 +56,9 @@ var shared struct {
 }
 
 func TestMain(m *testing.M) {
+	if !long.Enabled() { // the long tests need more CPU
+		long.Parallel(4)
+	}
 	code := m.Run()
 	if shared.node != nil {
 		shared.err = errors.Join(shared.node.Err(), shared.node.Shutdown(context.Background()))

@@ -8,11 +8,13 @@ import (
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
 // A node without an id keeps the stored one, and its free ports may differ at each start. Another node can join it.
 func TestNodeWithZeroValuesRestartsAndGrows(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	start := func(cfg config.Config) (*Node, *client.Client) {
 		cfg.HTTPAddr = "127.0.0.1:0"

@@ -19,6 +19,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/raftstore"
 )
@@ -89,6 +90,7 @@ func TestUpgradeKeepsKeysAndSettings(t *testing.T) {
 
 // After each step, either the old data is whole in the directory, or no version can start. The next upgrade completes the work.
 func TestUpgradeAfterCrash(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	built := format1Config(t, format1WithLog)
 	old := dirContent(t, built.DataDir)

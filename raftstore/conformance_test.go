@@ -19,6 +19,7 @@ import (
 
 	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/internal/testing/crash"
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // subject is an open store under test.
@@ -632,6 +633,7 @@ func attempt(f *fixture, run func(*fixture) error) (err error) {
 // TestConformance runs every case against this package, raft's store in memory, and the bare library. The cases that the
 // bare library fails are the reasons for this package.
 func TestConformance(t *testing.T) {
+	long.Test(t)
 	for _, impl := range implementations() {
 		t.Run(impl.name, func(t *testing.T) {
 			for name := range impl.fails {

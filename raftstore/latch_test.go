@@ -292,6 +292,7 @@ func TestCloseNoticesStall(t *testing.T) {
 // Invariant (space for compaction): below MinFreeBytes the store reports Full. It fails before a compaction can run out of
 // space, and it doesn't open below that limit.
 func TestFreeSpaceFloors(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	var free atomic.Uint64
 	free.Store(1 << 40)

@@ -457,6 +457,7 @@ var installSteps = []string{
 
 // Invariant (switch by rename): a crash before the rename leaves all of the old state, a crash after it all of the new.
 func TestInstallCrashAtEachStep(t *testing.T) {
+	long.Test(t)
 	leader := startMachine(t, nil)
 	leader.fill(120)
 	// The stream has several frames, so that a crash can happen between two of them.

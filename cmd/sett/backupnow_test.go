@@ -11,9 +11,11 @@ import (
 
 	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 func TestStatusAndListShowWhatIsRestorable(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	target, copied := t.TempDir(), t.TempDir()
 	_, addr := serveNode(t, t.TempDir(), "--id", "n1", "--backup-target", target, "--backup-changes-interval", "250ms")

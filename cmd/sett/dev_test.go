@@ -109,6 +109,7 @@ func (d *devRun) until(pattern string) []string {
 }
 
 func TestDevWarnsOfACurrentContext(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	set := program(t, "context", "set", "production", "--endpoints", "127.0.0.1:1", "--use")
 	if out, err := set.CombinedOutput(); err != nil {

@@ -149,6 +149,7 @@ func TestStandInClusterWithPeerCertificates(t *testing.T) {
 }
 
 func TestStandInWithDataIgnoresStaleFlags(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	urls := freeURLs(t, "http", 3)
 	peer := strings.Replace(urls[1], "localhost", "127.0.0.1", 1)

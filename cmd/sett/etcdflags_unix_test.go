@@ -68,6 +68,7 @@ func newClientOf(t *testing.T, dir, name string) (cfg *tls.Config, crl string) {
 }
 
 func TestStandInRestrictsTLSOnEverySocket(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	dir, urls := t.TempDir(), freeURLs(t, "https", 3)
 	must(t, certs.Make(dir, []string{"localhost"}))

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 func TestExportForBadgerSelectsKeysAndWarns(t *testing.T) {
@@ -22,6 +23,7 @@ func TestExportForBadgerSelectsKeysAndWarns(t *testing.T) {
 }
 
 func TestExportForBadgerReplacesOnlyItsOwnOutput(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	o := newOperator(t, t.TempDir())
 	const export = "export --format badger DIR/"

@@ -13,6 +13,7 @@ import (
 
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/wire"
 )
 
@@ -71,6 +72,7 @@ func TestImportTakesBackupsOfBadger(t *testing.T) {
 }
 
 func TestImportNamesKeysOfBadgerThatItCannotKeep(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	steps := []writeStep{
 		{line: "settings set max-value-bytes 1MiB"},

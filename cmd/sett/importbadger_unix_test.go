@@ -14,6 +14,7 @@ import (
 	"github.com/dgraph-io/badger/v2/options"
 
 	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // fillBadger returns an open database with 1000 keys in one table, whose values are in several logs.
@@ -64,6 +65,7 @@ func TestImportTakesADirectoryOfBadger(t *testing.T) {
 }
 
 func TestImportRejectsABrokenDirectoryOfBadger(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	o := newOperator(t, t.TempDir())
 	good := t.TempDir()

@@ -14,6 +14,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -133,6 +134,7 @@ func withToken(t *testing.T) func(token, line string, code int, want string) (ou
 var printedToken = regexp.MustCompile(`sett_[\w-]+`)
 
 func TestFailedImportFromEtcdLocksNobodyOut(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	run := withToken(t)
 	rev := int64(40)
@@ -153,6 +155,7 @@ func TestFailedImportFromEtcdLocksNobodyOut(t *testing.T) {
 }
 
 func TestImportFromEtcdKeepsAnAdministrator(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	for _, admin := range []proto.Message{etcdUser("admin"), &authpb.Role{Name: []byte("admin")}} {
 		run := withToken(t)

@@ -3,6 +3,8 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 func TestImportMergesTheIncrementOfARestoredBackup(t *testing.T) {
@@ -23,6 +25,7 @@ func TestImportMergesTheIncrementOfARestoredBackup(t *testing.T) {
 }
 
 func TestImportOfATargetDeletesNoKey(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	from, to := newSavingOperator(t, t.TempDir()), newOperator(t, t.TempDir())
 	from.do("put shared theirs", "del shared", "put other theirs")
@@ -32,6 +35,7 @@ func TestImportOfATargetDeletesNoKey(t *testing.T) {
 }
 
 func TestRestoreSaysWhatItsSourceLacks(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	o := newOperator(t, t.TempDir())
 	o.do("put a/1 v", "put b/1 v", "export --prefix a/ DIR/export", "export --format badger --prefix a/ DIR/badger")

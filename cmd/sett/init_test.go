@@ -15,6 +15,7 @@ import (
 
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/internal/testing/procs"
 	"github.com/settkv/sett/node"
 )
@@ -53,6 +54,7 @@ func secretVariable(b byte) string {
 }
 
 func TestInitWaitsForAllNodesAndFormsOnce(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	o, addrs := workstation{t, t.TempDir()}, procs.Addrs(t, 3)
 	start := func(id string, i int) *node.Node {
@@ -81,6 +83,7 @@ func TestInitWaitsForAllNodesAndFormsOnce(t *testing.T) {
 }
 
 func TestInitKeepsTheOperatorLoggedIn(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	o, addr := workstation{t, t.TempDir()}, procs.Addrs(t, 1)[0]
 	dir := t.TempDir()

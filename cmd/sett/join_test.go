@@ -70,6 +70,7 @@ func portsOf(t *testing.T, n *node.Node) []string {
 }
 
 func TestNodeJoinsAtAnyPortOfAMemberThatRequiresCertificates(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	dir := t.TempDir()
 	check.Must(t, certs.Make(dir, []string{"127.0.0.1"}))
@@ -93,6 +94,7 @@ func TestNodeJoinsAtAnyPortOfAMemberThatRequiresCertificates(t *testing.T) {
 }
 
 func TestNodeNamesTheCauseOfItsWait(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	web := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(web.Close)
@@ -122,6 +124,7 @@ func TestNodeNamesTheCauseOfItsWait(t *testing.T) {
 }
 
 func TestJoinAddsTheNodeAtAnAddress(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	member := startNewNode(t, "member", func(c *config.Config) { c.BootstrapExpect = 1 })
 	join := func(addr, want string, succeeds bool) {

@@ -8,6 +8,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // closed enables authentication, and returns the administrator.
@@ -18,6 +19,7 @@ func (o operator) closed() operator {
 }
 
 func TestRescueNeverTakesTheReplacement(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	lost := newSavingOperator(t, t.TempDir()).closed()
 	lost.do("put pw secret")
@@ -31,6 +33,7 @@ func TestRescueNeverTakesTheReplacement(t *testing.T) {
 }
 
 func TestSecondSetupIsRejected(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	right := newSavingOperator(t, t.TempDir()).closed()
 	right.do("put pw secret")
@@ -41,6 +44,7 @@ func TestSecondSetupIsRejected(t *testing.T) {
 }
 
 func TestRescueRejectsAnUnusedClusterAndNamesLeftQuotas(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	o := newOperator(t, newSavingOperator(t, t.TempDir()).dir)
 	flag := o.run("restore DIR --with-setup", exitOther, `without keys and tokens.*(--from-cluster \S+)`)[1]
@@ -49,6 +53,7 @@ func TestRescueRejectsAnUnusedClusterAndNamesLeftQuotas(t *testing.T) {
 }
 
 func TestEncryptedTargetIsNotRescuedIntoPlainBackups(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	key, err := age.GenerateX25519Identity()
 	check.Must(t, err)

@@ -65,6 +65,7 @@ func TestInterruptedUndoKeepsTheReplacedData(t *testing.T) {
 }
 
 func TestRestoreOfARevisionPassesOverACorruptLaterBackup(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	o := newSavingOperator(t, t.TempDir())
 	o.do("put k 2")

@@ -5,9 +5,12 @@ import (
 	"net/http/httptest"
 	"path/filepath"
 	"testing"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 func TestCAImpliesHTTPS(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	dir, other := t.TempDir(), t.TempDir()
 	run := matching(t, "SETT_CACERT="+filepath.Join(dir, "ca.pem"), "SETT_TIMEOUT=1m")

@@ -23,6 +23,7 @@ import (
 	"github.com/settkv/sett/internal/standin/etcdflags"
 	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/internal/testing/procs"
 	"github.com/settkv/sett/node"
 )
@@ -155,6 +156,7 @@ func TestSecureNodeNeedsTokensFromItsStart(t *testing.T) {
 }
 
 func TestOtherProgramsVerifyANodeWithTwoSecrets(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	h := newSecretHolder(t)
 	old, stranger := newSecretHolder(t), newSecretHolder(t)
@@ -190,6 +192,7 @@ urllib.request.urlopen(sys.argv[2], context=c)`
 }
 
 func TestCommandsBesideASecureNodeNeedNoAuthority(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	h, certs := newSecretHolder(t), t.TempDir()
 	h.must("cert " + certs)
@@ -214,6 +217,7 @@ func TestCommandsBesideASecureNodeNeedNoAuthority(t *testing.T) {
 }
 
 func TestPlainRestoreBringsBackTheTokensOfASecureCluster(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	h := newSecretHolder(t)
 	target, unmounted := t.TempDir(), t.TempDir()
@@ -243,6 +247,7 @@ func TestPlainRestoreBringsBackTheTokensOfASecureCluster(t *testing.T) {
 }
 
 func TestDataOfAnOpenClusterOpensNoSecureOne(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	h, target := newSecretHolder(t), t.TempDir()
 	_, addr := serveNode(t, t.TempDir(), "--id", "n1", "--backup-target", target)
@@ -270,6 +275,7 @@ func TestDataOfAnOpenClusterOpensNoSecureOne(t *testing.T) {
 
 // The steps are those of docs/run/security.md.
 func TestRunningClusterTurnsSecure(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	h := newSecretHolder(t)
 	dir, addrs := t.TempDir(), procs.Addrs(t, 9)

@@ -13,6 +13,7 @@ import (
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/cli/daemon"
 	"github.com/settkv/sett/internal/standin/etcdflags"
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // internetSockets counts the sockets of TCP and UDP in this process.
@@ -70,6 +71,7 @@ func serveOnUnixSockets(t *testing.T, flags string) {
 }
 
 func TestHTTPURLsServeNoMoreThanEtcd(t *testing.T) {
+	long.Test(t)
 	for gateway, ofKeys := range map[string]int{"true": http.StatusOK, "false": http.StatusNotFound} {
 		t.Run(gateway, func(t *testing.T) {
 			serveOnUnixSockets(t, "--listen-client-http-urls unix://web --enable-grpc-gateway="+gateway)

@@ -13,6 +13,7 @@ import (
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/internal/testing/testnode"
 	"github.com/settkv/sett/internal/transfer"
 	"github.com/settkv/sett/internal/transfer/format"
@@ -69,6 +70,7 @@ func withSetup(o *transfer.Options) { o.Setup = transfer.WithSetup }
 func inShop(o *transfer.Options)    { o.Prefix = "shop/" }
 
 func TestEverySourceWithEveryPresetAndFailure(t *testing.T) {
+	long.Test(t)
 	for _, s := range makeSamples(t) {
 		for _, p := range presets {
 			if p.name == "PUT" && (s.live != nil || input.Stat(s.files[0]).IsDir()) {

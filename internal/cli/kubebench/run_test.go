@@ -21,6 +21,7 @@ import (
 
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/cli/bench"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/internal/testing/testnode"
 	"github.com/settkv/sett/node"
 )
@@ -74,6 +75,7 @@ func (r *rig) wantClean() {
 }
 
 func TestEachLoadReportsItsRowsAndCleansUp(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	ops := map[string]int64{
 		"update/event": 60, "update/pods": 60, "churn/job": 30, "churn/revoke": 80, "churn/queue": 12, "catchup/many": 5, "fanout/few": 3,

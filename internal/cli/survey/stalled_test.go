@@ -10,6 +10,7 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/feature"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -62,6 +63,7 @@ func closedNode(t *testing.T, name string) string {
 }
 
 func TestReadinessOfOlderNodesDoesNotOutweighANodeThatCannotServe(t *testing.T) {
+	long.Test(t)
 	for names, healthy := range map[string]bool{
 		"older older stuck": false, "older stuck confirms": true, "older older": true,
 	} {

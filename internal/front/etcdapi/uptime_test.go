@@ -20,6 +20,7 @@ import (
 	"github.com/settkv/sett/internal/base/backend"
 	"github.com/settkv/sett/internal/front/etcdapi"
 	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -74,6 +75,7 @@ func serveSwitched(t *testing.T, secure *tls.Config, tune ...func(*gate.Gate)) (
 }
 
 func TestOnlyANodeThatCanServeHasGRPCConnections(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	ca, roots := certify(t, "authority", nil), x509.NewCertPool()
 	roots.AddCert(ca.Leaf)

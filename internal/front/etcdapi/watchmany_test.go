@@ -7,6 +7,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // liveBytes returns the memory of the live heap and of all stacks.
@@ -20,6 +21,7 @@ func liveBytes() int {
 
 // The watches have had events. The test is not parallel, because it measures the process.
 func TestIdleWatchesTakeWhatTheyAreCharged(t *testing.T) {
+	long.Test(t)
 	const streams, each = 20, 250
 	n, c := start(t, steady)
 	all := make([]watchClient, streams)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/settkv/sett/internal/front/gate"
 	"github.com/settkv/sett/internal/front/tracing"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -279,6 +280,7 @@ func TestOnlyServerFailuresAreErrors(t *testing.T) {
 
 // The exporter's own timeouts are an hour, so a call or a Close that waits for the collector makes this test hang.
 func TestStuckCollectorHoldsUpNothing(t *testing.T) {
+	long.Test(t)
 	for _, protocol := range protocols {
 		t.Run(protocol, func(t *testing.T) {
 			c := startCollector(t, protocol, func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() })

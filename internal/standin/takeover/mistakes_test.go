@@ -35,6 +35,7 @@ func keepOnly(t *testing.T, dir, name string) {
 }
 
 func TestFenceWithoutDataFoundsNoCluster(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	s := newStandIns(t, 1)
 	_, err := Open(t.Context(), Config{Dir: s.dirs[0]}) // as if killed between the fence and the formation

@@ -14,6 +14,7 @@ import (
 	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/internal/testing/badgertest"
 	"github.com/settkv/sett/internal/testing/crash"
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 func count(t *testing.T, dir string) int {
@@ -28,6 +29,7 @@ func count(t *testing.T, dir string) int {
 
 // TestRecoverLeavesNothingToReplay: after Recover all data is in tables, and the next open replays nothing.
 func TestRecoverLeavesNothingToReplay(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	const n = 30_000 // several memtables
 	dir := t.TempDir()

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 type stored struct {
@@ -119,6 +120,7 @@ func problem(w http.ResponseWriter, status int, code, outcome string) {
 // The ledger must find violations in each store that sometimes breaks one rule, and none in a
 // correct store.
 func TestLedgerCatchesLies(t *testing.T) {
+	long.Test(t)
 	var all sync.WaitGroup // the loads mostly wait, and t.Parallel would run only one for each CPU
 	defer all.Wait()
 	for _, lie := range []string{"", "lose", "not-applied applied", "twice", "same revision", "no outcome", "stale read"} {

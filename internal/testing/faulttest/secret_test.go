@@ -144,6 +144,7 @@ func memory(t *testing.T, n *node) (kb int) {
 
 // The traffic between the nodes shows the values of clients only without a secret.
 func TestTrafficBetweenNodesIsEncrypted(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	for _, secret := range []bool{false, true} {
 		t.Run(fmt.Sprintf("secret=%v", secret), func(t *testing.T) {

@@ -256,6 +256,7 @@ func TestRevisionsOfAnotherCluster(t *testing.T) {
 
 // An export that is loaded again gives the same content, with every expiry time exact to the millisecond.
 func TestLoadKeepsContent(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := startSteady(t, 3, seedOf(t))
 	do := func(node int, method, path, body string, header ...string) Response {

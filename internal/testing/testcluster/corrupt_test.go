@@ -113,6 +113,7 @@ func startWithoutQuorum(t *testing.T) (c *Cluster, victim, other *Node, old stri
 // The tables of a follower are corrupt. While another voter is stopped, the node keeps its data. Once both others are
 // healthy, it comes back as a new server.
 func TestCorruptFollowerIsRebuiltOnlyFromAQuorum(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c, victim, other, old := startWithoutQuorum(t)
 	corruptTables(t, victim)
@@ -153,6 +154,7 @@ func TestTransientCorruptionKeepsIdentity(t *testing.T) {
 // A removed node must keep its corrupt data. If it gave the data up, it would become a new server, which the cluster
 // would add.
 func TestRemovedNodeStaysOutWithCorruptData(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	for _, knows := range []bool{true, false} {
 		t.Run(fmt.Sprintf("it knows of the removal: %v", knows), func(t *testing.T) {

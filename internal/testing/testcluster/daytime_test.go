@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/internal/transfer/sett"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
@@ -111,6 +112,7 @@ func startTimed(t *testing.T, off time.Duration) timed {
 }
 
 func TestHistoryFollowsACorrectedClock(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	for name, off := range map[string]time.Duration{"ahead": 2 * time.Hour, "behind": -2 * time.Hour} {
 		t.Run(name, func(t *testing.T) {

@@ -19,6 +19,7 @@ import (
 // way. The node notices that, whether it follows or leads, stops, and its next start makes it a new server with the correct
 // data.
 func TestNodeWithOtherDataIsRebuilt(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	for _, leads := range []bool{false, true} {
 		t.Run(fmt.Sprintf("leads=%v", leads), func(t *testing.T) {

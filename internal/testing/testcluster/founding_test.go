@@ -52,6 +52,7 @@ func TestNewClusterKeepsItsFeaturesWithoutItsFirstLeader(t *testing.T) {
 // A founder is away at the first election, so the cluster begins at the first feature level, which has no undo window.
 // It gets its window later, although it has data by then and no process remembers its beginning.
 func TestNewClusterGetsItsUndoWindowWhenAFounderReturns(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	for retention, window := range map[time.Duration]time.Duration{time.Hour: 24 * time.Hour, time.Minute: time.Minute} {
 		t.Run(retention.String(), func(t *testing.T) {

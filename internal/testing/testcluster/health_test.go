@@ -98,6 +98,7 @@ func TestHealthFailsIfNothingCanCommit(t *testing.T) {
 }
 
 func TestHealthWithoutATokenFailsIfNothingCanCommit(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := startSteady(t, 3, seedOf(t), func(n *Node) { n.cfg.ProbeAddr = n.ID + ":81" })
 	leader := c.Leader()
@@ -136,6 +137,7 @@ func TestHealthWritesNothing(t *testing.T) {
 }
 
 func TestLeaderMayNotFailWhileItsFollowersAreApart(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := startSteady(t, 3, seedOf(t))
 	leader := c.Leader()

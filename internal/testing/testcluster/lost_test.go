@@ -169,6 +169,7 @@ func TestFounderGivesUpItsEmptyCluster(t *testing.T) {
 // The disk of one node goes back in time while the only other node with the last writes is down. The remaining two can't
 // know that, and go on. The third must not serve beside them, and must keep the writes so that they can be exported.
 func TestNodeKeepsWritesThatItsClusterHasLost(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	t.Run("log", func(t *testing.T) { loseWrites(t, false) })
 	t.Run("snapshot", func(t *testing.T) { loseWrites(t, true) })

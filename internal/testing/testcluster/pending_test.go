@@ -68,6 +68,7 @@ func (change memberChange) abandon(t *testing.T, leader, m, stalled *Node) (rele
 
 // The next leader may discard a change that is not committed. Whoever took a removal for done would switch off a voter.
 func TestUncommittedMemberChangeIsNotReported(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	for name, test := range map[string]struct {
 		change  memberChange

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -69,6 +70,7 @@ func TestIsolatedNodeServesNoReadOfBatch(t *testing.T) {
 }
 
 func TestStaleReadSeesTheWritesOfItsNode(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := startSteady(t, 3, seedOf(t))
 	follower := c.except(c.Leader())[0]

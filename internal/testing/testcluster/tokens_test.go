@@ -18,6 +18,7 @@ import (
 
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/testing/blackbox"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 )
 
@@ -323,6 +324,7 @@ func TestRestoreEndsWithItsToken(t *testing.T) {
 
 // A token that has ended stays ended while its node restarts and doesn't know the time yet.
 func TestExpiredTokensStayExpiredThroughRestarts(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := Start(t, 1, seedOf(t))
 	n := c.Nodes[0]

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -40,6 +41,7 @@ func kinds(rows []kv.TopRow) (out []string) {
 }
 
 func TestTopCoversAllNodesAndNamesOnlyReadableKeys(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := startSteady(t, 3, seedOf(t))
 	put(t, c, c.Nodes[0], "list/a", "v")

@@ -139,12 +139,14 @@ func TestConcurrentUpdatesOfNewKeysLoseNone(t *testing.T) {
 	const updates = 160
 	for keys, want := range map[int]string{1: "0=160", 5: "0=32 1=32 2=32 3=32 4=32"} {
 		s := newLiveStore(t)
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute) // each conflict takes longer on a busy machine
+		t.Cleanup(cancel)
 		var read, done sync.WaitGroup
 		read.Add(updates)
 		for i := range updates {
 			done.Go(func() {
 				allRead := sync.OnceFunc(func() { read.Done(); read.Wait() })
-				err := s.Update(t.Context(), func(tx *client.Tx) error {
+				err := s.Update(ctx, func(tx *client.Tx) error {
 					defer allRead() // so each first run finds its key absent
 					return increment(tx, strconv.Itoa(i%keys))
 				})

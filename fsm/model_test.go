@@ -271,6 +271,9 @@ func runModel(t *testing.T, seed uint64) {
 	r.m.checkDigest()
 	r.m.checkSpace()
 	r.compareHistory()
+	for _, c := range r.copies {
+		c.w.Close() // one that still reads its initial keys holds history, on this node alone
+	}
 
 	// A node that has not proposed the entries returns no results.
 	other := newMachineOf(t, testOrigin+r.rng.Uint64N(2))

@@ -114,7 +114,7 @@ func alertsAreNarrowedToRelease(t *testing.T) {
 		t.Errorf("alerts are missing in\n%s", out)
 	}
 	for _, m := range metrics {
-		if regexp.MustCompile(`,phase=~?"[^"]*"`).ReplaceAllString(m[1], "") != ours {
+		if regexp.MustCompile(`,(phase|state)=~?"[^"]*"`).ReplaceAllString(m[1], "") != ours {
 			t.Errorf("%s is not narrowed to %s", m[0], ours)
 		}
 	}

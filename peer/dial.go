@@ -64,7 +64,7 @@ func (p *Port) connect(ctx context.Context, to Target) (net.Conn, error) {
 		p.mu.Lock()
 		p.attempts[a] = struct{}{}
 		p.mu.Unlock()
-		c, err := p.cfg.Dial(dial, "tcp", to.Addr)
+		c, err := p.dialName(dial, to)
 		p.mu.Lock()
 		delete(p.attempts, a)
 		p.mu.Unlock()

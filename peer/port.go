@@ -63,6 +63,8 @@ type Port struct {
 	attempts map[*attempt]struct{}
 	past     map[string]Traffic // of closed connections, for the servers of the last call of Traffic
 	greeting []*conn            // accepted connections without a complete hello, the oldest first
+	// lastAddresses has an entry for each server that was dialed by name.
+	lastAddresses map[string]lastAddress
 }
 
 // Open makes a port and starts to accept connections. The handshakes of a kind wait until Accept of its Streams
@@ -70,7 +72,7 @@ type Port struct {
 func Open(cfg Config) *Port {
 	p := &Port{
 		cfg: cfg, refusals: seldom.Limiter{Every: refusalEvery}, conns: make(map[*conn]struct{}),
-		attempts: make(map[*attempt]struct{}), closing: make(chan struct{}),
+		attempts: make(map[*attempt]struct{}), closing: make(chan struct{}), lastAddresses: map[string]lastAddress{},
 	}
 	for k, limit := range map[Kind]int{Raft: 256, Requests: 256, Calls: 1024, Gossip: 256} {
 		p.streams[k] = &Streams{

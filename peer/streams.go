@@ -173,7 +173,11 @@ func (s *Streams) Dial(ctx context.Context, to Target) (net.Conn, error) {
 		if !plain {
 			c.Conn = p.secure(nc, to.Addr, s.kind)
 		}
-		if err = s.shakeHands(ctx, c, greeting); err == nil {
+		err = s.shakeHands(ctx, c, greeting)
+		if _, misled := errors.AsType[*kv.Error](err); err == nil || misled {
+			p.noteAddress(c, err == nil)
+		}
+		if err == nil {
 			return s.vetted(ctx, c)
 		}
 		if !p.cfg.DialPlain || !lacksTLS(c, err) {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"sync/atomic"
 
 	"github.com/settkv/sett/internal/base/input"
 )
@@ -15,8 +16,8 @@ import (
 type Certificates struct {
 	// Cert and Key are read again for each connection. ClientCert and ClientKey, if set, replace them when this node dials.
 	Cert, Key, ClientCert, ClientKey string
-	// CA has the authorities, one of which must have signed the other node's certificate. Without it, everybody may connect,
-	// and the system's authorities verify a dialed node.
+	// CA has the authorities, one of which must have signed the other node's certificate. It is read again for each
+	// connection. Without it, everybody may connect, and the system's authorities verify a dialed node.
 	CA string
 	// Unverified accepts any certificate of a dialed node. It counts only without CA.
 	Unverified bool
@@ -53,6 +54,7 @@ func (c Certificates) TLS() (cfg *tls.Config, err error) {
 			return nil, err
 		}
 		cfg.ClientCAs, cfg.ClientAuth = cfg.RootCAs, tls.RequireAndVerifyClientCert
+		cfg.GetConfigForClient = c.withAuthorities(cfg)
 	}
 	if _, err = input.ReadRevoked(c.CRL); err != nil {
 		return nil, err
@@ -61,6 +63,22 @@ func (c Certificates) TLS() (cfg *tls.Config, err error) {
 		_, err = cfg.GetClientCertificate(nil)
 	}
 	return cfg, err
+}
+
+// withAuthorities returns a function that returns cfg with the present authorities, or with the last ones while their
+// file is unusable. A renewed certificate may come from a new one.
+func (c Certificates) withAuthorities(cfg *tls.Config) func(*tls.ClientHelloInfo) (*tls.Config, error) {
+	var last atomic.Pointer[x509.CertPool]
+	last.Store(cfg.RootCAs)
+	return func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		if pool, err := input.CertPool(c.CA); err == nil {
+			last.Store(pool)
+		}
+		now := cfg.Clone()
+		now.RootCAs = last.Load()
+		now.ClientCAs = now.RootCAs
+		return now, nil
+	}
 }
 
 func (c Certificates) check(s tls.ConnectionState) error {
@@ -80,6 +98,11 @@ func (p *Port) dialTLS(addr string, kind Kind) *tls.Config {
 		return p.cfg.TLS
 	}
 	cfg := p.cfg.TLS.Clone()
+	if get := cfg.GetConfigForClient; get != nil {
+		if now, err := get(new(tls.ClientHelloInfo)); err == nil && now != nil {
+			cfg.RootCAs = cmp.Or(now.RootCAs, cfg.RootCAs)
+		}
+	}
 	if kind != Gossip {
 		cfg.ServerName, _, _ = net.SplitHostPort(addr) // addr has been dialed, so it is valid
 		return cfg

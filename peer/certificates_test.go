@@ -107,3 +107,36 @@ func TestCertificatesAuthenticateBothSides(t *testing.T) {
 		}
 	}
 }
+
+func TestNewAuthorityNeedsNoRestart(t *testing.T) {
+	t.Parallel()
+	files, renewed := certificatesOf(t, "a", "a"), certificatesOf(t, "b", "b")
+	trust, err1 := files.TLS()
+	l, err2 := net.Listen("tcp", "127.0.0.1:0")
+	err3 := errors.Join(os.Rename(renewed.Cert, files.Cert), os.Rename(renewed.Key, files.Key))
+	if err := errors.Join(err1, err2, err3, os.Rename(renewed.CA, files.CA)); err != nil {
+		t.Fatal(err)
+	}
+	p := Open(Config{
+		ServerID: "s", ClusterID: func() string { return "" }, Listener: l, TLS: trust,
+		Logger: slog.New(slog.DiscardHandler),
+		Dial:   func(context.Context, string, string) (net.Conn, error) { return net.Dial("tcp", l.Addr().String()) },
+	})
+	defer p.Close()
+	for _, kind := range []Kind{Calls, Gossip} {
+		acceptAll(p.Streams(kind))
+		var err error
+		for range 3 { // a pause of the machine may end a handshake
+			_, err = p.Streams(kind).Dial(t.Context(), Target{Addr: nodeName + ":1"})
+			if err == nil {
+				break
+			}
+		}
+		if err != nil {
+			t.Error(kind, err)
+		}
+		if err := os.WriteFile(files.CA, nil, 0o600); err != nil { // the old authority must not return
+			t.Fatal(err)
+		}
+	}
+}

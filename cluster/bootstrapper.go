@@ -100,6 +100,9 @@ func (f *bootstrapper) view() view {
 	v.join = f.c.joinList()
 	if r := f.claim.Load(); r.isRecent() {
 		v.reservedBy = r.ClusterID
+		if r.Name == f.c.cfg.Name {
+			v.reserver = r.From
+		}
 	}
 	if f.c.ignoresClusters(v.join) {
 		v.peers = slices.DeleteFunc(v.peers, func(p sighting) bool { return p.ClusterID != "" })
@@ -280,6 +283,10 @@ func (f *bootstrapper) detail() string {
 	if m.yields(v) {
 		return m.etcdPeer + " has the data of etcd and this node has none, so it forms no cluster and waits to join; " +
 			"start that member, or ask it why it is not ready"
+	}
+	if name := m.missedMember(v); name != "" {
+		return name + " had a cluster when it was last seen, so this node forms none and waits to join; start that " +
+			"member, or for a new, empty cluster start this node again"
 	}
 	if own := f.c.ownOrigin(); own.known() && !slices.Contains(own.newest(f.c.gossip.alive()).voters, own.member) {
 		return "this node " + removedFromEtcd(own.member)

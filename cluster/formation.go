@@ -97,6 +97,8 @@ type view struct {
 	join  joinList
 	// reservedBy is the id of a cluster that has a member at this node's address, or "".
 	reservedBy string
+	// reserver is the name of the node that has said so, if that member also has this node's name.
+	reserver string
 }
 
 // formed returns a peer that belongs to a cluster, if there is one.
@@ -111,6 +113,29 @@ func (f *formation) yields(v view) bool {
 		f.etcdPeer = p.Name
 	}
 	return f.etcdPeer != ""
+}
+
+// missedMember returns the name of a node that was seen as a member of a cluster, and not without one since. It may
+// only be stopped, as for a recovery, and an empty cluster would take the place of its data. A node counts if join
+// leads to it, or if its cluster has reserved this node's address.
+func (f *formation) missedMember(v view) string {
+	if v.reserver != "" && !slices.Contains(f.members, v.reserver) { // gossip finds it only after seconds
+		f.members = append(f.members, v.reserver)
+	}
+	reserving := slices.DeleteFunc(slices.Clone(v.peers), func(p sighting) bool { return p.ClusterID != v.reservedBy })
+	for _, p := range slices.Concat(v.join.nodes, reserving) {
+		if p.ClusterID != "" && !slices.Contains(f.members, p.Name) {
+			f.members = append(f.members, p.Name)
+		}
+	}
+	f.members = slices.DeleteFunc(f.members, func(name string) bool {
+		return name == f.self.Name ||
+			slices.ContainsFunc(v.peers, func(p sighting) bool { return p.Name == name && p.ClusterID == "" })
+	})
+	if len(f.members) == 0 || f.expect < 2 || f.takeover { // the cluster of a takeover is not empty
+		return ""
+	}
+	return f.members[0]
 }
 
 // Intervals of formation. Safety does not depend on them.
@@ -149,8 +174,9 @@ type formation struct {
 
 	lastView  []founder // the candidates
 	viewSince time.Time
-	etcdPeer  string // see yields
-	ordered   string // the cluster id of the proposal for which sett init waits
+	etcdPeer  string   // see yields
+	members   []string // see missedMember
+	ordered   string   // the cluster id of the proposal for which sett init waits
 }
 
 // tick makes the next step and returns the messages to send. Its errors come from the ledger.
@@ -225,7 +251,7 @@ func (f *formation) peerWithOtherSize(v view) (sighting, bool) {
 // propose makes a new configuration and promises this node to it, if this node is the
 // lowest of enough candidates.
 func (f *formation) propose(now time.Time, v view) error {
-	if f.yields(v) || !f.eligible || now.Before(f.nextTry) {
+	if f.yields(v) || f.missedMember(v) != "" || !f.eligible || now.Before(f.nextTry) {
 		return nil
 	}
 	founders := []founder{f.self}
@@ -407,6 +433,9 @@ func (f *formation) onPromise(m message, v view) (response, error) {
 	}
 	if f.yields(v) {
 		return refuse("it has seen " + f.etcdPeer + ", which has the data of etcd")
+	}
+	if name := f.missedMember(v); name != "" {
+		return refuse("it has seen " + name + " in a cluster")
 	}
 	p := &promise{Proposer: m.From, ClusterID: m.ClusterID, Founders: slices.Clone(m.Founders)}
 	return response{Kind: ansGranted}, f.hold(p)

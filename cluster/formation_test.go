@@ -677,3 +677,52 @@ func TestNoEmptyClusterBesideTheDataOfEtcd(t *testing.T) {
 		}
 	}
 }
+
+func TestNoEmptyClusterWhileAMemberIsStopped(t *testing.T) {
+	founders := []founder{{ID: "a", Name: "a", RaftAddr: "a:1"}, {ID: "b", Name: "b", RaftAddr: "b:1"}}
+	var b, member, emptied sighting
+	b.ServerID, b.Name = "b", "b"
+	b.RaftAddr, b.Expect = "b:1", 2
+	member.Name, member.ClusterID = "c", "old"
+	emptied.Name = "c"
+	sees := func(peers ...sighting) view { return view{peers: peers, join: joinList{nodes: peers}} }
+	for _, c := range []struct {
+		first, later view
+		forms        bool
+	}{
+		{sees(member), sees(b), false},
+		{sees(member), sees(b, emptied), true},
+		{view{peers: []sighting{member}, reservedBy: "old"}, sees(b), false},
+		{view{peers: []sighting{member}}, sees(b), true},
+		{view{reservedBy: "old", reserver: "c"}, sees(b), false},
+		{view{reservedBy: "old", reserver: "c"}, sees(b, emptied), true},
+	} {
+		forms, later := c.forms, c.later
+		machine := func(i int) *formation {
+			f := &formation{self: founders[i], expect: 2, eligible: true, ledger: &simDisk{d: &durable{}}}
+			f.newID = func() string { return "id" }
+			if _, err := f.tick(time.Now(), c.first); err != nil {
+				t.Fatal(err)
+			}
+			return f
+		}
+		a, now := machine(0), time.Now()
+		_, err1 := a.tick(now, later)
+		_, err2 := a.tick(now.Add(settleFor), later)
+		m := message{Kind: msgPromise, From: "a", Target: "b", Proposer: "a", ClusterID: "id", Founders: founders}
+		got, err3 := machine(1).handle(m, later)
+		proposed := a.ledger.load().Promise != nil
+		if err := errors.Join(err1, err2, err3); err != nil || proposed != forms || (got.Kind == ansGranted) != forms {
+			t.Errorf("%+v: proposed: %t; the response is %v: %v", c, proposed, got, err)
+		}
+	}
+}
+
+func TestEmptiedNodeDoesNotWaitForItsFormerSelf(t *testing.T) {
+	var former sighting
+	former.Name, former.ClusterID = "a", "old"
+	f := &formation{self: founder{ID: "new", Name: "a"}, expect: 3}
+	if name := f.missedMember(view{join: joinList{nodes: []sighting{former}}}); name != "" {
+		t.Errorf("it waits for %s", name)
+	}
+}

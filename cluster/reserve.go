@@ -15,7 +15,7 @@ import (
 // If a node with bootstrap-expect 1 loses its disk, its next start looks like its first one, and it knows no other
 // node. It would form a new cluster. So the members reserve its address: they dial it until a node responds, and tell
 // that node which member the address belongs to. A node without bootstrap-expect needs the same protection from
-// sett init.
+// sett init, and so do all founders if they lose their disks together.
 //
 // Invariant (one formation): a node at a reserved address forms no cluster. If the reservation comes late, the node serves no
 // clients while the address is reserved.
@@ -83,10 +83,10 @@ func (c *Cluster) runReservations(ctx context.Context) {
 	}
 }
 
-// needsReservation reports whether another member would, or might, form a cluster alone if it started without its data.
+// needsReservation reports whether a server is another member. One that gossip still sees may have restarted without
+// its data a moment ago.
 func (c *Cluster) needsReservation(serverID string) bool {
-	p, seen := c.gossip.peer(serverID)
-	return serverID != c.cfg.ServerID && (!seen || p.Expect <= 1) && !c.Removed() && c.inConfiguration(serverID)
+	return serverID != c.cfg.ServerID && !c.Removed() && c.inConfiguration(serverID)
 }
 
 // reserve sends a reservation to the address of a server. It returns when the next one is due, or when the node there stops.

@@ -81,6 +81,26 @@ func TestReservedAddressPreventsFormation(t *testing.T) {
 	}
 }
 
+func TestEmptiedFounderLearnsOfItsClusterWithoutGossip(t *testing.T) {
+	t.Parallel()
+	r := newFakeRaft()
+	nodes := form(t, r, 3)
+	lost := nodes[2]
+	eventually(t, "gossip sees the founder", func() bool {
+		_, seen := nodes[0].gossip.peer(lost.cfg.ServerID)
+		return seen
+	})
+	if !nodes[0].needsReservation(lost.cfg.ServerID) {
+		t.Error("the address is reserved only once gossip has noticed the loss")
+	}
+	lost.crash(t)
+	emptied := startNode(t, r.another(), lost.cfg.Name, func(c *Config) {
+		c.RaftAddr, c.FixedAddr = lost.cfg.RaftAddr, true
+		c.BootstrapExpect = 3
+	})
+	eventually(t, "it knows of a member", func() bool { return emptied.form.view().reserver != "" })
+}
+
 func TestLateReservationStopsOnlyAClusterOfOne(t *testing.T) {
 	t.Parallel()
 	displaces := func(n *testNode, r reservation) bool {

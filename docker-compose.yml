@@ -41,8 +41,10 @@ x-node: &node
 # One start line for all, first and later starts alike. Other nodes find a node by
 # its service name, whatever address the network gave it.
 x-environment: &environment
-  SETT_BOOTSTRAP_EXPECT: "3"
-  SETT_JOIN: node1:7946,node2:7946,node3:7946
+  # With BOOTSTRAP_EXPECT=0 in .env, nodes that have lost their volumes never form an empty cluster.
+  SETT_BOOTSTRAP_EXPECT: "${BOOTSTRAP_EXPECT:-3}"
+  # It names node4 and node5 too, because after a loss only they may have the data.
+  SETT_JOIN: node1:7946,node2:7946,node3:7946,node4:7946,node5:7946
   SETT_CLUSTER_SECRET_FILE: /secret/cluster
   # An `up` without its profile leaves node4 out, and the quorum would count it for ever. Three voters always stay.
   SETT_DEMOTE_DEAD_AFTER: 30s

@@ -10,6 +10,8 @@ x-node: &node
   environment:
     SETT_SECURE: "true"
     SETT_BOOTSTRAP_EXPECT: "0"
+    # sett init waits for all nodes of this list.
+    SETT_JOIN: node1:7946,node2:7946,node3:7946
     # The names under which other machines reach the published ports.
     SETT_TLS_NAMES: ${TLS_NAMES:-localhost}
     # For the context that sett init stores in the container.

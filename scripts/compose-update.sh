@@ -4,8 +4,8 @@
 #
 #   bash scripts/compose-update.sh [OPTIONS OF COMPOSE, such as -f FILE]
 #
-# Run it in the project's directory. It restarts a node only while all are healthy, and waits LIMIT seconds for that,
-# 120 by default. COMPOSE is the command line of Compose.
+# Run it in the project's directory. It restarts a node only while all others are healthy, and waits LIMIT seconds for
+# that, 120 by default. COMPOSE is the command line of Compose.
 set -euo pipefail
 
 fail() { echo "compose-update: $*" >&2; exit 1; }
@@ -31,6 +31,9 @@ nodes() {
 
 all=$(nodes --all)
 [ -n "$all" ] || fail "the project $project has no nodes"
+# A node without a container may still be a voter.
+gone=$(comm -23 <("${compose[@]}" config --services | sed -n '/^node[123]$/p' | sort) <(echo "$all") | xargs)
+[ -z "$gone" ] || fail "these nodes have no container: $gone; start them with up -d --no-recreate"
 
 # -f replaces the list in COMPOSE_FILE, and so easily drops the file with TLS.
 next=$("${compose[@]}" config)
@@ -46,6 +49,10 @@ await_all() {
     sleep 0.3
   done
 }
+
+# A change that has broken one node can be taken back, because that node gets the new files first.
+broken=$(comm -23 <(echo "$all") <(nodes --filter health=healthy))
+[ -z "$broken" ] || [ "$(wc -l <<<"$broken")" -gt 1 ] || "${compose[@]}" up -d --no-build "$broken"
 
 for node in $all; do
   await_all

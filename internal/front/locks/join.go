@@ -57,8 +57,8 @@ func (w *waiter) rejoin(ctx context.Context, rev kv.Revision) error {
 		return err
 	}
 	if w.claim.Fence != 0 && w.claim.Fence <= rev {
-		put := w.put()
-		put.Value, put.KeepValue = nil, true // the leader may have proclaimed another value
+		// The leader may have proclaimed another value. The content type, with a semaphore's limit, is kept with it.
+		put := kv.Op{Kind: kv.OpPut, Key: w.claim.Key, Lease: w.Lease, KeepValue: true}
 		if res, err := w.write(ctx, put, kv.Idempotency{}); err != nil || res.Succeeded {
 			return err
 		}

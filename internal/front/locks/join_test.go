@@ -34,6 +34,17 @@ func TestCopyOfARequestMeansOnlyTheFirstClaim(t *testing.T) {
 	}
 }
 
+func TestCopyOfARequestKeepsItsPlaceInASemaphore(t *testing.T) {
+	r := newRig(t)
+	request := locks.Request{Name: "l", Lease: 1, Limit: 2, Once: kv.Idempotency{Key: "k"}}
+	first, err := r.acquire(t.Context(), request)
+	retry, again := r.acquire(t.Context(), request)
+	if err != nil || again != nil || first.Fence != retry.Fence {
+		t.Fatalf("the fence %d became %d: %v, %v", first.Fence, retry.Fence, err, again)
+	}
+	r.try(2, 2, "")
+}
+
 func TestRequestOfAClientThatIsGoneTakesOverNoClaim(t *testing.T) {
 	r := newRig(t)
 	r.try(1, 1, "")

@@ -29,7 +29,7 @@ export async function call(method, path, {body, expect = []} = {}) {
   for (let pause = 50; ; pause = Math.min(2 * pause, 1000)) {
     const {status, text} = await send(randomNode() + path, {method, headers, body});
     if (status < 300) return text;
-    if (status === 409 && expect.includes(JSON.parse(text).reason)) return "";
+    if ([404, 409].includes(status) && expect.includes(JSON.parse(text).reason)) return "";
     if (!UNAVAILABLE.includes(status) || Date.now() > deadline) {
       throw new Error(`${method} ${path}: ${status} ${text}`);
     }

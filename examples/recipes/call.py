@@ -42,7 +42,7 @@ def call(method: str, path: str, body: str = "", expect: Container[str] = ()) ->
         status, text = send(Request(random.choice(NODES) + path, body.encode(), headers, method=method))
         if status < 300:
             return text
-        if status == 409 and json.loads(text).get("reason") in expect:
+        if status in (404, 409) and json.loads(text).get("reason") in expect:
             return ""
         if status not in UNAVAILABLE or time.monotonic() > deadline:
             raise RuntimeError(f"{method} {path}: {status} {text}")

@@ -34,7 +34,7 @@ call() {
         printf %s "$text"
         return 0
         ;;
-      409)
+      404 | 409)
         [[ $expect != *" $(jq -r .reason <<<"$text") "* ]] || return 0
         break
         ;;

@@ -77,6 +77,7 @@ func TestLockAtTerminal(t *testing.T) {
 
 // timeout makes a process group of its own. The output of sett ends only when that group has ended.
 func TestStepInAnotherGroupEndsWithTheLock(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	c := startCoordinator(t)
 	script := `timeout 1h sh -c 'echo $SETT_LOCK_LEASE; sleep 30; echo survived'; echo next step`
@@ -99,6 +100,7 @@ func TestStepInAnotherGroupEndsWithTheLock(t *testing.T) {
 }
 
 func TestNodeAcceptsTheVariablesOfALock(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	r := startCoordinator(t).start(t, "lock", "node", "--", "sh", "-c", "env | grep GUARD")
 	r.end(t, exitDone)
@@ -124,4 +126,24 @@ func childrenNamedLike(t *testing.T, parent int) (pids []int) {
 		}
 	}
 	return pids
+}
+
+// The output of sett ends only when the steps of all jobs have ended. The outer sett races with the worker's guards,
+// so there are many of them.
+func TestStepsOfAWorkersJobsEndWithTheLock(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	c := startCoordinator(t)
+	ids := strings.Fields("a b c d e f g h")
+	jobs := len(ids)
+	c.putJobs(t, "nested", ids...)
+	script := `cat >/dev/null; sh -c 'echo $SETT_LOCK_LEASE; sleep 30; echo survived'; true`
+	r := c.start(t, "lock", "nested", "--ttl", "4s", "--", program(t).Path,
+		"queue", "work", "nested", "--ttl", "4m", "--concurrency", strconv.Itoa(jobs), "--", "sh", "-c", script)
+	for range jobs - 1 {
+		_, err := r.out.ReadString('\n')
+		must(t, err)
+	}
+	sett(t, "", c.env, "lease", "revoke", r.first[0])
+	r.end(t, exitOutcomeUnknown)
 }

@@ -30,6 +30,16 @@ func hasVariable(pid int, variable string) bool {
 	return slices.Contains(strings.Split(string(environ), "\x00"), variable)
 }
 
+// isNestedGuard reports whether a process is the guard of a supervisor that runs under this one, and is in a group of
+// its own. It must outlive its supervisor, because it alone knows the session of a job. It then ends by itself.
+func isNestedGuard(pid, group int) bool {
+	if pid != group {
+		return false
+	}
+	args, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/cmdline") // it may have ended
+	return string(args) == guardName+"\x00"
+}
+
 // killMarked kills the sessions of the processes that have this variable in their environment.
 func killMarked(variable string) {
 	for _, pid := range processes() {
@@ -49,7 +59,7 @@ func killMarkedGroups(variable string) {
 		for _, pid := range processes() {
 			session, _ := unix.Getsid(pid) // after an error, Getpgid fails too
 			group, err := syscall.Getpgid(pid)
-			if err == nil && session == own && !killed[group] && hasVariable(pid, variable) {
+			if err == nil && session == own && !killed[group] && hasVariable(pid, variable) && !isNestedGuard(pid, group) {
 				killed[group] = true
 				signalGroup(group, syscall.SIGKILL)
 			}
@@ -84,7 +94,8 @@ func signalMember(pid, session int, s syscall.Signal) bool {
 	if id, err := unix.Getsid(pid); id != session {
 		return errors.Is(err, syscall.ESRCH)
 	}
-	if group, _ := syscall.Getpgid(pid); group == session { // after an error, Kill fails too
+	group, _ := syscall.Getpgid(pid) // after an error, Kill fails too
+	if group == session || isNestedGuard(pid, group) {
 		return false
 	}
 	err := syscall.Kill(pid, s)

@@ -26,7 +26,9 @@ func (l *losses) keeps(item *kv.Item) bool {
 		l.reserved.add(item.Key)
 		return false
 	}
-	if item.Lease != 0 && item.ContentType == jobkey.ClaimType { // after an import, no worker would get its job
+	// After an import, no worker would get the job, and the claim of a lock would lose its lease but keep its fence.
+	_, claimant := kv.ParseClaimKey(item.Key)
+	if item.Lease != 0 && (item.ContentType == jobkey.ClaimType || claimant == item.Lease) {
 		l.claims.add(item.Key)
 		return false
 	}
@@ -46,7 +48,7 @@ func keepsType(contentType string) bool {
 
 func (l *losses) notes() []string {
 	notes := l.reserved.appendNote(nil, "keys that begin with !badger! are left out, because Badger reserves them")
-	notes = l.claims.appendNote(notes, "claims of jobs that end with a lease are left out, so their jobs are free")
+	notes = l.claims.appendNote(notes, "claims that end with a lease are left out, so their jobs and locks are free")
 	notes = l.leased.appendNote(notes, "keys with a lease never expire in Badger, which has no leases")
 	return l.typed.appendNote(notes, "keys lose their content type, of which Badger keeps only "+userMetaParameter)
 }

@@ -98,7 +98,8 @@ func TestExportReportsWhatBadgerCannotHold(t *testing.T) {
 
 func TestExportLeavesOutAClaimThatWouldNeverEnd(t *testing.T) {
 	var file bytes.Buffer
-	summary := export(t, &file, kv.Item{Key: "q/_held/a", Lease: 1, ContentType: jobkey.ClaimType})
+	summary := export(t, &file, kv.Item{Key: kv.ClaimKey("l_held", 1), Lease: 1},
+		kv.Item{Key: "q/_held/a", Lease: 1, ContentType: jobkey.ClaimType})
 	if bytes.Contains(file.Bytes(), []byte("_held")) || len(summary.Notes) != 1 {
 		t.Errorf("the file is %q, with the notes %q", file.Bytes(), summary.Notes)
 	}

@@ -181,8 +181,32 @@ func (a authService) RoleGrantPermission(ctx context.Context, req *pb.AuthRoleGr
 	case len(req.GetPerm().GetKey()) == 0 || rule.Range.Empty() || rule.Rights == nil:
 		return nil, rpctypes.ErrGRPCInvalidAuthMgmt
 	}
+	if err := checkNarrowing(ctx, req.GetName(), rule); err != nil {
+		return nil, err
+	}
 	h, err := a.edit(ctx, kv.AccessEdit{Kind: kv.EditGrantRange, Policy: req.GetName(), Rule: rule})
 	return &pb.AuthRoleGrantPermissionResponse{Header: h}, err
+}
+
+// checkNarrowing returns an error if a grant is to take rights away that a prefix of the policy would go on giving. In
+// etcd a grant replaces the permission of its range, and a role shows the prefix as such a permission.
+func checkNarrowing(ctx context.Context, role string, grant kv.RangeRule) error {
+	if len(grant.Rights) == len(etcdauth.Rule(&authpb.Permission{PermType: authpb.Permission_READWRITE}).Rights) {
+		return nil
+	}
+	policies, _, err := callOf(ctx).Session.Access(ctx)
+	i := slices.IndexFunc(policies, func(p kv.Policy) bool { return p.Name == role })
+	if i < 0 {
+		return err
+	}
+	lacks := func(right kv.Permission) bool { return !slices.Contains(grant.Rights, right) }
+	for _, r := range policies[i].Rules {
+		if kv.PrefixRange(r.Prefix) == grant.Range && slices.ContainsFunc(r.Rights, lacks) {
+			return kv.NotApplied(kv.CodeConflict, "the role %.200q has more rights on this prefix, and would keep "+
+				"them; change it with sett policy put", role)
+		}
+	}
+	return nil
 }
 
 func (a authService) RoleRevokePermission(ctx context.Context, req *pb.AuthRoleRevokePermissionRequest) (*pb.AuthRoleRevokePermissionResponse, error) {

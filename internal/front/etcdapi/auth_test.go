@@ -16,6 +16,7 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/internal/testing/testnode"
 	"github.com/settkv/sett/internal/transfer/etcd/etcdauth"
 	"github.com/settkv/sett/kv"
@@ -223,6 +224,7 @@ func TestChangedRootPasswordIsLogged(t *testing.T) {
 }
 
 func TestFailedLoginsHaveOneError(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	n, c := start(t, quickHashes)
 	requireTokens(t, n)
@@ -277,4 +279,22 @@ func TestUsersMoveToAnotherCluster(t *testing.T) {
 	if err != nil || len(tokens) != 2 || !tokens[0].User || tokens[0].Password != "" {
 		t.Error(tokens, err)
 	}
+}
+
+func TestGrantDoesNotSeemToNarrowAPrefix(t *testing.T) {
+	t.Parallel()
+	n, c := start(t)
+	ctx := withinAMinute(t)
+	own, err := client.New(client.Config{Endpoints: []string{n.HTTPAddr()}})
+	wantError(t, err, nil)
+	defer own.Close()
+	rule := kv.Rule{Prefix: "shop/", Rights: []kv.Permission{kv.PermissionRead, kv.PermissionWrite}}
+	wantError(t, own.PutPolicy(ctx, kv.Policy{Name: "shop", Rules: []kv.Rule{rule}}), nil)
+	readOnly := clientv3.PermissionType(clientv3.PermRead)
+	_, err = c.RoleGrantPermission(ctx, "shop", "shop/", "shop0", readOnly)
+	if err == nil || !strings.Contains(err.Error(), "sett policy put") {
+		t.Errorf("a grant that takes nothing away: %v", err)
+	}
+	wantError(t, errorOf(c.RoleGrantPermission(ctx, "shop", "other/", "other0", readOnly)), nil)
+	wantError(t, errorOf(c.RoleGrantPermission(ctx, "shop", "shop/", "shop0", readWrite)), nil)
 }

@@ -42,6 +42,7 @@ func (p *Plan) announceSetup() {
 	default:
 		p.After.note(fmt.Sprintf("imported %s; authentication is off, as in etcd", s))
 	}
+	p.After.warnAbout("these tokens were not restored", p.Users.Skipped)
 	if !p.Offline {
 		p.announceUsers()
 		p.announceLimits()

@@ -16,7 +16,8 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-const adminPolicy = "admin"
+// adminPolicy has a name that no backup is likely to use for fewer rights. A restore would leave its tokens out.
+const adminPolicy = "sett-admin"
 
 // Stored is the context of a cluster.
 type Stored struct {

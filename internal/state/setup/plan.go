@@ -55,7 +55,8 @@ func NewPlan(to Destination, source []kv.AccessChange) *Plan {
 			was, exists := s.Policies[p.Name]
 			replaces = exists && !bytes.Equal(canonical(was), canonical(*p))
 			if exists && to.Keep {
-				clashes[p.Name] = replaces
+				bothMayAll := was.Has(kv.PermissionAuth) && p.Has(kv.PermissionAuth)
+				clashes[p.Name] = replaces && !bothMayAll
 				continue
 			}
 			s.Policies[p.Name] = *p

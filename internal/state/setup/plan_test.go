@@ -19,6 +19,17 @@ func TestTokenDoesNotGainTheKeptPolicyOfTheSameName(t *testing.T) {
 	}
 }
 
+func TestAdministratorIsRestoredBesideAnotherFormOfItsPolicy(t *testing.T) {
+	t.Parallel()
+	own := kv.Policy{Name: "admin", Cluster: []kv.Permission{kv.PermissionAuth}}
+	edited := kv.Policy{Name: "admin", Cluster: []kv.Permission{kv.PermissionAuth, kv.PermissionDebug}}
+	lost := &manifest.Setup{Policies: []kv.Policy{edited}, Tokens: []kv.Token{{Name: "deploy", Policy: "admin"}}}
+	to := Destination{Access: kv.AccessState{Enabled: true, Policies: []kv.Policy{own}}, Keep: true}
+	if plan := NewPlan(to, Changes(lost, time.Now())); len(plan.Skipped) > 0 || len(plan.Changes) != 1 {
+		t.Errorf("%+v", plan)
+	}
+}
+
 func TestRestoredUserHasNoLogins(t *testing.T) {
 	t.Parallel()
 	lost := &manifest.Setup{Tokens: []kv.Token{{Name: "u", User: true, Since: 50}}}

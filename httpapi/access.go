@@ -3,9 +3,11 @@ package httpapi
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 
+	"github.com/settkv/sett/internal/base/adminname"
 	"github.com/settkv/sett/internal/base/expect"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
@@ -14,8 +16,6 @@ import (
 const (
 	policyPrefix = "/v1/auth/policies/"
 	tokenPrefix  = "/v1/auth/tokens/"
-	// administrator is the name of the first token and of its policy.
-	administrator = "admin"
 )
 
 func (s *Server) getPolicies(ctx context.Context, x *exchange) error {
@@ -98,9 +98,15 @@ func (s *Server) postEnable(ctx context.Context, x *exchange) error {
 	if err != nil {
 		return err
 	}
+	// If tokens are required already, the change is rejected, or is a retry that gets its first result.
+	policies, tokens, err := x.session.Access(ctx)
+	if err != nil && kv.AsError(err).Code != kv.CodeUnauthenticated && !errors.Is(err, kv.ErrForbidden) {
+		return err
+	}
+	name := adminname.Choose(adminname.Usual, policies, tokens)
 	return x.changeAccess(ctx, body, kv.AccessChange{
-		Enable: true, SetPolicy: &kv.Policy{Name: administrator, Cluster: []kv.Permission{kv.PermissionAuth}},
-		SetToken: &kv.Token{Name: administrator, Policy: administrator, Hash: sum},
+		Enable: true, SetPolicy: &kv.Policy{Name: name, Cluster: []kv.Permission{kv.PermissionAuth}},
+		SetToken: &kv.Token{Name: name, Policy: name, Hash: sum},
 	})
 }
 

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/settkv/sett/internal/testing/long"
 )
 
 // Tokens are handed out, used, replaced and revoked by the command line, and the cluster secret makes a new administrator.
@@ -188,4 +190,30 @@ func TestEnableAuthWithOwnToken(t *testing.T) {
 	expect(own, "policy put app --allow k=read", exitDone)
 	expect(strings.TrimSpace(expect(own, "token create app --policy app", exitDone).out), enable, exitOther)
 	expect(strings.TrimSpace(expect(own, "token create second --policy admin", exitDone).out), enable, exitDone)
+}
+
+func TestNewAdministratorWidensNoPolicy(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	dir := t.TempDir()
+	secret := filepath.Join(dir, "secret")
+	must(t, program(t, "secret", "new", "--file", secret).Run())
+	_, addr := serveNode(t, dir, "--cluster-secret-file", secret)
+	run := func(token string, want int, args ...string) string {
+		t.Helper()
+		cmd := program(t, append(args, "--endpoints", "http://"+addr, "--timeout", "1m")...)
+		cmd.Env = append(cmd.Env, "SETT_TOKEN="+token)
+		out, err := cmd.Output()
+		if (err == nil) != (want == exitDone) {
+			t.Fatalf("%v: %v %s", args, err, out)
+		}
+		return strings.TrimSpace(string(out))
+	}
+	run("", exitDone, "policy", "put", "admin", "--allow", "admin/=read,write")
+	panel := run("", exitDone, "token", "create", "panel", "--policy", "admin")
+	for _, args := range [][]string{{"auth", "enable"}, {"auth", "recover", "--cluster-secret-file", secret}} {
+		run(run("", exitDone, args...), exitDone, "put", "hr/x", "secret")
+		run(panel, exitDone, "put", "admin/x", "1")
+		run(panel, exitOther, "get", "hr/x")
+	}
 }

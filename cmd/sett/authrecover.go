@@ -6,14 +6,24 @@ import (
 	"fmt"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/base/adminname"
 	"github.com/settkv/sett/kv"
 )
 
 // recoverToken replaces the administrator's token and policy, and prints the token. A standby and a fenced source
 // reject the names that both sites have, so recoverToken tries admin, admin-standby, admin-standby2 and so on.
 func (a *app) recoverToken(ctx context.Context, cl *client.Client, token string) error {
-	name := "admin"
+	policies, err := cl.Policies(ctx)
+	if err != nil {
+		return err
+	}
+	tokens, err := cl.Tokens(ctx)
+	if err != nil {
+		return err
+	}
+	want := adminname.Usual
 	for n := 1; ; n++ {
+		name := adminname.Choose(want, policies, tokens)
 		err := cl.PutPolicy(ctx, kv.Policy{Name: name, Cluster: []kv.Permission{kv.PermissionAuth}})
 		if err == nil {
 			t := kv.Token{Name: name, Policy: name, Hash: kv.HashToken(token)}
@@ -21,12 +31,15 @@ func (a *app) recoverToken(ctx context.Context, cl *client.Client, token string)
 		}
 		shared := errors.Is(err, kv.ErrStandby) && cl.StandbyPhase() == kv.StandbyFollowing ||
 			errors.Is(err, kv.ErrConflict) && cl.StandbyPhase() == kv.StandbyFenced
+		if err == nil && name != want {
+			a.warnOf(fmt.Sprintf("the token is named %s, because %s is in other use, and stays", name, want))
+		}
 		if !shared {
 			return err
 		}
-		name = "admin-standby"
+		want = "admin-standby"
 		if n > 1 {
-			name = fmt.Sprint(name, n)
+			want = fmt.Sprint(want, n)
 		}
 	}
 }

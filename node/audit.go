@@ -2,12 +2,14 @@ package node
 
 import (
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/settkv/sett/internal/base/outlet"
 	"github.com/settkv/sett/internal/base/seldom"
 )
 
@@ -30,8 +32,17 @@ func (n *Node) openAudit() error {
 		return nil
 	}
 	n.audit = &auditFile{path: n.cfg.AuditLog, log: n.log, alarms: seldom.Limiter{Every: time.Minute}, file: os.Stdout}
-	n.auditLog = slog.New(slog.NewJSONHandler(n.audit, nil)).With("node", n.cfg.ID)
-	return n.audit.open()
+	if err := n.audit.open(); err != nil {
+		return err
+	}
+	var out io.Writer = n.audit
+	if info, err := n.audit.file.Stat(); err != nil || !info.Mode().IsRegular() {
+		out = &outlet.Writer{Out: n.audit, Dropped: func() { n.audit.lost.Add(1) }, Resumed: func(dropped int) {
+			n.log.Error("the reader of the audit log had stalled", "lost_lines", dropped)
+		}}
+	}
+	n.auditLog = slog.New(slog.NewJSONHandler(out, nil)).With("node", n.cfg.ID)
+	return nil
 }
 
 // open reopens the path, so that the former file can be rotated. After an error the former file stays in use.

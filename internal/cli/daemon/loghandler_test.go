@@ -1,9 +1,12 @@
 package daemon
 
 import (
+	"bufio"
+	"io"
 	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/settkv/sett/config"
 )
@@ -19,4 +22,15 @@ $`
 	if !regexp.MustCompile(want).MatchString(out.String()) {
 		t.Errorf("logged:\n%s", &out)
 	}
+}
+
+func TestStalledLogHoldsNobodyUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // it fails if all goroutines are blocked
+		unread, out := io.Pipe()
+		defer unread.Close()
+		Process{Stderr: out}.Options(config.Config{}).Logger.Info("text")
+		if line, err := bufio.NewReader(unread).ReadString('\n'); !strings.Contains(line, `"msg":"text"`) {
+			t.Errorf("logged %q: %v", line, err)
+		}
+	})
 }

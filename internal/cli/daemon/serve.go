@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/base/outlet"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/kv"
@@ -38,10 +39,13 @@ type Process struct {
 // Options returns the options of a node, or of a tool for its data directory, that logs to p.Stderr.
 func (p Process) Options(c config.Config) node.Options {
 	options := &slog.HandlerOptions{Level: c.LogLevel}
-	log := slog.New(slog.NewJSONHandler(p.Stderr, options))
+	out := &outlet.Writer{Out: p.Stderr}
+	p.Stderr = out // for fatal
+	log := slog.New(slog.NewJSONHandler(out, options))
 	if c.LogFormat == config.LogText || c.LogFormat == config.LogAuto && p.Terminal {
-		log = slog.New(slog.NewTextHandler(p.Stderr, options))
+		log = slog.New(slog.NewTextHandler(out, options))
 	}
+	out.Resumed = func(dropped int) { log.Error("the reader of this log had stalled", "lost_lines", dropped) }
 	return node.Options{Logger: slog.New(uniqueKeys{Handler: log.Handler()}), Version: p.Version, Exit: p.fatal}
 }
 

@@ -26,6 +26,7 @@ var ours = map[string][]string{
 	"cmd/sett": {
 		"backup", "backup/target", "client", "config", "internal/base/files", "internal/base/signpost",
 		"internal/base/sleep", "internal/base/sourcetls", "internal/cli/advice", "internal/cli/backups", "internal/cli/bench",
+		"internal/base/adminname",
 		"internal/cli/certs", "internal/cli/cmdline", "internal/cli/contexts", "internal/cli/daemon",
 		"internal/cli/devcluster", "internal/cli/initialize", "internal/cli/kubebench", "internal/cli/manpage",
 		"internal/cli/rolling", "internal/cli/supervise", "internal/cli/survey", "internal/cli/switchover",
@@ -68,7 +69,7 @@ var ours = map[string][]string{
 	// Takes a standby through a switch.
 	"internal/cli/switchover": {"kv", "internal/cli/advice", "internal/cli/survey", "internal/base/sleep"},
 	// Runs a node as a process.
-	"internal/cli/daemon": {"config", "kv", "node", "internal/cli/advice", "internal/base/sleep"},
+	"internal/cli/daemon": {"config", "kv", "node", "internal/cli/advice", "internal/base/sleep", "internal/base/outlet"},
 	// Runs a node in the place of a member of etcd.
 	"internal/standin": {
 		"config", "internal/base/files", "internal/base/sleep", "internal/cli/daemon", "internal/front/listener",
@@ -114,7 +115,7 @@ var ours = map[string][]string{
 		"internal/standby/etcdsource", "internal/standby/settsource", "internal/state/backupstream",
 		"internal/state/command", "internal/storage/dbdir", "internal/storage/format1", "internal/storage/manifest",
 		"internal/storage/raftlog", "internal/transfer", "internal/transfer/etcd/etcdfile",
-		"internal/transfer/format", "kv", "peer", "raftstore", "replica", "snapshot",
+		"internal/transfer/format", "kv", "peer", "raftstore", "replica", "snapshot", "internal/base/outlet",
 	},
 
 	// Offers the whole store on every node.
@@ -142,7 +143,7 @@ var ours = map[string][]string{
 		"backup", "internal/base/backend", "internal/base/budget", "internal/base/deadline", "internal/base/expect",
 		"internal/base/undo", "internal/front/console", "internal/front/gate", "internal/front/httprules",
 		"internal/front/listener", "internal/front/locks", "internal/front/queues", "internal/transfer/format",
-		"internal/transfer/json/dump", "kv", "wire",
+		"internal/transfer/json/dump", "kv", "wire", "internal/base/adminname",
 	},
 	"client": {
 		"internal/base/deadline", "internal/base/numbered", "internal/base/sleep",
@@ -322,6 +323,8 @@ var ours = map[string][]string{
 	"internal/base/undo":          {"kv"},
 	"internal/base/numbered":      {},
 	"internal/base/etcdadvice":    {},
+	"internal/base/adminname":     {"kv"},
+	"internal/base/outlet":        {},
 	"internal/base/seldom":        {},
 	"internal/base/sleep":         {},
 	"kv":                          {},

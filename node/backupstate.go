@@ -10,7 +10,6 @@ import (
 
 	"github.com/settkv/sett/backup/schedule"
 	"github.com/settkv/sett/backup/target"
-	"github.com/settkv/sett/internal/base/files"
 	"github.com/settkv/sett/internal/base/finding"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
@@ -31,7 +30,6 @@ type backupMonitor struct {
 	n      *Node
 	store  backupStore
 	target target.Target // nil without backup-target
-	inData bool          // the target lies in the data directory
 	stop   context.CancelFunc
 	loops  sync.WaitGroup
 	source sourceTime
@@ -47,7 +45,6 @@ func (n *Node) openBackups(c schedule.Config) {
 		c.Store, c.Keys = m.store, m.store
 		c.History, c.Describer = m.store, m.store
 		n.backups = schedule.Open(c)
-		m.inData = !target.Remote(n.cfg.BackupTarget) && files.Contains(n.cfg.DataDir, n.cfg.BackupTarget)
 	}
 	n.monitor = m
 }
@@ -102,7 +99,7 @@ func (m *backupMonitor) findingsWith(own schedule.State) []kv.Finding {
 	record, _ := m.n.fsm.BackupRecord()
 	b := finding.Backups{
 		ID: m.n.cfg.ID, ClusterTarget: record.Target, HasTarget: m.target != nil, Failure: own.Warning,
-		OtherKeys: record.Keys != "" && record.Keys != m.store.own.PublicKeys(), InData: m.inData,
+		OtherKeys: record.Keys != "" && record.Keys != m.store.own.PublicKeys(), InData: m.n.targetInData,
 	}
 	if own.Warning != "" {
 		b.SavedAt = m.n.backupStatus().SavedAt

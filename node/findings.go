@@ -7,6 +7,7 @@ import (
 
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/base/finding"
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/kv"
 )
 
@@ -24,6 +25,7 @@ func (n *Node) findings() []kv.Finding {
 		finding.OfNode(n.facts()),
 		n.levelFindings(),
 		n.leaderFindings(),
+		n.rollingFindings(),
 		n.monitor.findings(),
 		n.follower.Findings(),
 	)
@@ -51,6 +53,9 @@ func (n *Node) facts() finding.Node {
 		if len(own.Certificate) > 1 {
 			f.TLS.Issuer, _ = x509.ParseCertificate(own.Certificate[1]) // nil after an error
 		}
+	}
+	if own := input.Certificates(n.opts.PeerCertFile); len(own) > 0 {
+		f.TLS.Peer = own[0]
 	}
 	if n.clientTLS != nil {
 		f.TLS.ClientCAs, f.TLS.Unusable = *n.clientTLS.clientCAs.Load(), n.clientTLS.unusable.Load()

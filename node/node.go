@@ -53,6 +53,8 @@ type Options struct {
 	WallClock        func() time.Time
 	// PeerTLS, if not nil, replaces the TLS of the cluster secret between nodes.
 	PeerTLS *tls.Config
+	// PeerCertFile may name the certificate of PeerTLS, so that the node reports when it ends.
+	PeerCertFile string
 	// ClientURL, if not empty, leads to etcd-addr. The node advertises it for both APIs.
 	ClientURL string
 	// Login has etcd's options for passwords and logins.
@@ -128,17 +130,19 @@ type Node struct {
 	backups   *schedule.Schedule              // nil without backup-target
 	monitor   *backupMonitor                  // of the backups
 	volumes   finding.Volumes
-	follower  *standby.Follower
-	http      *httpapi.Server
-	etcd      *etcdapi.Server // nil without etcd-addr
-	probes    probes
-	clientTLS *clientTLS      // nil if clients use plain text
-	traces    *tracing.Tracer // nil without traces
-	audit     *auditFile      // nil without an audit log
-	auditLog  *slog.Logger
-	metrics   *metrics
-	stopLoops context.CancelFunc // ends the loops of startLoops
-	wg        sync.WaitGroup
+	// targetInData is set if the backup target lies in the data directory.
+	targetInData bool
+	follower     *standby.Follower
+	http         *httpapi.Server
+	etcd         *etcdapi.Server // nil without etcd-addr
+	probes       probes
+	clientTLS    *clientTLS      // nil if clients use plain text
+	traces       *tracing.Tracer // nil without traces
+	audit        *auditFile      // nil without an audit log
+	auditLog     *slog.Logger
+	metrics      *metrics
+	stopLoops    context.CancelFunc // ends the loops of startLoops
+	wg           sync.WaitGroup
 
 	queueMetric *queueMetric
 
@@ -247,6 +251,9 @@ func (n *Node) ServerID() string { return n.identity.ServerID }
 
 // GossipAddr returns the advertised gossip address.
 func (n *Node) GossipAddr() string { return n.cluster.GossipAddr() }
+
+// Discovery says where the node's setting join leads.
+func (n *Node) Discovery() *kv.Discovery { return n.cluster.Discovery() }
 
 // FSM returns the node's state machine, for tests and tools in this process.
 func (n *Node) FSM() *fsm.FSM { return n.fsm }

@@ -61,6 +61,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 	}
 	ports, err := n.listenAndOpenStores(ctx)
 	if err == nil {
+		n.volumes, n.targetInData = n.volumeFacts() // it may wait, so other nodes must not see this one yet
 		n.keepHost()
 		err = n.openConsensus(ports.raft)
 	}
@@ -74,7 +75,6 @@ func (n *Node) open(ctx context.Context) (err error) {
 	// No step below may fail, because abort does not stop these parts.
 	memory := budget.New(n.cfg.MaxInflightBytes)
 	n.openBackups(backups)
-	n.volumes = n.volumeFacts()
 	n.openReplica(memory)
 	n.monitor.start()
 	n.follower.Start()

@@ -6,23 +6,45 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/settkv/sett/backup/target"
 	"github.com/settkv/sett/internal/base/files"
 	"github.com/settkv/sett/internal/base/finding"
 )
 
-// volumeFacts describes the file systems of this node. Call it only at the start: a network directory can block it.
-func (n *Node) volumeFacts() (v finding.Volumes) {
+// targetPatience is how long a start waits for the directory of the backup target.
+const targetPatience = 2 * time.Second
+
+// volumeFacts describes the file systems of this node, and whether its backup target lies in the data directory.
+func (n *Node) volumeFacts() (v finding.Volumes, targetInData bool) {
 	mounts, _ := os.ReadFile("/proc/self/mounts") // only Linux has it
-	local := n.cfg.BackupTarget != "" && !target.Remote(n.cfg.BackupTarget)
-	for _, dir := range n.dir.places() {
+	places := n.dir.places()
+	for _, dir := range places {
 		if why := unsafeMount(string(mounts), resolved(dir)); why != "" {
 			v.Unsafe = why
 		}
-		v.HoldBackups = v.HoldBackups || local && sameVolume(dir, n.cfg.BackupTarget)
 	}
-	return v
+	if at := n.cfg.BackupTarget; at != "" && !target.Remote(at) {
+		v.HoldBackups = unlessHanging(func() bool {
+			return slices.ContainsFunc(places, func(dir string) bool { return sameVolume(dir, at) })
+		})
+		targetInData = unlessHanging(func() bool { return files.Contains(n.cfg.DataDir, at) })
+	}
+	return v, targetInData
+}
+
+// unlessHanging returns the result of look, or false after targetPatience. A network directory without its server
+// blocks every call, and the node must serve all the same. Such a directory is not on the disk of the data.
+func unlessHanging(look func() bool) bool {
+	result := make(chan bool, 1)
+	go func() { result <- look() }()
+	select {
+	case found := <-result:
+		return found
+	case <-time.After(targetPatience):
+		return false
+	}
 }
 
 // mountEscapes undoes the escapes of the kernel's list of mounts.

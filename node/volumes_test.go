@@ -3,6 +3,7 @@ package node
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 )
 
 func TestUnsafeMountsAreFound(t *testing.T) {
@@ -21,4 +22,14 @@ overlay / overlay rw,lowerdir=/a 0 0
 			t.Errorf("%s: %q, want %q", path, got, want)
 		}
 	}
+}
+
+func TestStartDoesNotWaitForAHangingTarget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // it fails if all goroutines are blocked
+		server := make(chan bool)
+		defer close(server)
+		if unlessHanging(func() bool { return <-server }) || !unlessHanging(func() bool { return true }) {
+			t.Error("wrong result")
+		}
+	})
 }

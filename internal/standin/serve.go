@@ -110,6 +110,9 @@ func Serve(ctx context.Context, p daemon.Process, plan *etcdflags.Plan, loaded *
 	if o.PeerTLS, err = prepareTLS(plan, &loaded.Config); err != nil {
 		return err
 	}
+	if plan.PeerTLS != nil && plan.PeerTLS.CA != "" { // otherwise the cluster secret or a self-signed one may replace it
+		o.PeerCertFile = plan.PeerTLS.Cert
+	}
 	o.Ports = ports(plan, &loaded.Config)
 	return serveInPlace(ctx, plan, loaded, o, func(ctx context.Context, n *node.Node) {
 		var wg sync.WaitGroup

@@ -36,6 +36,7 @@ const (
 	NotReady     kv.FindingCode = "node-not-ready"
 	CannotServe  kv.FindingCode = "node-cannot-serve"
 	VoterGone    kv.FindingCode = "voter-gone"
+	RollingOut   kv.FindingCode = "rolling-restore-unfinished"
 	LinkBroken   kv.FindingCode = "link-broken"
 	OtherCluster kv.FindingCode = "other-cluster"
 	Cloned       kv.FindingCode = "node-cloned"
@@ -58,7 +59,7 @@ var gravities = map[kv.Gravity][]kv.FindingCode{
 	kv.GravityWarning: {
 		SecureDiffers, CertInvalid, ClientCAExpired, SplitsCluster, NodeDown, NotReady, CannotServe, VoterGone,
 		LinkBroken, OtherCluster, DiskFull, BackupAtRisk, BackupDiffers, BackupWeakened, LevelPassed, TLSUnusable, Cloned,
-		SeveralSecrets,
+		SeveralSecrets, RollingOut,
 	},
 	kv.GravityGrave: {DataDiffers, Split},
 }

@@ -14,7 +14,7 @@ import (
 // certNotice is how long before its end a certificate is named. Tools usually renew 30 days ahead.
 const certNotice = 21 * 24 * time.Hour
 
-// TLS has the certificates for clients that an operator must renew.
+// TLS has the certificates that an operator must renew.
 type TLS struct {
 	// Cert is the node's tls-cert, or nil.
 	Cert *x509.Certificate
@@ -25,6 +25,8 @@ type TLS struct {
 	// Advertised has the node's addresses for clients, as host:port. Empty ones are ignored.
 	Advertised []string
 	ClientCAs  []*x509.Certificate
+	// Peer is the stand-in's certificate for other nodes, or nil.
+	Peer *x509.Certificate
 }
 
 func (n Node) certificate() (list []kv.Finding) {
@@ -32,6 +34,7 @@ func (n Node) certificate() (list []kv.Finding) {
 		list = append(list, New(TLSUnusable, n.ID, "the TLS files of "+n.ID+" have changed and are unusable, so it "+
 			"keeps the old ones, and would not start again", "repair them; the node's log names the cause"))
 	}
+	list = append(list, n.peerCertificate()...)
 	c := n.TLS.Cert
 	if c == nil {
 		return list
@@ -60,6 +63,18 @@ func (n Node) certificate() (list []kv.Finding) {
 		}
 	}
 	return list
+}
+
+func (n Node) peerCertificate() []kv.Finding {
+	c := n.TLS.Peer
+	if c == nil || c.NotAfter.Sub(n.Now) > certNotice {
+		return nil
+	}
+	code, message := CertEnds, "the peer certificate of "+n.ID+" "+n.ends(c.NotAfter)
+	if n.Now.After(c.NotAfter) {
+		code, message = CertInvalid, message+", so other nodes reject its new connections"
+	}
+	return []kv.Finding{New(code, n.ID, message, "replace --peer-cert-file and --peer-key-file, which needs no restart")}
 }
 
 // authorities checks tls-client-ca. An expired authority beside a valid one is taken for the rest of a rotation.

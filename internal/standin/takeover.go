@@ -2,6 +2,7 @@ package standin
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -18,6 +19,10 @@ import (
 func serveInPlace(ctx context.Context, plan *etcdflags.Plan, loaded *config.Loaded, o node.Options, opened func(context.Context, *node.Node)) error {
 	c, m := &loaded.Config, plan.Membership
 	hadMember := datadir.HasMember(c.DataDir) // before the fence creates it
+	halfEmptied, err := noteEmptied(c.DataDir)
+	if err != nil {
+		return err
+	}
 	t, err := takeover.Open(ctx, takeover.Config{
 		Name: c.ID, Dir: c.DataDir, WALDir: plan.WALDir, Alone: m.ForceNew, Logger: o.Logger,
 		KeyFile: c.Badger.EncryptionKeyFile, SecurePeers: o.PeerTLS != nil && !o.PlainPeers,
@@ -26,13 +31,17 @@ func serveInPlace(ctx context.Context, plan *etcdflags.Plan, loaded *config.Load
 		return err
 	}
 	if t != nil {
+		unmarkEmptied(c.DataDir)
 		t.Advertise(peerURL(plan))
 		o.Takeover, o.ClusterToken, m.Listed, m.ForceNew = t.Options(), "", t.Members, false
 		useStoredMembers(c, t)
 	} else if err := takeover.CheckData(c.DataDir); err != nil {
 		return err
 	}
-	wasRemoved, err := serveMember(ctx, m, loaded, o, func(ctx context.Context, n *node.Node) {
+	var replaced error
+	running, stop := context.WithCancel(ctx)
+	defer stop()
+	wasRemoved, err := serveMember(running, m, loaded, o, func(ctx context.Context, n *node.Node) {
 		var wg sync.WaitGroup
 		defer wg.Wait()
 		noteForced(c.DataDir, plan.Membership.ForceNew, o.Logger)
@@ -42,6 +51,14 @@ func serveInPlace(ctx context.Context, plan *etcdflags.Plan, loaded *config.Load
 			wg.Go(func() {
 				if err := takeover.RecordFormation(ctx, c.DataDir, n); err != nil {
 					o.Logger.Warn("could not record that this member has a cluster", "error", err)
+				}
+			})
+		}
+		if halfEmptied && t == nil {
+			wg.Go(func() {
+				replaced = guardEmptied(ctx, n, c.DataDir, o.Logger)
+				if replaced != nil {
+					stop()
 				}
 			})
 		}
@@ -55,6 +72,9 @@ func serveInPlace(ctx context.Context, plan *etcdflags.Plan, loaded *config.Load
 			o.Logger.Warn("could not create member/ again", "error", err)
 		}
 	})
+	if replaced != nil {
+		return errors.Join(replaced, err)
+	}
 	if err != nil || !wasRemoved || hadMember || c.BootstrapExpect > 0 {
 		return err
 	}

@@ -130,3 +130,9 @@ func (d *Dir) CheckRestore() error {
 	}
 	return err
 }
+
+// LostMember reports whether the data directory root has the part of the fence that lies beside member/, but neither
+// the part within it nor etcd's files.
+func LostMember(root string) bool {
+	return isFile(filepath.Join(root, proxyName)) && !exists(filepath.Join(root, snapName))
+}

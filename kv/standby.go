@@ -133,7 +133,7 @@ const (
 	SwitchAbort SwitchStep = "abort"
 	// SwitchForce makes a cluster take writes although the other one is lost.
 	SwitchForce SwitchStep = "force"
-	// SwitchUnfence makes a fenced source take writes, even if the other cluster does so too.
+	// SwitchUnfence makes a fenced source take writes. It fails while the other cluster responds as a writer.
 	SwitchUnfence SwitchStep = "unfence"
 	// SwitchForget ends the watch for the return of an old source.
 	SwitchForget SwitchStep = "forget"

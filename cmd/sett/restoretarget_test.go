@@ -28,9 +28,9 @@ func newOperator(t *testing.T, dir string, flags ...string) operator {
 }
 
 // newSavingOperator returns once the node has made a full backup in dir.
-func newSavingOperator(t *testing.T, dir string) operator {
+func newSavingOperator(t *testing.T, dir string, flags ...string) operator {
 	before, _ := filepath.Glob(filepath.Join(dir, "sett-*"))
-	o := newOperator(t, dir, "--backup-target", dir, "--backup-changes-interval", "250ms")
+	o := newOperator(t, dir, append(flags, "--backup-target", dir, "--backup-changes-interval", "250ms")...)
 	o.await("snapshot list DIR", fmt.Sprintf("(?s)(backup +full.*){%d}", len(before)+1))
 	return o
 }

@@ -52,7 +52,11 @@ func TestWayHomeRevertsNoWritesOfTheOtherSite(t *testing.T) {
 	operator{t, "", nil}.do("secret new --file " + files + "/secret")
 	east := newOperator(t, dir, secret, "--backup-target", dir, "--backup-changes-interval", "250ms")
 	east.await("snapshot list DIR", "backup +full")
-	east, west := east.closed(), newSavingOperator(t, dir)
+	var noWayBack atomic.Bool
+	addr := strings.TrimPrefix(freeURLs(t, "http", 1)[0], "http://")
+	wayBack := lineTo(operator{t, dir, []string{addr}}, &noWayBack).Listener.Addr().String()
+	east, west := east.closed(), newSavingOperator(t, dir, "--http-addr", addr, "--http-advertise", wayBack)
+	west.env[0] = "SETT_ENDPOINTS=" + addr
 	says := func(o operator, line string, want int, pattern string) {
 		t.Helper()
 		if code, _, err := o.try(line, pattern); err != nil || code != want {
@@ -95,7 +99,11 @@ func TestWayHomeRevertsNoWritesOfTheOtherSite(t *testing.T) {
 	}
 	recovered := operator{t, dir, slices.Clone(east.env)}
 	recovered.env[2] = "SETT_TOKEN=" + east.run("auth recover "+secret, exitDone, `sett_\S+`)[0]
-	recovered.do("backup --since 2 "+files+"/last", "standby unfence --yes")
+	recovered.do("backup --since 2 " + files + "/last")
+	says(recovered, "standby unfence --yes", exitOther, "takes writes, so two clusters would")
+	noWayBack.Store(true)
+	recovered.do("standby unfence --yes")
+	noWayBack.Store(false)
 	app.do("get k")
 	says(east, "import --dry-run "+files+"/west", exitPrecondition, "no common revision")
 

@@ -52,15 +52,38 @@ func (f *Follower) forceAt(ctx context.Context, rec pair.Record) error {
 	return f.takeWrites(ctx, rec)
 }
 
-// liftFence makes a fenced source take writes, whatever the other cluster does.
+// liftFence makes a fenced source take writes, unless it sees that the other cluster does.
 func (f *Follower) liftFence(ctx context.Context) error {
 	switch rec := f.record(); rec.Phase {
 	case kv.StandbyNone:
 		return nil
 	case kv.StandbyFenced:
+		if err := f.checkOtherIsNoWriter(ctx, rec); err != nil {
+			return err
+		}
 		return f.takeWrites(ctx, rec)
 	}
 	return refuse("this cluster is a standby, and not fenced: sett standby switch makes it take writes")
+}
+
+// checkOtherIsNoWriter returns an error if a member of the cluster that has raised the fence responds as a writer. A
+// server that rejects the credentials may be one. Others don't count, because a lost standby may return empty.
+func (f *Follower) checkOtherIsNoWriter(ctx context.Context, rec pair.Record) error {
+	const advice = "stop all members of that cluster first, or keep it and see sett standby status"
+	g, probing := errgroup.WithContext(ctx)
+	for _, endpoint := range rec.Way().Endpoints {
+		g.Go(func() error {
+			switch s := f.look(probing, only(rec.Source, endpoint)); {
+			case s.Phase != kv.StandbyNone:
+			case s.ID == rec.SourceID:
+				return refuse("%s takes writes, so two clusters would: %s", endpoint, advice)
+			case s.Rejects:
+				return refuse("%s rejects this cluster's credentials, and may take writes: %s", endpoint, advice)
+			}
+			return nil
+		})
+	}
+	return cmp.Or(g.Wait(), ctx.Err())
 }
 
 func (f *Follower) takeWrites(ctx context.Context, rec pair.Record) error {

@@ -7,7 +7,7 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// Unfence makes a fenced source take writes, even if the other cluster does so too.
+// Unfence makes a fenced source take writes. It fails while the other cluster responds as a writer.
 func (o *Operator) Unfence(ctx context.Context) (Result, error) {
 	st, err := o.Cluster.Standby(ctx)
 	if err != nil || st.Phase == kv.StandbyNone {

@@ -4,6 +4,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -12,9 +13,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/standby/settsource"
 	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/node"
+	"github.com/settkv/sett/wire"
 )
 
 func (s *site) awaitProblem(text string) {
@@ -177,8 +182,16 @@ func TestDrainedSiteLearnsOfAForceWithoutAWayBack(t *testing.T) {
 }
 
 func TestLiftedFenceStaysLifted(t *testing.T) {
-	a, b := startTwo(t)
-	var down atomic.Bool
+	long.Test(t)
+	t.Parallel()
+	var down, noWayBack atomic.Bool
+	l := must(net.Listen("tcp", "127.0.0.1:0"))(t)
+	wayBack := (&site{t: t, url: "http://" + l.Addr().String()}).breakable(&noWayBack)
+	a, b := start(t), start(t, func(c *config.Config, o *node.Options) {
+		c.HTTPAdvertise = strings.TrimPrefix(wayBack, "http://")
+		listen := func() (net.Listener, error) { return l, nil }
+		o.Listeners = map[string]func() (net.Listener, error){"http-addr": listen}
+	})
 	a.put("k", "v")
 	b.follow(a, a.breakable(&down))
 	wantErr(t, "unfencing a standby", b.step(kv.SwitchUnfence), kv.ErrConflict)
@@ -186,7 +199,10 @@ func TestLiftedFenceStaysLifted(t *testing.T) {
 	b.steps(kv.SwitchForce)
 	down.Store(false)
 	b.awaitProblem("is fenced")
+	wantErr(t, "unfencing beside the writer", a.step(kv.SwitchUnfence), kv.ErrConflict)
+	noWayBack.Store(true)
 	a.steps(kv.SwitchUnfence)
+	noWayBack.Store(false)
 	a.awaitProblem("BOTH")
 	b.awaitProblem("BOTH")
 	a.put("k", "lifted")
@@ -229,4 +245,27 @@ func TestPromotionWaitsForASlowSource(t *testing.T) {
 	time.AfterFunc(1200*time.Millisecond, func() { down.Store(false) }) // the leader has been asked several times by then
 	must(b.node.Replica().Own().Switch(t.Context(), kv.Switch{Step: kv.SwitchPromote}, &kv.Trace{}))(t)
 	b.put("k", "v")
+}
+
+func TestFenceIsLiftedBesideAnEmptiedStandbyButNoPossibleWriter(t *testing.T) {
+	a, b := startTwo(t)
+	var failure atomic.Pointer[wire.Problem]
+	a.put("k", "v")
+	b.follow(a, a.url)
+	back := way(b.proxy(func(w http.ResponseWriter, _ *http.Request) bool {
+		p := failure.Load()
+		if p != nil {
+			w.WriteHeader(p.Status)
+			fmt.Fprintf(w, `{"code": %q}`, p.Code)
+		}
+		return p == nil
+	}, nil))
+	for _, step := range []kv.SwitchStep{kv.SwitchCheck, kv.SwitchDrain} {
+		must(b.Switch(t.Context(), kv.Switch{Step: step, Back: back}))(t)
+	}
+	failure.Store(&wire.Problem{Status: http.StatusUnauthorized, Code: kv.CodeUnauthenticated})
+	wantErr(t, "unfencing beside a server that rejects the token", a.step(kv.SwitchUnfence), kv.ErrConflict)
+	failure.Store(&wire.Problem{Status: http.StatusServiceUnavailable, Code: kv.CodeNotReady})
+	a.steps(kv.SwitchUnfence)
+	a.put("k", "lifted")
 }

@@ -29,13 +29,14 @@ func NewToken() string {
 
 // EnableAuth requires a token for every later request. token becomes the first administrator's token.
 func (c *Client) EnableAuth(ctx context.Context, token string) error {
-	return c.changeAccess(ctx, change(http.MethodPost, "/v1/auth/enable", wire.EnableAccess{SHA256: hashOf(token)}))
+	body := wire.EnableAccess{SHA256: hashOf(token)}
+	return c.changeAccess(ctx, changeAtWriter(http.MethodPost, "/v1/auth/enable", body))
 }
 
 // Policies returns all policies by name.
 func (c *Client) Policies(ctx context.Context) ([]kv.Policy, error) {
 	var f wire.Policies
-	if err := c.call(ctx, read("/v1/auth/policies"), &f); err != nil {
+	if err := c.call(ctx, readAtWriter("/v1/auth/policies"), &f); err != nil {
 		return nil, err
 	}
 	list := make([]kv.Policy, len(f.Policies))
@@ -51,7 +52,7 @@ func (c *Client) Policies(ctx context.Context) ([]kv.Policy, error) {
 // Policy returns the policy with the given name.
 func (c *Client) Policy(ctx context.Context, name string) (kv.Policy, error) {
 	var f wire.Policy
-	if err := c.call(ctx, named(read(policiesPath), name), &f); err != nil {
+	if err := c.call(ctx, named(readAtWriter(policiesPath), name), &f); err != nil {
 		return kv.Policy{}, err
 	}
 	return f.Policy(f.Name)
@@ -61,18 +62,18 @@ func (c *Client) Policy(ctx context.Context, name string) (kv.Policy, error) {
 func (c *Client) PutPolicy(ctx context.Context, p kv.Policy) error {
 	f := wire.NewPolicy(p)
 	f.Name = ""
-	return c.changeAccess(ctx, named(change(http.MethodPut, policiesPath, f), p.Name))
+	return c.changeAccess(ctx, named(changeAtWriter(http.MethodPut, policiesPath, f), p.Name))
 }
 
 // DeletePolicy deletes a policy that no token uses. It succeeds if the policy does not exist.
 func (c *Client) DeletePolicy(ctx context.Context, name string) error {
-	return c.changeAccess(ctx, named(change(http.MethodDelete, policiesPath, nil), name))
+	return c.changeAccess(ctx, named(changeAtWriter(http.MethodDelete, policiesPath, nil), name))
 }
 
 // Tokens returns all tokens by name, without their hashes.
 func (c *Client) Tokens(ctx context.Context) ([]kv.Token, error) {
 	var f wire.Tokens
-	if err := c.call(ctx, read("/v1/auth/tokens"), &f); err != nil {
+	if err := c.call(ctx, readAtWriter("/v1/auth/tokens"), &f); err != nil {
 		return nil, err
 	}
 	list := make([]kv.Token, len(f.Tokens))
@@ -93,13 +94,13 @@ func (c *Client) RotateToken(ctx context.Context, name, token string) error {
 }
 
 func (c *Client) putToken(ctx context.Context, name string, f wire.Token) error {
-	return c.changeAccess(ctx, named(change(http.MethodPut, tokensPath, f), name))
+	return c.changeAccess(ctx, named(changeAtWriter(http.MethodPut, tokensPath, f), name))
 }
 
 // AccessState returns all policies and tokens at one moment, with the hashes of the passwords.
 func (c *Client) AccessState(ctx context.Context) (kv.AccessState, error) {
 	var f wire.AccessState
-	if err := c.call(ctx, read("/v1/auth/state"), &f); err != nil {
+	if err := c.call(ctx, readAtWriter("/v1/auth/state"), &f); err != nil {
 		return kv.AccessState{}, needsUpgrade(err, "read the users")
 	}
 	return f.AccessState()
@@ -117,12 +118,12 @@ func (c *Client) ChangeAccess(ctx context.Context, a kv.AccessChange) error {
 		f.Token.Name = ""
 		return c.putToken(ctx, a.SetToken.Name, *f.Token)
 	}
-	return c.changeAccess(ctx, change(http.MethodPost, "/v1/auth/enable", wire.EnableAccess{Existing: true}))
+	return c.changeAccess(ctx, changeAtWriter(http.MethodPost, "/v1/auth/enable", wire.EnableAccess{Existing: true}))
 }
 
 // DeleteToken revokes a token. It succeeds if no token has that name.
 func (c *Client) DeleteToken(ctx context.Context, name string) error {
-	return c.changeAccess(ctx, named(change(http.MethodDelete, tokensPath, nil), name))
+	return c.changeAccess(ctx, named(changeAtWriter(http.MethodDelete, tokensPath, nil), name))
 }
 
 // changeAccess sends a change under an idempotency key. A retry without one could undo a revocation by somebody else.

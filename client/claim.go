@@ -51,7 +51,7 @@ func (m *Mutex) Lock(ctx context.Context) error { return m.acquire(ctx, nil, tru
 func (m *Mutex) TryLock(ctx context.Context) error { return m.acquire(ctx, nil, false) }
 
 // Unlock releases the lock. It returns ErrNotHeld if the lock was lost, and must be called then too before the next Lock. If
-// the cluster can't be reached, the release goes on in the background.
+// the cluster can't be reached or has no space, the release goes on in the background.
 func (m *Mutex) Unlock(ctx context.Context) error { return m.release(ctx) }
 
 // claimant holds a session's claim of a lock or an election.
@@ -167,7 +167,9 @@ func (c *claimant) acquire(ctx context.Context, value []byte, wait bool) error {
 // Its idempotency key keeps a copy that arrives after the decision from having an effect.
 func (c *claimant) ask(caller context.Context, value []byte, wait bool) (kv.Claim, error) {
 	r := c.request(http.MethodPost, "", 0)
-	r.body, r.untimed, r.waits = value, true, true
+	r.body, r.untimed = value, true
+	// A single endpoint may be a load balancer, where a probe says nothing about the node that has the request.
+	r.overdue, r.waits = c.awaitOverdue, len(c.s.c.endpoints) > 1
 	r.query.Set("timeout", "0")
 	if wait {
 		r.query.Set("timeout", "never")
@@ -269,9 +271,18 @@ func (c *claimant) interrupt(responded <-chan struct{}) {
 // stays reserved until the claim is gone. Otherwise the next request would take over the claim, and with it the fence.
 func (c *claimant) leave(fence kv.Revision) {
 	defer c.s.unreserve(c.name)
-	for c.s.Err() == nil && transient(c.remove(c.s.ctx, fence)) {
-		sleep.For(c.s.ctx, 4*firstPause)
+	for pause := 4 * firstPause; c.s.Err() == nil; pause = min(2*pause, longestPause) {
+		if !mayRemoveLater(c.remove(c.s.ctx, fence)) {
+			return
+		}
+		sleep.For(c.s.ctx, pause)
 	}
+}
+
+// mayRemoveLater reports whether a claim is still there after err, and a later removal may succeed. A token that may
+// not delete needs space to remove a claim.
+func mayRemoveLater(err error) bool {
+	return transient(err) || errors.Is(err, kv.ErrDiskFull) || errors.Is(err, kv.ErrQuotaExceeded)
 }
 
 func (c *claimant) release(ctx context.Context) error {
@@ -281,7 +292,7 @@ func (c *claimant) release(ctx context.Context) error {
 	}
 	h.end(ErrNotHeld)
 	err := c.remove(ctx, h.claim.Fence)
-	if transient(err) {
+	if mayRemoveLater(err) {
 		go c.leave(h.claim.Fence)
 	} else {
 		c.s.unreserve(c.name)

@@ -82,6 +82,8 @@ type Client struct {
 	// nodes has the id of the node at each endpoint, or "" if unknown.
 	nodes []string
 	sites sites
+	// moved has an entry for each endpoint.
+	moved []movedCheck
 	// siteSearch is closed when the running search for the writer ends. It is nil without one.
 	siteSearch chan struct{}
 	// leader is the id of the leader that the last response named.
@@ -99,6 +101,7 @@ func New(cfg Config) (*Client, error) {
 		cfg.Timeout = DefaultTimeout
 	}
 	c := &Client{timeout: cfg.Timeout, token: input.Secret(cfg.Token), http: cfg.HTTPClient, singleBucket: cfg.SingleBucket, nodes: make([]string, len(cfg.Endpoints)), failed: make([]time.Time, len(cfg.Endpoints))}
+	c.moved = make([]movedCheck, len(cfg.Endpoints))
 	c.sites.clusters = make([]string, len(cfg.Endpoints))
 	for _, text := range cfg.Endpoints {
 		u, err := parseEndpoint(text)

@@ -337,6 +337,12 @@ func (c *Client) roundTrip(ctx context.Context, i int, r *request, token string)
 			u.stop()
 		})()
 	}
+	if r.overdue != nil {
+		go func() {
+			r.overdue(life)
+			abort(errStalled)
+		}()
+	}
 	if r.waits {
 		// The wait itself counts as progress before longestStall, so only a node that ignores probes ends it.
 		began := time.Now()
@@ -355,7 +361,7 @@ func (c *Client) roundTrip(ctx context.Context, i int, r *request, token string)
 			if !r.heartbeat {
 				body = &supervisedBody{ReadCloser: body, c: c, index: i, abort: abort}
 			}
-			a.stream = &lineStream{index: i, endpoint: endpoint, body: body, cancel: cancel}
+			a.stream = &lineStream{index: i, endpoint: endpoint, body: body, cancel: cancel, opened: time.Now()}
 		} else {
 			err = r.readBody(a, resp.Body)
 		}

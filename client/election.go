@@ -68,25 +68,39 @@ func (c *Client) Leader(ctx context.Context, name string) (kv.Claim, error) {
 // there is no leader. After the failure of a node, Observe continues with the leader of that moment. The sequence ends with an
 // error: that of ctx, of the first request, or one that no retry can fix.
 func (c *Client) Observe(ctx context.Context, name string) iter.Seq2[kv.Claim, error] {
+	return c.ObserveWith(ctx, name, func(error) error { return nil })
+}
+
+// ObserveWith is Observe with a function as that of Watcher.OnRetry. While it gets errors, the last leader may be out
+// of date.
+func (c *Client) ObserveWith(ctx context.Context, name string, onRetry func(error) error) iter.Seq2[kv.Claim, error] {
 	r := namedRequest(http.MethodGet, electionsPath, name, "/observe")
-	r.heartbeat = true
+	r.heartbeat, r.newest = true, true
 	return func(yield func(kv.Claim, error) bool) {
 		var last *kv.Claim
+		resumed := false
 		changed := func(l kv.Claim) bool {
+			resumed = true
 			same := last != nil && last.Key == l.Key && last.Fence == l.Fence && bytes.Equal(last.Value, l.Value)
 			last = &l
 			return same || yield(l, nil)
 		}
 		for {
+			resumed = false
 			err := c.observe(ctx, r, changed)
 			switch {
 			case err == nil:
 				return
 			case last == nil && ctx.Err() == nil || final(kv.AsError(err)) && !errors.Is(err, kv.ErrCompacted):
-				yield(kv.Claim{}, err)
-				return
 			case !sleep.For(ctx, 2*firstPause):
-				yield(kv.Claim{}, endOfContext(ctx))
+				err = endOfContext(ctx)
+			case resumed:
+				err = nil
+			default:
+				err = onRetry(err)
+			}
+			if err != nil {
+				yield(kv.Claim{}, err)
 				return
 			}
 		}
@@ -116,6 +130,8 @@ func (c *Client) observe(ctx context.Context, r request, next func(kv.Claim) boo
 			return l.Err
 		case l.Vacant && !next(kv.Claim{}), l.Leader != nil && !next(*l.Leader):
 			return nil
+		case c.writesHaveLeft(ctx, a.stream):
+			return kv.Errorf(kv.CodeStandby, "%s takes no writes, and may lag behind", a.endpoint)
 		}
 	}
 }

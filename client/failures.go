@@ -40,7 +40,7 @@ func (f failures) explain() *kv.Error {
 			continue
 		}
 		causes = append(causes, withoutHint(e))
-		if advice == nil {
+		if advice == nil || e.Hint == kv.HintAuthority { // that node runs, so its advice matters most
 			best.Hint, best.HintText = e.Hint, e.HintText
 		}
 		if !slices.Contains(advice, e.HintText) {

@@ -58,7 +58,7 @@ func needsUpgrade(err error, action string) error {
 // pin protects an older one.
 func (c *Client) Compact(ctx context.Context, rev kv.Revision) (kv.Compaction, error) {
 	var res wire.Compaction
-	err := c.call(ctx, change(http.MethodPost, "/v1/compact", wire.Compact{Revision: rev}), &res)
+	err := c.call(ctx, changeAtWriter(http.MethodPost, "/v1/compact", wire.Compact{Revision: rev}), &res)
 	return kv.Compaction(res), err
 }
 
@@ -66,13 +66,13 @@ func (c *Client) Compact(ctx context.Context, rev kv.Revision) (kv.Compaction, e
 // newest revision has replaced or deleted.
 func (c *Client) CompactAll(ctx context.Context) (kv.Compaction, error) {
 	var res wire.Compaction
-	err := c.call(ctx, change(http.MethodPost, "/v1/compact", map[string]string{"at": "now"}), &res)
+	err := c.call(ctx, changeAtWriter(http.MethodPost, "/v1/compact", map[string]string{"at": "now"}), &res)
 	return kv.Compaction(res), err
 }
 
 // Pin protects the history from rev on from compaction for ttl, which is at most kv.MaxPinTTL.
 func (c *Client) Pin(ctx context.Context, rev kv.Revision, ttl time.Duration, o OnceOptions) (kv.Pin, error) {
-	r := change(http.MethodPost, "/v1/pins", wire.HoldHistory{Revision: rev, TTL: wire.TTL(ttl)})
+	r := changeAtWriter(http.MethodPost, "/v1/pins", wire.HoldHistory{Revision: rev, TTL: wire.TTL(ttl)})
 	r.setOnce(o.IdempotencyKey)
 	var res wire.Pin
 	err := c.call(ctx, r, &res)
@@ -82,7 +82,7 @@ func (c *Client) Pin(ctx context.Context, rev kv.Revision, ttl time.Duration, o 
 // Pins returns all pins, the oldest first.
 func (c *Client) Pins(ctx context.Context) ([]kv.Pin, error) {
 	var res wire.Pins
-	err := c.call(ctx, read("/v1/pins"), &res)
+	err := c.call(ctx, readAtWriter("/v1/pins"), &res)
 	pins := make([]kv.Pin, len(res.Pins))
 	for i, p := range res.Pins {
 		pins[i] = kv.Pin(p)
@@ -93,7 +93,7 @@ func (c *Client) Pins(ctx context.Context) ([]kv.Pin, error) {
 // Unpin removes a pin. It returns kv.ErrNotFound if there is no pin with that id.
 func (c *Client) Unpin(ctx context.Context, id string, o OnceOptions) error {
 	const prefix = "/v1/pins/"
-	r := change(http.MethodDelete, prefix+id, nil)
+	r := changeAtWriter(http.MethodDelete, prefix+id, nil)
 	r.rawPath = prefix + escapeKey(id)
 	r.setOnce(o.IdempotencyKey)
 	return c.call(ctx, r, nil)

@@ -29,6 +29,7 @@ type lineStream struct {
 	body     io.ReadCloser
 	cancel   context.CancelFunc
 	once     sync.Once
+	opened   time.Time
 }
 
 // next returns the next line without its line feed. The line is valid until the next call. At

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"crypto/rand"
 	"net/http"
 	"net/url"
@@ -42,6 +43,10 @@ type request struct {
 	forwarded bool
 	// newest is true if the request reads the newest data, and accepts no stale data.
 	newest bool
+	// past is true if the request reads a given revision, which a standby may lack.
+	past bool
+	// forWriter is true if a standby would apply the request to itself, or would refuse it too late for a retry.
+	forWriter bool
 	// stale is true if the request accepts stale data, and so that of any site.
 	stale bool
 	// only is the one cluster that may serve this attempt if it takes writes, or "".
@@ -52,6 +57,8 @@ type request struct {
 	heartbeat bool
 	// waits is true if the response may take any time. The client probes the node meanwhile.
 	waits bool
+	// overdue may be nil. It blocks until it knows that the response should have arrived, or until its context ends.
+	overdue func(context.Context)
 	// anyName is true if rawPath has the name of a lock or an election, which check accepts in any form.
 	anyName bool
 	// batchable is true if the request is for one key or job, and its next attempt may go in a batch.
@@ -72,9 +79,23 @@ func read(path string) request {
 // readNewest is read for data that a standby has later than its source.
 func readNewest(path string) request { return readWith(path, kv.ReadOptions{}) }
 
+// readAtWriter is readNewest for what a change of changeAtWriter relies on.
+func readAtWriter(path string) request {
+	r := readNewest(path)
+	r.forWriter = true
+	return r
+}
+
 func readWith(path string, o kv.ReadOptions) request {
 	r := read(path)
 	r.setReadOptions(o)
+	return r
+}
+
+// changeAtWriter is change for what each site has by itself, such as pins. It is meant for the site that takes writes.
+func changeAtWriter(method, path string, body any) request {
+	r := change(method, path, body)
+	r.forWriter = true
 	return r
 }
 
@@ -160,6 +181,7 @@ func (r *request) setReadOptions(o kv.ReadOptions) {
 	r.forwarded = o.Consistency == kv.Leader
 	r.stale = o.Consistency == kv.Stale
 	r.newest = !r.stale && o.Revision == 0
+	r.past = !r.stale && o.Revision != 0
 	setParam(r.query, "consistency", o.Consistency, kv.Consistency.String)
 	setParam(r.query, "revision", o.Revision, formatRevision)
 	setParam(r.query, "min_revision", o.MinRevision, formatRevision)

@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -90,6 +91,8 @@ func TestSessionAndWaiterOutliveAFrozenNode(t *testing.T) {
 				hang(w, r)
 			case r.URL.Path != "/v1/locks/l":
 				granted(w, r)
+			case r.Method == http.MethodGet:
+				respondWith(200, `{"waiters":[{"key":"l/7","fence":5,"lease":"7"}]}`)(w, r)
 			default:
 				asked.Add(1)
 				sleep.For(r.Context(), time.Hour)
@@ -101,6 +104,37 @@ func TestSessionAndWaiterOutliveAFrozenNode(t *testing.T) {
 			t.Errorf("%v, %+v after %d requests to the healthy node", err, m.Claim(), asked.Load())
 		}
 	})
+}
+
+// Behind a load balancer, probes and renewals reach other nodes than the one that hangs with the request.
+func TestWaiterAsksAgainIfItIsNoLongerInTheQueue(t *testing.T) {
+	t.Parallel()
+	for queue, lock := range map[string]func(*client.Mutex, context.Context) error{
+		`{"holders":[{"key":"l/7","fence":5,"lease":"7"}]}`: (*client.Mutex).Lock,
+		`{"holders":[]}`: (*client.Mutex).Lock,
+		`{}`:             (*client.Mutex).TryLock,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var asked atomic.Int64
+			s := fakeSession(t, 0, func(w http.ResponseWriter, r *http.Request) {
+				switch {
+				case r.URL.Path != "/v1/locks/l":
+					granted(w, r)
+				case r.Method == http.MethodGet:
+					respondWith(200, queue)(w, r)
+				case asked.Add(1) == 1:
+					sleep.For(r.Context(), time.Hour)
+				default:
+					respondWith(200, `{"key":"l/7","fence":5}`)(w, r)
+				}
+			})
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			if err := lock(s.Mutex("l"), ctx); err != nil {
+				t.Errorf("with the queue %s: %v", queue, err)
+			}
+		})
+	}
 }
 
 func TestSessionEndsAtTheFirstRenewalOfARevokedLease(t *testing.T) {
@@ -139,6 +173,57 @@ func TestCanceledLockLeavesNoClaim(t *testing.T) {
 		}
 		if sleep.For(t.Context(), time.Minute); claimed.Load() {
 			t.Error("the session holds a lock that nobody uses")
+		}
+	})
+}
+
+func TestObserverReportsThatItCannotResume(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var asked atomic.Int64
+		c := inMemory(t, time.Second, func(w http.ResponseWriter, r *http.Request) {
+			if asked.Add(1) == 1 {
+				respondWith(200, `{"type":"vacant","revision":5}`+"\n")(w, r)
+			} else {
+				refusal(kv.CodeNoLeader, 503)(w, r)
+			}
+		})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		gaveUp := errors.New("gave up")
+		var got []error
+		for _, err := range c.ObserveWith(ctx, "e", func(error) error { return gaveUp }) {
+			got = append(got, err)
+		}
+		if len(got) != 2 || got[0] != nil || !errors.Is(got[1], gaveUp) {
+			t.Error(got)
+		}
+	})
+}
+
+func TestUnlockGoesOnWhileTheDiskIsFull(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var removals atomic.Int64
+		s := fakeSession(t, 0, func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case r.URL.Path != "/v1/locks/l":
+				granted(w, r)
+			case r.Method != http.MethodDelete:
+				respondWith(200, `{"key":"l/7","fence":5}`)(w, r)
+			case removals.Add(1) < 5:
+				refusal(kv.CodeDiskFull, 507)(w, r)
+			default:
+				respondWith(204, "")(w, r)
+			}
+		})
+		m := s.Mutex("l")
+		if err := cmp.Or(m.Lock(t.Context()), m.Unlock(t.Context())); !errors.Is(err, kv.ErrDiskFull) {
+			t.Error(err)
+		}
+		sleep.For(t.Context(), time.Minute)
+		if removals.Load() != 5 {
+			t.Errorf("%d of 5 removals", removals.Load())
 		}
 	})
 }

@@ -66,6 +66,9 @@ func (c *Client) probe(ctx context.Context, i int, path string, limit time.Durat
 // the first round over the endpoints, the node must be ready. Later any response suffices, because a node that is not
 // ready accepts some requests, and a proxy may hide /readyz.
 func (c *Client) preflight(ctx context.Context, i int, r *request, first bool) *kv.Error {
+	if e := c.passesStandby(ctx, i, r, first); e != nil {
+		return e
+	}
 	if !r.singleUse() || len(c.endpoints) == 1 {
 		return nil
 	}

@@ -25,9 +25,16 @@ func (c *Client) Follow(ctx context.Context, source kv.StandbySource) (kv.Standb
 }
 
 // Switch asks a standby for one step of its switch, and waits for the result. A step may go on after ctx has ended.
-// Each step can be repeated.
+// Each step can be repeated. The client must have only the standby's endpoints.
 func (c *Client) Switch(ctx context.Context, s kv.Switch) (kv.StandbyStatus, error) {
-	return c.callStandby(ctx, change(http.MethodPost, standbyPath+"/switch", s))
+	st, err := c.callStandby(ctx, change(http.MethodPost, standbyPath+"/switch", s))
+	// A cluster that takes writes answers these steps as repetitions of its own switch.
+	begins := s.Step == kv.SwitchCheck || s.Step == kv.SwitchDrain
+	if err == nil && begins && st.Phase == kv.StandbyNone && c.hasSecondSite(ctx) {
+		return st, kv.NotApplied(kv.CodeConflict, "the client has endpoints of two clusters, and has asked the one "+
+			"that takes writes: give it only those of the standby")
+	}
+	return st, err
 }
 
 func (c *Client) callStandby(ctx context.Context, r request) (kv.StandbyStatus, error) {

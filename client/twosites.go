@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
 )
 
 // sites tells apart the endpoints of a cluster and those of its standby. The client prefers the site that takes writes,
@@ -41,6 +42,8 @@ const (
 	unnamed = "?"
 	// siteProbeTime bounds the search for another site, so that a silent node delays a standby's response only briefly.
 	siteProbeTime = 500 * time.Millisecond
+	// writerProbeTime is the same for a request that must not go to a standby while the other site runs.
+	writerProbeTime = 5 * time.Second
 	// handoverTime is how long all nodes of both sites may look like standbys at the end of a switch.
 	handoverTime = 2 * time.Second
 )
@@ -76,18 +79,27 @@ func (c *Client) prefersLocked(i int) bool {
 	return s.clusters[i] == s.active()
 }
 
+// probeTime returns the time for the search for another site, in a call that ends with ctx.
+func probeTime(ctx context.Context, most time.Duration) time.Duration {
+	if deadline, ok := ctx.Deadline(); ok {
+		return min(most, time.Until(deadline)/4)
+	}
+	return most
+}
+
 // probeSites asks all endpoints that are unknown and have not failed whether they belong to a standby.
 func (c *Client) probeSites(ctx context.Context) {
-	limit := siteProbeTime
-	if deadline, ok := ctx.Deadline(); ok {
-		limit = min(limit, time.Until(deadline)/4)
-	}
+	c.probeUnknown(ctx, probeTime(ctx, siteProbeTime), false)
+}
+
+// probeUnknown is probeSites with a given limit. With failedToo, it also asks the endpoints that have failed.
+func (c *Client) probeUnknown(ctx context.Context, limit time.Duration, failedToo bool) {
 	var probes sync.WaitGroup
 	defer probes.Wait()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i, id := range c.sites.clusters {
-		if id != "" || !c.failed[i].IsZero() {
+		if id != "" || !failedToo && !c.failed[i].IsZero() {
 			continue
 		}
 		probes.Go(func() {
@@ -167,6 +179,79 @@ func (c *Client) writesElsewhere(ctx context.Context, i int, a *response) bool {
 	return c.mayReachWriterLocked()
 }
 
+// passesStandby returns an error if r is for the site that takes writes, and endpoint i may be a standby's while this
+// client reaches that site too. A distant site gets more time than in the search for a read. first is set in the first
+// round over the endpoints.
+func (c *Client) passesStandby(ctx context.Context, i int, r *request, first bool) *kv.Error {
+	if !r.forWriter || len(c.endpoints) == 1 {
+		return nil
+	}
+	limit := probeTime(ctx, writerProbeTime)
+	a, e := c.probe(ctx, i, "/livez", limit)
+	switch {
+	case a == nil && first:
+		if r.write {
+			e.Outcome = kv.OutcomeNotApplied
+		}
+		return e
+	case a == nil || a.phase() == kv.StandbyNone:
+		return nil
+	}
+	c.learnSite(i, a)
+	if c.onlyCluster() == "" {
+		c.probeUnknown(ctx, limit, true)
+	}
+	c.mu.Lock()
+	reachesWriter := c.sites.active() != "" || c.mayReachWriterLocked()
+	c.mu.Unlock()
+	if reachesWriter {
+		return r.unsent(kv.CodeStandby, "%s takes no writes: try again", a.endpoint)
+	}
+	if !r.write {
+		return nil
+	}
+	if source := c.silentSource(ctx, i, limit); source != "" {
+		return r.unsent(kv.CodeStandby, "%s is a standby, and its source at %s does not respond: try again, or give "+
+			"only the standby's endpoints to change the standby alone", a.endpoint, source)
+	}
+	return nil
+}
+
+// silentSource returns an endpoint that has not responded, and at which the standby at endpoint i knows its source.
+// Without one it returns "". Any other silent endpoint may be a node of the standby.
+func (c *Client) silentSource(ctx context.Context, i int, limit time.Duration) string {
+	c.mu.Lock()
+	clusters := slices.Clone(c.sites.clusters)
+	c.mu.Unlock()
+	if !slices.Contains(clusters, "") {
+		return ""
+	}
+	var st wire.Standby
+	if a, e := c.probe(ctx, i, standbyPath, limit); e != nil || wire.Unmarshal(a.body, &st) != nil {
+		return ""
+	}
+	for _, text := range slices.Concat(st.Endpoints, st.Members) {
+		source, err := parseEndpoint(text)
+		if err != nil {
+			continue
+		}
+		for j, u := range c.endpoints {
+			if clusters[j] == "" && strings.EqualFold(u.Host, source.Host) && u.Path == source.Path {
+				return u.Redacted()
+			}
+		}
+	}
+	return ""
+}
+
+// hasSecondSite reports whether an endpoint leads to another cluster than the one that takes writes.
+func (c *Client) hasSecondSite(ctx context.Context) bool {
+	c.probeUnknown(ctx, probeTime(ctx, writerProbeTime), true)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.ContainsFunc(c.sites.clusters, func(id string) bool { return id != "" && id != c.sites.active() })
+}
+
 // checkSite returns an error if the call should go on at another endpoint, because a is not from the cluster that
 // takes writes. a is the response of endpoint i, and failure its error or nil.
 func (c *Client) checkSite(ctx context.Context, i int, r *request, a *response, failure *kv.Error) *kv.Error {
@@ -175,7 +260,8 @@ func (c *Client) checkSite(ctx context.Context, i int, r *request, a *response, 
 	}
 	c.learnSite(i, a)
 	standby, refused := a.phase() != kv.StandbyNone, takesNoWrites(r, a, failure)
-	if refused || standby && r.newest {
+	mayLag := standby && (r.newest || r.past && failure != nil)
+	if refused || mayLag {
 		c.probeSites(ctx)
 	}
 	switch id := a.get(headerCluster); {
@@ -184,7 +270,7 @@ func (c *Client) checkSite(ctx context.Context, i int, r *request, a *response, 
 			"client has used: try again, or use a new token if that one is gone for good", a.endpoint, r.only)
 	case refused:
 		return failure
-	case standby && r.newest:
+	case mayLag:
 		return c.checkStandbyRead(i, a)
 	case standby || r.only == "" || id == "" || id == r.only:
 		return nil
@@ -192,7 +278,7 @@ func (c *Client) checkSite(ctx context.Context, i int, r *request, a *response, 
 	return c.checkOtherWriter(ctx, i, r, a, failure)
 }
 
-// checkStandbyRead is checkSite for a standby's response to a read of the newest data.
+// checkStandbyRead is checkSite for a standby's response that may differ from that of its source.
 func (c *Client) checkStandbyRead(i int, a *response) *kv.Error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -393,3 +393,94 @@ func TestDistantClientWithShortTimeoutsMovesToANewCluster(t *testing.T) {
 		fresh.uses(t, c)
 	})
 }
+
+// A standby has tokens, pins and a history of its own, so it would accept these calls.
+func TestCallsThatAStandbyAcceptsGoToTheWriter(t *testing.T) {
+	for name, call := range map[string]func(context.Context, *client.Client) error{
+		"enable":  func(ctx context.Context, c *client.Client) error { return c.EnableAuth(ctx, "t") },
+		"revoke":  func(ctx context.Context, c *client.Client) error { return c.DeleteToken(ctx, "t") },
+		"unpin":   func(ctx context.Context, c *client.Client) error { return c.Unpin(ctx, "p", client.OnceOptions{}) },
+		"tokens":  func(ctx context.Context, c *client.Client) error { return errOf(c.Tokens(ctx)) },
+		"compact": func(ctx context.Context, c *client.Client) error { return errOf(c.Compact(ctx, 5)) },
+		"undo":    func(ctx context.Context, c *client.Client) error { return errOf(c.Undo(ctx, kv.Undo{}, nil)) },
+		"preview": func(ctx context.Context, c *client.Client) error {
+			return errOf(c.Undo(ctx, kv.Undo{DryRun: true}, nil))
+		},
+		"observe": func(ctx context.Context, c *client.Client) (err error) {
+			for _, err = range c.Observe(ctx, "e") {
+			}
+			return err
+		},
+		"past": func(ctx context.Context, c *client.Client) error {
+			_, _, err := c.Get(ctx, "k", kv.ReadOptions{Revision: 5})
+			return err
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var changed atomic.Bool
+			serve := func(id string, phase kv.StandbyPhase, rest http.HandlerFunc) http.HandlerFunc {
+				return func(w http.ResponseWriter, r *http.Request) {
+					w.Header().Set("Sett-Cluster", id)
+					w.Header().Set("Sett-Standby", string(phase))
+					if id == "east" && name != "past" && name != "observe" {
+						// It is far away, and a read of keys does not wait for that.
+						sleep.For(r.Context(), 2*time.Second)
+					}
+					if strings.HasSuffix(r.URL.Path, "z") { // a probe
+						respondWith(200, "ok")(w, r)
+					} else {
+						rest(w, r)
+					}
+				}
+			}
+			west := serve("west", kv.StandbyFollowing, func(w http.ResponseWriter, r *http.Request) {
+				changed.CompareAndSwap(false, r.Method != http.MethodGet)
+				refusal(kv.CodeCompacted, 410)(w, r)
+			})
+			c := inMemory(t, time.Minute, west, serve("east", kv.StandbyNone, refusal(kv.CodeConflict, 409)))
+			if err := call(t.Context(), c); !errors.Is(err, kv.ErrConflict) || changed.Load() {
+				t.Errorf("%s: %v; sent to the standby: %t", name, err, changed.Load())
+			}
+		})
+	}
+}
+
+func TestStandbyTakesNoChangeForItsSilentSource(t *testing.T) {
+	for status, wantChange := range map[string]bool{
+		`{"endpoints": ["http://node1:80/"]}`:                       false,
+		`{"endpoints": ["http://proxy"], "members": ["node1:80"]}`:  false,
+		`{"endpoints": ["http://other:80"], "members": ["node1"]}`:  true,
+		`{"endpoints": ["http://node0:80"], "members": ["http:/"]}`: true,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var changed atomic.Bool
+			west := func(w http.ResponseWriter, r *http.Request) {
+				changed.CompareAndSwap(false, r.Method != http.MethodGet)
+				respondWith(200, status, "Sett-Cluster", "west", "Sett-Standby", string(kv.StandbyFollowing))(w, r)
+			}
+			c := inMemory(t, time.Minute, west, site("", "", new(atomic.Int32)))
+			err := c.DeleteToken(t.Context(), "t")
+			refused := err != nil && strings.Contains(err.Error(), "source at http://node1:80")
+			if changed.Load() != wantChange || refused == wantChange {
+				t.Errorf("%s: %v; sent to the standby: %t", status, err, changed.Load())
+			}
+			if _, err := c.Tokens(t.Context()); err != nil {
+				t.Errorf("%s: a read: %v", status, err)
+			}
+		})
+	}
+}
+
+func TestSwitchDoesNotBeginAtTheWriterBesideItsStandby(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		east := respondWith(200, "{}", "Sett-Cluster", "east")
+		west := respondWith(200, "{}", "Sett-Cluster", "west", "Sett-Standby", string(kv.StandbyFollowing))
+		drain := kv.Switch{Step: kv.SwitchDrain}
+		if _, err := inMemory(t, time.Minute, east, west).Switch(t.Context(), drain); !errors.Is(err, kv.ErrConflict) {
+			t.Errorf("with both sites: %v", err)
+		}
+		if _, err := inMemory(t, time.Minute, east, east).Switch(t.Context(), drain); err != nil {
+			t.Errorf("a repetition at one site: %v", err)
+		}
+	})
+}

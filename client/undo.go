@@ -16,7 +16,7 @@ import (
 // Now returns the time of the cluster's clock, which also gives revisions their times.
 func (c *Client) Now(ctx context.Context) (time.Time, error) {
 	var f wire.RevisionAt
-	err := c.call(ctx, read("/v1/revision"), &f)
+	err := c.call(ctx, readNewest("/v1/revision"), &f)
 	return f.Now, needsUpgrade(err, "tell its time")
 }
 
@@ -53,10 +53,10 @@ func (c *Client) Changes(ctx context.Context, q kv.ChangesQuery) (kv.Changes, er
 // An undo of up to kv.MaxUndoKeys keys that fit into one request is atomic. After an error with an unknown outcome, the result
 // has the keys that were reported. Call Undo again with its From and To: keys that are undone already stay as they are.
 func (c *Client) Undo(ctx context.Context, q kv.Undo, each func(kv.UndoKey)) (res kv.UndoResult, err error) {
-	r := change(http.MethodPost, "/v1/undo", nil)
+	r := changeAtWriter(http.MethodPost, "/v1/undo", nil)
 	r.idempotent = false // a repetition could select newer changes, and would not report the keys of the first attempt
 	if q.DryRun {
-		r = read(r.path)
+		r = readAtWriter(r.path)
 	}
 	setSelection(r.query, &q.Selection)
 	setFlag(r.query, "overwrite", q.Overwrite)

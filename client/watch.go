@@ -51,6 +51,8 @@ type Watcher struct {
 	c    *Client
 	keys url.Values // the parameters that name the key, the range or the prefixes
 	opts WatchOptions
+	// retrying is the function of OnRetry, or nil.
+	retrying func(error) error
 
 	// next is the first revision that Next has not returned.
 	next   kv.Revision
@@ -130,7 +132,11 @@ func (w *Watcher) Next(ctx context.Context) (kv.WatchBatch, error) {
 		}
 		switch line, err := w.stream.next(ctx, watchIdle); {
 		case err == nil:
-			if b := w.take(line); len(b.Events) > 0 || b.Restored || b.Initial || w.opts.Progress && b.Revision != 0 {
+			b := w.take(line)
+			if len(b.Events) > 0 || b.Restored || b.Initial {
+				return b, nil
+			}
+			if w.followWriter(ctx) && w.opts.Progress && b.Revision != 0 {
 				return b, nil
 			}
 		case errors.Is(err, kv.ErrTooLarge):
@@ -140,6 +146,22 @@ func (w *Watcher) Next(ctx context.Context) (kv.WatchBatch, error) {
 		}
 	}
 	return kv.WatchBatch{}, w.err
+}
+
+// followWriter reports whether the stream goes on. If the writes have left its cluster, a watch with Initial begins
+// again where they are. Any other can't move, and tells the function of OnRetry.
+func (w *Watcher) followWriter(ctx context.Context) bool {
+	switch {
+	case w.err != nil || w.stream == nil || w.listing || len(w.pending) > 0 || !w.c.writesHaveLeft(ctx, w.stream):
+	case w.opts.Initial:
+		w.drop()
+		w.cluster, w.next = "", fromKeys
+		return false
+	case w.retrying != nil:
+		w.err = w.retrying(kv.Errorf(kv.CodeStandby, "%s takes no writes, and may lag behind: start the watch again",
+			w.stream.endpoint))
+	}
+	return true
 }
 
 // take handles a line. It returns the batch that the line completes, or the zero batch.
@@ -248,8 +270,15 @@ func (w *Watcher) resume(ctx context.Context) {
 		w.cluster, w.next = "", fromKeys
 	case final(kv.AsError(err)):
 		w.err = err
+	case w.retrying != nil:
+		w.err = w.retrying(err)
 	}
 }
+
+// OnRetry makes Next call f after each failure to resume that it would retry. f also gets kv.ErrStandby from time to
+// time if the watch stays at a standby, although another endpoint takes writes. If f returns an error, the watch ends
+// with it.
+func (w *Watcher) OnRetry(f func(error) error) { w.retrying = f }
 
 // final reports whether a watch that failed with e would also fail at any other node and at any
 // later time.

@@ -1,14 +1,19 @@
 package client_test
 
 import (
+	"context"
+	"errors"
 	"io"
 	"net/http"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
 )
 
@@ -91,5 +96,49 @@ func TestInitialWatchResetsAtAnotherCluster(t *testing.T) {
 	defer w.Close()
 	if got := copyAt(t, w, 3); got != "b" {
 		t.Errorf("the copy has %q", got)
+	}
+}
+
+// East becomes a standby under a running watch, and goes on reporting progress.
+func TestWatchDoesNotStayAtAnOldSiteUnnoticed(t *testing.T) {
+	t.Parallel()
+	for _, initial := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			var writer atomic.Value
+			writer.Store("east")
+			site := func(id, keys string) http.HandlerFunc {
+				return func(w http.ResponseWriter, r *http.Request) {
+					w.Header().Set("Sett-Node", id)
+					w.Header().Set("Sett-Cluster", id)
+					w.Header().Set("Sett-Revision", "2")
+					if writer.Load() != id {
+						w.Header().Set("Sett-Standby", string(kv.StandbyFollowing))
+					}
+					if r.URL.Query().Get("initial") != "" {
+						_, _ = io.WriteString(w, keys)
+					}
+					for r.URL.Path == "/v1/watch" && http.NewResponseController(w).Flush() == nil &&
+						sleep.For(r.Context(), 5*time.Second) {
+						_, _ = io.WriteString(w, `{"type":"progress","revision":2}`+"\n")
+					}
+				}
+			}
+			c := inMemory(t, time.Minute, site("east", keysAt("2", "old")), site("west", keysAt("3", "new")))
+			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+			defer cancel()
+			w, err := c.Watch(ctx, kv.Range{}, client.WatchOptions{Initial: initial})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer w.Close()
+			w.OnRetry(func(err error) error { return err })
+			writer.Store("west")
+			for err == nil && w.Revision() != 3 {
+				_, err = w.Next(ctx)
+			}
+			if initial && err != nil || !initial && !errors.Is(err, kv.ErrStandby) {
+				t.Errorf("with Initial %t: %v", initial, err)
+			}
+		})
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/contexts"
 	"github.com/settkv/sett/kv"
 )
@@ -167,7 +168,13 @@ func (a *app) contextListCommand() *cobra.Command {
 			cacert, cert := contexts.PEMName(t.CACert), contexts.PEMName(t.Cert)
 			c := contextOutput{name, name == f.Current, t.Endpoints, cacert, cert, t.Token+t.TokenFile != ""}
 			list = append(list, c)
-			rows = append(rows, []string{name, yesNo(c.Current), strings.Join(c.Endpoints, ","), yesNo(c.HasToken), c.CACert, c.Cert})
+			var shown []string
+			for _, endpoint := range c.Endpoints {
+				shown = append(shown, input.WithoutPassword(endpoint))
+			}
+			rows = append(rows, []string{
+				name, yesNo(c.Current), strings.Join(shown, ","), yesNo(c.HasToken), c.CACert, c.Cert,
+			})
 		}
 		return out.printTable(list, rows)
 	}

@@ -139,7 +139,7 @@ func (c *connection) probe(ctx context.Context, cl *client.Client, live bool) (e
 	}
 	// Scripts compare standard output with the one word.
 	endpoints := cl.Endpoints()
-	note := fmt.Sprintf("sett: %s at %s is %s", cmp.Or(id, "the node"), endpoints[0], state)
+	note := fmt.Sprintf("sett: %s at %s is %s", cmp.Or(id, "the node"), input.WithoutPassword(endpoints[0]), state)
 	if len(endpoints) > 1 {
 		note += "; no other node was asked: name one in --endpoints, or use --cluster"
 	}

@@ -115,7 +115,7 @@ func (c *connection) printReach(nodes []survey.Node) {
 func (c *connection) printReasons(nodes []survey.Node) error {
 	text := ""
 	for _, n := range nodes {
-		name := cmp.Or(n.ID, n.Endpoint)
+		name := cmp.Or(n.ID, n.Address())
 		if n.Reason != "" {
 			text += "\n" + c.fit(name+" is "+n.Health+": "+advice.OneLine(n.Reason)) + "\n"
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/internal/cli/survey"
 	"github.com/settkv/sett/internal/testing/faultnet"
+	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -192,6 +193,7 @@ func TestClusterCommandsUseTheBestEndpoint(t *testing.T) {
 }
 
 func TestClusterHealthFails(t *testing.T) {
+	long.Test(t)
 	t.Parallel()
 	leaderless := viewer{id: "n1", cluster: "c", members: []string{"n1", "n2", "n3"}}.start(t)
 	for want, endpoints := range map[string][]string{
@@ -241,5 +243,21 @@ func TestStatusFitsATerminal(t *testing.T) {
 	r := settAt(t, "status", viewer{id: "n1"}.start(t))
 	if header, _, _ := strings.Cut(r.out, "\n"); strings.Join(strings.Fields(header), " ") != all {
 		t.Errorf("in a pipe: %+v", r)
+	}
+}
+
+func TestTextsHideThePasswordOfAnEndpoint(t *testing.T) {
+	t.Parallel()
+	n1 := viewer{id: "n1", cluster: "c", leader: "n1", members: []string{"n1"}}.start(t)
+	other := viewer{id: "m1", cluster: "d", leader: "m1", members: []string{"m1"}}.start(t)
+	var endpoints []string
+	for _, address := range []string{n1, other, "http://" + faultnet.DeadAddr(t)} {
+		endpoints = append(endpoints, strings.Replace(address, "://", "://bob:hunter2@", 1))
+	}
+	for _, line := range []string{"status --output wide", "health"} {
+		r := settAt(t, line, endpoints...)
+		if text := r.out + r.stderr; strings.Contains(text, "hunter2") || !strings.Contains(text, "bob:xxxxx@") {
+			t.Errorf("%s: %+v", line, r)
+		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/finding"
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/kv"
 )
@@ -55,7 +56,8 @@ func (s View) foreignEndpoints() (list []kv.Finding) {
 	for _, r := range s.reports {
 		if s.foreign(&r) {
 			message := fmt.Sprintf("--endpoints names two clusters: %s at %s belongs to %s, but %s to %s, which this "+
-				"command describes", r.Node, r.Endpoint, r.Cluster.ID, s.Best.Node, s.Best.Cluster.ID)
+				"command describes", r.Node, input.WithoutPassword(r.Endpoint), r.Cluster.ID,
+				s.Best.Node, s.Best.Cluster.ID)
 			list = append(list, finding.New(finding.OtherCluster, "", message, "use the endpoints of one cluster only"))
 		}
 	}
@@ -135,6 +137,15 @@ func NodeFindings(ctx context.Context, cl *client.Client) ([]kv.Finding, error) 
 		return nil, fmt.Errorf("the node responds, but the state of the standby is unknown: %s", advice.Line(err))
 	}
 	return finding.OfReport(kv.NodeReport{ID: status.ID, Status: &status}), nil
+}
+
+// CheckStandby is the function of that name for a node that a survey has found.
+func (n Node) CheckStandby() error {
+	if n.Standby.Phase == kv.StandbyNone {
+		return nil
+	}
+	_, err := Verdict(finding.OfReport(kv.NodeReport{ID: n.ID, Status: &n.Status}))
+	return err
 }
 
 // CheckStandby returns an error if cl has had a response from a standby with a grave finding, or from a fenced source.

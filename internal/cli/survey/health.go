@@ -83,11 +83,21 @@ func (s View) witness() (best *client.EndpointReport) {
 	return best
 }
 
+func isStandby(r *client.EndpointReport) bool {
+	return r.Status != nil && r.Status.Standby.Phase != kv.StandbyNone
+}
+
 func cannotServe(r client.EndpointReport) bool { return r.CannotServe }
 
 // summarize returns the result of Health for a cluster with a quorum.
 func (s View) summarize() (*kv.ClusterHealth, string, error) {
-	if slices.ContainsFunc(s.reports, func(r client.EndpointReport) bool { return s.foreign(&r) && r.Health != nil && r.Health.Quorum }) {
+	i := slices.IndexFunc(s.reports, func(r client.EndpointReport) bool {
+		return s.foreign(&r) && r.Health != nil && r.Health.Quorum
+	})
+	if i >= 0 && (isStandby(s.Best) || isStandby(&s.reports[i])) {
+		return nil, "", errors.New("one cluster is a standby; check each site alone: " + s.Conflicts()[0])
+	}
+	if i >= 0 {
 		return nil, "", errors.New("both clusters accept writes: " + s.Conflicts()[0])
 	}
 	h, ready := s.Best.Health, 0

@@ -12,6 +12,7 @@ import (
 // Member is a connection to one member, for reads from its own disk.
 type Member struct {
 	Client *client.Client
+	Node   Node
 	// Newest is the newest revision among the members that respond.
 	Newest kv.Revision
 	// CutOff is set if a majority of the voters may have taken writes without this member.
@@ -38,7 +39,7 @@ func (c *Surveyor) DialMember(ctx context.Context, id string) (m Member, err err
 	if n := nodes[i]; n.Health != Ready {
 		c.Warn([]string{fmt.Sprintf("node %s is not ready, so its data may be out of date: %s", id, n.Reason)})
 	}
-	m.CutOff = mayRunUnseen(nodes)
+	m.Node, m.CutOff = nodes[i], mayRunUnseen(nodes)
 	m.Client, err = c.Dial(nodes[i].Endpoint)
 	return m, err
 }

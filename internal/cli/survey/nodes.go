@@ -12,6 +12,7 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/finding"
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/kv"
 )
@@ -45,6 +46,9 @@ type Node struct {
 	// problem is the reason why the node does not respond to the other nodes, with the remedy.
 	problem string
 }
+
+// Address returns Endpoint for a message or a table.
+func (n Node) Address() string { return input.WithoutPassword(n.Endpoint) }
 
 // hasStatus reports whether n.Status comes from the node itself.
 func (n Node) hasStatus() bool { return n.direct || n.Revision != 0 }
@@ -124,11 +128,13 @@ func (n Node) Reachable() error {
 	case n.Health == NotReady:
 		return fmt.Errorf("node %s is not ready: %s", n.ID, n.Reason)
 	case n.Health == Ready:
-		return fmt.Errorf("node %s is healthy, but this client does not reach it at %s: add an address of it to --endpoints", n.ID, n.Endpoint)
+		return fmt.Errorf("node %s is healthy, but this client does not reach it at %s: add an address of it to "+
+			"--endpoints", n.ID, n.Address())
 	case n.problem != "":
-		return fmt.Errorf("node %s does not respond at %s: %s", n.ID, n.Endpoint, n.problem)
+		return fmt.Errorf("node %s does not respond at %s: %s", n.ID, n.Address(), n.problem)
 	}
-	return fmt.Errorf("node %s does not respond at %s: start it, or add an address of it to --endpoints", n.ID, n.Endpoint)
+	return fmt.Errorf("node %s does not respond at %s: start it, or add an address of it to --endpoints",
+		n.ID, n.Address())
 }
 
 // isSilent reports whether r has had no response from the address of m, or from the host by which join names m.

@@ -17,7 +17,7 @@ func Table(nodes []Node, width int) [][]string {
 	for _, n := range nodes {
 		row := n.row()
 		if width > 0 {
-			row[0] = shorten(cmp.Or(n.ID, n.Endpoint), min(40, max(width/2, 5)))
+			row[0] = shorten(cmp.Or(n.ID, n.Address()), min(40, max(width/2, 5)))
 			if n.Health != Ready && n.Health != NotReady {
 				row[1] = unreachable
 			}
@@ -63,13 +63,16 @@ func shorten(text string, most int) string {
 func (n Node) row() []string {
 	s := n.Status
 	if !n.hasStatus() {
-		return []string{s.ID, n.Health, s.Role, "", "", "", "", fmt.Sprint(s.AppliedIndex), "", fmt.Sprint(n.Lag), "", "", "", "", "", "", "", s.Version, "", n.Endpoint}
+		return []string{
+			s.ID, n.Health, s.Role, "", "", "", "", fmt.Sprint(s.AppliedIndex), "", fmt.Sprint(n.Lag),
+			"", "", "", "", "", "", "", s.Version, "", n.Address(),
+		}
 	}
 	return []string{
 		s.ID, n.Health, s.Role, fmt.Sprint(s.Term), s.Leader, fmt.Sprint(s.Revision), fmt.Sprint(s.Keys), fmt.Sprint(s.AppliedIndex),
 		fmt.Sprint(s.CommitIndex), fmt.Sprint(n.Lag), ByteCount(s.Disk.LiveBytes), ByteCount(s.Disk.HistoryBytes),
 		ByteCount(s.Disk.DataBytes), ByteCount(s.Disk.LogBytes), ByteCount(s.Disk.OtherBytes), ByteCount(s.Disk.FreeBytes),
-		(time.Duration(s.UptimeS) * time.Second).String(), s.Version, fmt.Sprint(s.FeatureLevel), n.Endpoint,
+		(time.Duration(s.UptimeS) * time.Second).String(), s.Version, fmt.Sprint(s.FeatureLevel), n.Address(),
 	}
 }
 

@@ -41,6 +41,8 @@ type connection struct {
 	limit time.Duration
 	// knowsStandby is set once the user needs no note that the cluster is a standby.
 	knowsStandby bool
+	// saves is the node whose data the command saves, if it has chosen one. The endpoints may name both sites.
+	saves *survey.Node
 	// triesOnce is set if the command does not wait for a node that is down.
 	triesOnce bool
 }

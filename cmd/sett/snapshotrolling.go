@@ -13,6 +13,7 @@ import (
 	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/cli/backups"
 	"github.com/settkv/sett/internal/cli/rolling"
+	"github.com/settkv/sett/internal/cli/survey"
 )
 
 func (a *app) snapshotRollingCommand() *cobra.Command {
@@ -53,18 +54,23 @@ otherwise it must finish within the history's retention.`,
 		if err != nil {
 			return err
 		}
+		var project *rolling.Compose
 		if *compose {
-			if _, err := conn.openCompose(); err != nil {
+			project, err = conn.openCompose()
+			if err != nil {
 				return err
 			}
+		}
+		r := backups.Rolling{Dir: dir, Secret: secret, Keep: keep, Progress: a.backupProgress}
+		r.Check = func(ctx context.Context, nodes []survey.Node) error {
+			conn.saves = &nodes[len(nodes)-1] // the leader
+			return conn.checkProject(ctx, project, nodes)
 		}
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return err
 		}
 		return conn.save(func(ctx context.Context, cl *client.Client) error {
-			r := backups.Rolling{
-				Cluster: conn.surveyor(cl), Dir: dir, Secret: secret, Keep: keep, Progress: a.backupProgress,
-			}
+			r.Cluster = conn.surveyor(cl)
 			done, err := r.Run(ctx)
 			if err != nil {
 				return err
@@ -96,6 +102,23 @@ func (c *connection) openCompose() (*rolling.Compose, error) {
 		c.endpoints = published
 	}
 	return project, nil
+}
+
+// checkProject returns an error if the members are those of another cluster than the project's, which may be nil.
+func (c *connection) checkProject(ctx context.Context, project *rolling.Compose, members []survey.Node) error {
+	var serverIDs []string
+	for _, n := range members {
+		serverIDs = append(serverIDs, n.ServerID)
+	}
+	if project == nil || !project.Lacks(ctx, serverIDs) {
+		return nil
+	}
+	remedy := "start the project, or give its --endpoints"
+	if c.context != "" {
+		remedy = fmt.Sprintf("it is that of the context %q, so run sett context unset", c.context)
+	}
+	return fmt.Errorf("nothing was saved: the cluster at %s is not the Compose project of this directory; %s",
+		members[0].Address(), remedy)
 }
 
 // notRolling rejects sett restore rolling and sett snapshot rolling restore FILE, unless a file has the name of that

@@ -124,6 +124,12 @@ func (r *rollingRestore) execute(run *rolling.Restore, args []string) error {
 	if order := strings.Join(run.Left(), ", "); order != "" {
 		fmt.Fprintf(run.Log, "sett: these nodes %s get an empty disk in turn: %s\n", verb, input.Printable(order))
 	}
+	if project, ok := run.Replacer.(*rolling.Compose); ok {
+		if name := project.Retagged(r.conn.cmd.Context()); name != "" {
+			r.conn.app.warnOf(fmt.Sprintf("the image %s has changed since the nodes started, and they %s get the new "+
+				"one; if it has a newer version, that is an upgrade", input.Printable(name), verb))
+		}
+	}
 	if err := r.restore(run, args); err != nil || r.dryRun {
 		return err
 	}

@@ -92,7 +92,7 @@ standard output or a pipe.`,
 					return err
 				}
 				defer node.Client.Close()
-				s.Client = node.Client
+				s.Client, conn.saves = node.Client, &node.Node
 				s.Query.Consistency, s.Query.MinRevision = kv.Stale, cmp.Or(reading.Revision, node.Newest)
 			}
 			if err := conn.saveBackup(ctx, s, args[0], force); err != nil {

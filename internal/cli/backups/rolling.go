@@ -30,6 +30,8 @@ type Rolling struct {
 	Secret   *backup.Secret // encrypts the backups; may be nil
 	Keep     int            // backups of each node; 0 means all
 	Progress Progress
+	// Check may reject the members before anything is saved. It may be nil.
+	Check func(context.Context, []survey.Node) error
 }
 
 // Rolled is the backup of one node.
@@ -46,6 +48,9 @@ type Rolled struct {
 // Run saves and verifies the backups, the leader's last. It returns an error if the content of two nodes differs.
 func (r *Rolling) Run(ctx context.Context) (done []Rolled, err error) {
 	nodes, err := r.members(ctx)
+	if err == nil && r.Check != nil {
+		err = r.Check(ctx, nodes)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -121,12 +126,15 @@ func (r *Rolling) save(ctx context.Context, n survey.Node, rev kv.Revision) (one
 		report, err := s.To(ctx, w)
 		one.Keys = report.Keys
 		one.cluster = report.ClusterID
-		if err == nil && exists(one.File) && !r.owns(ctx, one.File, one.cluster, rev) {
+		if err == nil && exists(one.File) && r.ownerOf(ctx, one.File, one.cluster, rev) == foreign {
 			return fmt.Errorf("%s exists, and is no backup of this cluster; move it away, or use another directory",
 				input.Printable(one.File))
 		}
 		return err
 	})
+	if err == nil && r.Secret != nil {
+		err = os.WriteFile(receiptOf(one.File), []byte(one.cluster), 0o600)
+	}
 	one.Content = fmt.Sprintf("%x", sum.Sum(nil))
 	return one, err
 }
@@ -138,18 +146,38 @@ func hashEntry(h hash.Hash, e *kv.BackupEntry) {
 	h.Write(it.Value)
 }
 
-// owns reports whether the file at path is a full backup of a cluster's revision. A job with a public key can't read
-// its own files, so it owns every encrypted one.
-func (r *Rolling) owns(ctx context.Context, path, cluster string, rev kv.Revision) bool {
+// owner says whose backup a file is.
+type owner int
+
+const (
+	foreign owner = iota
+	own
+	unknown // it is encrypted, and has no receipt
+)
+
+// receiptOf names the file with the cluster's id of an encrypted backup. A job with a public key can't read the backup.
+func receiptOf(path string) string {
+	return filepath.Join(filepath.Dir(path), "."+filepath.Base(path)+".cluster")
+}
+
+// ownerOf reports whether the file at path is a full backup of a cluster's revision.
+func (r *Rolling) ownerOf(ctx context.Context, path, cluster string, rev kv.Revision) owner {
 	dir, name, err := target.Locate(path, os.Getenv)
 	if err != nil || input.IsDevice(path) {
-		return false
+		return foreign
 	}
 	h, err := sett.ReadHeader(ctx, dir, name, r.Secret)
-	if errors.Is(err, backup.ErrEncrypted) {
-		return r.Secret != nil
+	if errors.Is(err, backup.ErrEncrypted) && r.Secret != nil {
+		id, _ := os.ReadFile(receiptOf(path)) // it is empty after an error
+		if len(id) == 0 {
+			return unknown
+		}
+		h, err = kv.BackupHeader{ClusterID: string(id), Revision: rev}, nil
 	}
-	return err == nil && h.ClusterID == cluster && h.Base == 0 && h.Revision == rev
+	if err == nil && h.ClusterID == cluster && h.Base == 0 && h.Revision == rev {
+		return own
+	}
+	return foreign
 }
 
 // prune deletes the oldest backups of a node. It keeps those of other clusters: after a loss, they have the only copy.
@@ -167,7 +195,7 @@ func (r *Rolling) prune(ctx context.Context, newest Rolled) error {
 		if !ok || !whole || err != nil || e.Name() == filepath.Base(newest.File) {
 			continue
 		}
-		if !r.owns(ctx, filepath.Join(r.Dir, e.Name()), newest.cluster, kv.Revision(rev)) {
+		if r.ownerOf(ctx, filepath.Join(r.Dir, e.Name()), newest.cluster, kv.Revision(rev)) != own {
 			continue
 		}
 		info, err := e.Info()
@@ -178,9 +206,11 @@ func (r *Rolling) prune(ctx context.Context, newest Rolled) error {
 	}
 	slices.SortFunc(files, func(a, b fs.FileInfo) int { return a.ModTime().Compare(b.ModTime()) })
 	for _, f := range files[:max(0, len(files)+1-r.Keep)] {
-		if err := os.Remove(filepath.Join(r.Dir, f.Name())); err != nil {
+		path := filepath.Join(r.Dir, f.Name())
+		if err := os.Remove(path); err != nil {
 			return err
 		}
+		_ = os.Remove(receiptOf(path)) // a plain backup has none
 	}
 	return nil
 }

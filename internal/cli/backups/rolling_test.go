@@ -59,3 +59,29 @@ func TestPruneKeepsTheNewest(t *testing.T) {
 		t.Errorf("left %q, want %q", left, want)
 	}
 }
+
+func TestPruneWithAPublicKeyKeepsTheBackupsOfOtherClusters(t *testing.T) {
+	t.Parallel()
+	key, err := backup.NewKey()
+	check.Must(t, err)
+	private, err := backup.ParseKeys(key)
+	check.Must(t, err)
+	r := Rolling{Dir: t.TempDir(), Keep: 1}
+	r.Secret, err = backup.ParseKeys([]byte(private.PublicKeys()))
+	check.Must(t, err)
+	receipts := map[string]string{"n1-1.backup": "own", "n1-2.backup": "lost", "n1-3.backup": ""}
+	for name, cluster := range receipts {
+		var file bytes.Buffer
+		w, err := r.Secret.Encrypt(&file)
+		check.Must(t, err)
+		path := filepath.Join(r.Dir, name)
+		check.Must(t, w.Close())
+		check.Must(t, os.WriteFile(path, file.Bytes(), 0o600), os.WriteFile(receiptOf(path), []byte(cluster), 0o600))
+	}
+	check.Must(t, r.prune(t.Context(), Rolled{Node: "n1", File: "n1-4.backup", cluster: "own"}))
+	for name, cluster := range receipts {
+		if kept := exists(filepath.Join(r.Dir, name)); kept == (cluster == "own") {
+			t.Errorf("the backup of the cluster %q is kept: %t", cluster, kept)
+		}
+	}
+}

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/settkv/sett/internal/base/finding"
+	"github.com/settkv/sett/internal/cli/survey"
 	"github.com/settkv/sett/kv"
 )
 
@@ -52,6 +54,30 @@ func (r *Restore) checkSettings(v view, members ...kv.Member) error {
 		}
 	}
 	return nil
+}
+
+// checkLevel returns an error if one member alone holds the feature level down. The level would rise while it is out,
+// and it could not return.
+func (r *Restore) checkLevel(v view) error {
+	var holders []string
+	for _, m := range v.Members {
+		i := slices.IndexFunc(v.nodes, func(n survey.Node) bool { return n.ServerID == m.ServerID })
+		if i >= 0 && holdsLevel(v.nodes[i].Findings) {
+			holders = append(holders, m.ID)
+		}
+	}
+	if len(holders) != 1 || r.NewSettings {
+		return nil
+	}
+	return fmt.Errorf("only %s holds the cluster at feature level %d, which would rise for good while it is out; finish "+
+		"or take back the upgrade first, or give --new-settings if it is upgraded with its new disk",
+		holders[0], v.FeatureLevel)
+}
+
+// holdsLevel reports whether the findings are those of a node with hold-feature-level, or of 0.2.0, which has none.
+func holdsLevel(findings *[]kv.Finding) bool {
+	held := func(f kv.Finding) bool { return f.Code == finding.LevelHeld }
+	return findings == nil || slices.ContainsFunc(*findings, held)
 }
 
 // warnOfUnknownSettings names the members that checkSettings can't judge.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/base/finding"
 	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/internal/testing/testnode"
 	"github.com/settkv/sett/kv"
@@ -38,6 +39,30 @@ func TestSettingsMustLeadBackToTheCluster(t *testing.T) {
 		}
 		r.NewSettings = true
 		check.Must(t, r.checkSettings(v, v.Members...))
+	}
+}
+
+func TestLastOldNodeDoesNotLeave(t *testing.T) {
+	t.Parallel()
+	upgraded, holding := &[]kv.Finding{}, &[]kv.Finding{{Code: finding.LevelHeld}}
+	for i, c := range []struct {
+		a, b, c *[]kv.Finding
+		refused bool
+	}{
+		{upgraded, upgraded, upgraded, false},
+		{upgraded, nil, nil, false},
+		{upgraded, holding, nil, false},
+		{upgraded, upgraded, nil, true},
+		{upgraded, upgraded, holding, true},
+	} {
+		v := healthyView()
+		v.nodes[0].Findings = c.a
+		v.nodes[1].Findings = c.b
+		v.nodes[2].Findings = c.c
+		if err := new(Restore).checkLevel(v); (err != nil) != c.refused {
+			t.Errorf("case %d: %v", i, err)
+		}
+		check.Must(t, (&Restore{Config: Config{NewSettings: true}}).checkLevel(v))
 	}
 }
 

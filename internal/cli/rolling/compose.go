@@ -37,6 +37,8 @@ type Compose struct {
 // container has the fields of docker inspect that Compose needs.
 type container struct {
 	ID     string
+	Image  string // its id
+	State  struct{ Running bool }
 	Config struct {
 		Image  string
 		Env    []string
@@ -184,9 +186,40 @@ func (c *Compose) holds(ctx context.Context, s Server) (bool, error) {
 		return false, fmt.Errorf("the Compose project %s has no service %s with a volume at /data; use --replace",
 			c.project, s.ID)
 	}
+	return c.hasIdentity(ctx, one, s.ServerID)
+}
+
+// hasIdentity reports whether the data directory in a container is that of one of the servers.
+func (c *Compose) hasIdentity(ctx context.Context, one container, serverIDs ...string) (bool, error) {
 	identity := path.Join(cmp.Or(one.getenv("SETT_DATA_DIR"), "/data/sett"), "node.json")
 	archive, err := c.read(ctx, "docker", "cp", one.ID+":"+identity, "-")
-	return bytes.Contains(archive, []byte(`"`+s.ServerID+`"`)), err
+	return slices.ContainsFunc(serverIDs, func(id string) bool { return bytes.Contains(archive, []byte(`"`+id+`"`)) }), err
+}
+
+// Lacks reports whether the project has nodes, and none of them is one of the servers. Its services may have any names.
+func (c *Compose) Lacks(ctx context.Context, serverIDs []string) (lacks bool) {
+	for _, one := range c.containers {
+		found, err := c.hasIdentity(ctx, one, serverIDs...) // it fails for a service that is no node
+		if found {
+			return false
+		}
+		lacks = lacks || err == nil
+	}
+	return lacks
+}
+
+// Retagged returns the name of a node's image if that name now belongs to another image, or else "".
+func (c *Compose) Retagged(ctx context.Context) string {
+	for _, one := range c.nodes() {
+		if !one.State.Running {
+			continue
+		}
+		id, err := c.read(ctx, "docker", "image", "inspect", "--format", "{{.Id}}", one.Config.Image)
+		if err == nil && strings.TrimSpace(string(id)) != one.Image {
+			return one.Config.Image
+		}
+	}
+	return ""
 }
 
 // Check implements Replacer.
@@ -204,9 +237,21 @@ func (c *Compose) Check(ctx context.Context, _ string, servers []Server) error {
 }
 
 // variables returns the variables of docker-compose.yml as the containers were made with them, for a shell that lacks
-// them. Otherwise a new container could get another version, or a port that is taken.
-func (c *Compose) variables() (list []string) {
-	for _, one := range c.nodes() {
+// them. Otherwise a new container could get another version, or a port that is taken. The last value of a variable
+// counts. So the service's own container comes last, and before it the running ones, in case it is gone.
+func (c *Compose) variables(service string) (list []string) {
+	rank := func(one container) int {
+		switch {
+		case one.label("service") == service:
+			return 2
+		case one.State.Running:
+			return 1
+		}
+		return 0
+	}
+	nodes := c.nodes()
+	slices.SortStableFunc(nodes, func(a, b container) int { return rank(a) - rank(b) })
+	for _, one := range nodes {
 		list = append(list, "SETT_IMAGE="+one.Config.Image, "PUBLISH_ON="+one.HostConfig.PortBindings[apiPort][0].HostIP,
 			strings.ToUpper(one.label("service"))+"_PORT="+one.port())
 	}
@@ -215,7 +260,7 @@ func (c *Compose) variables() (list []string) {
 
 // Replace implements Replacer. The new container is made from the same files as the old one, or else as another node.
 func (c *Compose) Replace(ctx context.Context, lock *Lock, s Server) error {
-	environ := append(c.variables(), c.environ...)
+	environ := append(c.variables(s.ID), c.environ...)
 	for _, one := range append([]container{c.containers[s.ID]}, c.nodes()...) {
 		if files := one.files(); files != "" {
 			environ = append(slices.Clip(environ), "COMPOSE_FILE="+files)

@@ -133,7 +133,9 @@ func (r *Restore) remove(ctx context.Context, v view) (fate, error) {
 		if err := cmp.Or(v.canSpare(s.ID), r.checkSettings(v, m)); err != nil {
 			return 0, err
 		}
-		j.Left[0].Voter = m.Voter
+		if m.Voter || m.State == kv.StateAlive { // else demote-dead-after may have taken its vote
+			j.Left[0].Voter = m.Voter
+		}
 	}
 	if err := r.record(ctx, kv.RollingRemoving); err != nil {
 		return 0, err

@@ -1,8 +1,12 @@
 package rolling
 
 import (
+	"fmt"
+	"slices"
 	"testing"
+	"time"
 
+	"github.com/settkv/sett/internal/base/finding"
 	"github.com/settkv/sett/internal/cli/survey"
 	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/kv"
@@ -55,5 +59,25 @@ func TestNodeThatWasRenewedOrRemovedMeanwhileKeepsItsDisk(t *testing.T) {
 		if got, err := r.remove(t.Context(), healthyView()); err != nil || got != c.want {
 			t.Errorf("%+v: got %v, %v", c, got, err)
 		}
+	}
+}
+
+func TestClusterReportsTheNodeThatIsOut(t *testing.T) {
+	g := newRig(t)
+	r, err := g.open("a")
+	check.Must(t, err)
+	for version, c := range []struct {
+		id   string
+		want bool
+	}{{"n2", true}, {"n1", false}} {
+		progress := &kv.RollingRestore{Runner: "r", Step: kv.RollingRemoving, Left: []Server{{ID: c.id, ServerID: "old"}}}
+		check.Must(t, g.cl.RecordRolling(t.Context(), kv.RollingRecord{Version: uint64(version + 1), Rolling: progress}))
+		check.Must(t, r.await(t.Context(), time.Minute, func(view) error { // a new node has no record of its name yet
+			list, err := survey.NodeFindings(t.Context(), g.cl)
+			if slices.ContainsFunc(list, func(f kv.Finding) bool { return f.Code == finding.RollingOut }) != c.want {
+				return fmt.Errorf("with %s next: %v", c.id, list)
+			}
+			return err
+		}))
 	}
 }

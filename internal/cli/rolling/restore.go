@@ -187,7 +187,17 @@ func (r *Restore) plan(ctx context.Context) error {
 		if err != nil && !errors.Is(err, kv.ErrNotFound) {
 			return err
 		}
-		if err := cmp.Or(v.canSpare(""), r.checkSettings(v, v.Members...)); err != nil {
+		if err := v.canSpare(""); err != nil {
+			return err
+		}
+		// An old node drops the settings and the findings from the reports of the others, so they are asked directly.
+		if slices.ContainsFunc(v.Members, func(m kv.Member) bool { return v.discovery(m) == nil }) {
+			v.nodes, err = r.Cluster.Members(ctx)
+			if err != nil {
+				return err
+			}
+		}
+		if err := cmp.Or(r.checkSettings(v, v.Members...), r.checkLevel(v)); err != nil {
 			return err
 		}
 		r.warnOfUnknownSettings(v)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/internal/cli/survey"
@@ -100,7 +101,8 @@ func (r *Restore) look(ctx context.Context, use func(view) error) (err error) {
 			best.Node, all.NoQuorum())
 	}
 	if want := r.journal.Cluster; want != "" && best.Cluster.ID != want {
-		return fmt.Errorf("%s at %s belongs to the cluster %s, not to %s", best.Node, best.Endpoint, best.Cluster.ID, want)
+		return fmt.Errorf("%s at %s belongs to the cluster %s, not to %s", best.Node,
+			input.WithoutPassword(best.Endpoint), best.Cluster.ID, want)
 	}
 	at, err := s.Dial(best.Endpoint)
 	if err != nil {

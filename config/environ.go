@@ -19,7 +19,7 @@ const (
 // ignores them.
 var ClientVariables = []string{
 	"SETT_ENDPOINTS", "SETT_OUTPUT", "SETT_TIMEOUT", "SETT_TOKEN", "SETT_CACERT", "SETT_CERT", "SETT_KEY", "SETT_TOKEN_FILE", "SETT_CONTEXT",
-	"SETT_PASSWORD", "SETT_ADMIN_SECRET_FILE",
+	"SETT_PASSWORD", "SETT_ADMIN_SECRET_FILE", "SETT_FROM_TOKEN", "SETT_BACK_TOKEN",
 }
 
 // foreignVariable matches the NAME=value of variables that are no settings. `sett watch --exec`, `sett lock` and

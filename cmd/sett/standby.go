@@ -23,7 +23,8 @@ func (a *app) standbyCommand() *cobra.Command {
 		Use:   "standby",
 		Short: "Follow a live etcd or another cluster, and switch over from it",
 		Long: `A standby is a cluster that copies every change of its source, serves reads, and rejects
-writes. In all these commands but unfence, --endpoints names the standby.`,
+writes. In all these commands but unfence, --endpoints names the standby. If it names two
+clusters, the first one that responds counts; unfence, forget and confirm then fail.`,
 	}
 	cmd.AddCommand(a.followCommand(), a.standbyStatusCommand(), a.switchCommand(), a.confirmCommand())
 	cmd.AddCommand(a.unfenceCommand(), a.forgetCommand())
@@ -66,7 +67,7 @@ func (c *connection) noteStandby(cl *client.Client) {
 		return
 	}
 	c.knowsStandby = true
-	role := "a standby, whose data may lag behind its source"
+	role := "a standby, whose data may lag behind its source, and which passes no change on to it"
 	if phase == kv.StandbyFenced {
 		role = "fenced by its standby, and takes no writes"
 	}
@@ -86,7 +87,11 @@ func (c *connection) save(fn func(context.Context, *client.Client) error) error 
 				return nil
 			}
 		}
-		if err := survey.CheckStandby(ctx, cl); err != nil {
+		err := survey.CheckStandby(ctx, cl)
+		if c.saves != nil {
+			err = cmp.Or(err, c.saves.CheckStandby())
+		}
+		if err != nil {
 			return fmt.Errorf("the data is saved, but may be out of date: %w", err)
 		}
 		return nil

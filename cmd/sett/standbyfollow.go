@@ -64,7 +64,9 @@ replaced the source, or to copy anew after a comparison has found a difference.`
 			return err
 		}
 		src.Discard = f.discard
-		return f.conn.stream(func(ctx context.Context, cl *client.Client) error { return f.run(ctx, cl, src) })
+		return f.conn.atOneSite(anySite, func(ctx context.Context, cl *client.Client) error {
+			return f.run(ctx, cl, src)
+		})
 	}
 	return cmd
 }

@@ -17,7 +17,8 @@ func (a *app) unfenceCommand() *cobra.Command {
 		Long: `Make a fenced cluster take writes again, for example after its standby was forced by
 mistake. --endpoints names the fenced cluster. The same switch never fences it again.
 
-If the other cluster takes writes too, stop it first.`,
+It fails while the other cluster responds as a writer, or rejects this one's credentials.
+A writer that is only cut off from this cluster goes on, so stop it first.`,
 	})
 }
 
@@ -52,7 +53,7 @@ func (a *app) oldSiteCommand(
 	s.conn.knowsStandby = true
 	cmd.Flags().BoolVarP(&s.yes, "yes", "y", false, "don't ask; needed without a terminal")
 	cmd.RunE = func(*cobra.Command, []string) error {
-		return s.conn.stream(func(ctx context.Context, cl *client.Client) error {
+		return s.conn.atOneSite(neitherSite, func(ctx context.Context, cl *client.Client) error {
 			res, err := do(&switchover.Operator{Cluster: cl, Log: a.err, Confirm: s.confirm}, ctx)
 			if err != nil {
 				return err

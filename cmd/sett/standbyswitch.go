@@ -64,7 +64,9 @@ So never use --force for a drill.`,
 		if err != nil {
 			return err
 		}
-		return s.conn.stream(func(ctx context.Context, cl *client.Client) error { return s.run(ctx, cl, back) })
+		return s.conn.atOneSite(onlyStandby, func(ctx context.Context, cl *client.Client) error {
+			return s.run(ctx, cl, back)
+		})
 	}
 	return cmd
 }

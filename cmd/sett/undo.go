@@ -100,6 +100,10 @@ func (c *connection) undo(q kv.Undo, shown uint64, preview *kv.UndoResult) (res 
 	}
 	err = c.stream(func(ctx context.Context, cl *client.Client) (err error) {
 		res, err = cl.Undo(ctx, q, each)
+		if dryRun, _ := c.cmd.Flags().GetBool("dry-run"); err == nil && !dryRun && cl.StandbyPhase() != kv.StandbyNone {
+			return kv.NotApplied(kv.CodeStandby, "this cluster takes no writes, and may lack the changes; "+
+				"run the undo at the site that takes writes")
+		}
 		return err
 	})
 	_ = bar.Finish()

@@ -57,7 +57,7 @@ resign. Without COMMAND, lead until a signal arrives. Without VALUE, print the l
 }
 
 func (h *holder) observe(ctx context.Context, cl *client.Client) error {
-	for leader, err := range cl.Observe(ctx, h.name) {
+	for leader, err := range cl.ObserveWith(ctx, h.name, (&outage{conn: h.connection}).report) {
 		if err == nil {
 			err = h.printLeader(leader)
 		}

@@ -84,7 +84,7 @@ func (a *app) leaseKeepAliveCommand() *cobra.Command {
 		Use:   "keep-alive ID",
 		Short: "Renew a lease until a signal arrives (exit code 3 if it ends)",
 		Long: `Renew a lease three times in each time to live, until a signal arrives. After the first
-renewal it outlasts any outage of the cluster. It does not revoke the lease.`,
+renewal it warns of an outage of the cluster, and outlasts it. It does not revoke the lease.`,
 		Args: cobra.ExactArgs(1),
 	}
 	return a.streamCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
@@ -96,12 +96,13 @@ renewal it outlasts any outage of the cluster. It does not revoke the lease.`,
 		if err == nil {
 			err = conn.printRenewal(l)
 		}
+		failures := outage{conn: conn}
 		for pause := l.TTL / 3; err == nil && sleep.For(ctx, pause); {
 			try, cancel := context.WithTimeout(ctx, min(l.TTL/3, client.DefaultTimeout))
 			if _, err = cl.Renew(try, id); err == nil {
 				pause = l.TTL / 3
 			} else if exitCode(err) == exitUnavailable {
-				pause, err = 100*time.Millisecond, nil
+				pause, err = 100*time.Millisecond, failures.report(err)
 			}
 			cancel()
 		}

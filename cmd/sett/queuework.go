@@ -139,7 +139,7 @@ func (w *queueWorker) parse(args []string) error {
 	if err != nil {
 		return err
 	}
-	o.Margin, o.Report = 2*w.program.Grace, w.report
+	o.Margin = 2 * w.program.Grace
 	return nil
 }
 
@@ -164,15 +164,25 @@ func (w *queueWorker) work() error {
 func (w *queueWorker) serve(ctx context.Context, q client.Queue, signals <-chan os.Signal) error {
 	taking, drain := context.WithCancel(ctx)
 	defer drain()
+	var distrust error
+	failures, options := outage{conn: w.connection}, w.options
+	options.Report = func(r client.WorkReport) {
+		w.report(r)
+		if r.Event == client.WorkUnavailable && failures.isFinal(r.Err) {
+			distrust = r.Err
+			drain()
+		}
+	}
 	running, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	result := make(chan error, 1)
 	go func() {
 		defer stop()
-		result <- q.Work(taking, w.options, func(held context.Context, job kv.Job) ([]kv.Op, error) {
+		err := q.Work(taking, options, func(held context.Context, job kv.Job) ([]kv.Op, error) {
 			w.unsettled.Store(job.Fence, nil)
 			return nil, w.runJob(held, running, job)
 		})
+		result <- cmp.Or(err, distrust)
 	}()
 	var telling sync.WaitGroup
 	defer telling.Wait()

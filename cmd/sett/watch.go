@@ -15,6 +15,7 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -50,7 +51,8 @@ variables. The shell is /bin/sh, and on Windows cmd.exe. There, write !SETT_EVEN
 because %SETT_EVENT_KEY% would run the commands that a key contains.
 
 A signal ends the watch with exit code 0. Without --initial, the watch fails if the history
-that it needs has been compacted.`,
+that it needs has been compacted. While no node serves it, it warns and keeps trying. It fails
+if it has rejected the nodes' authority for --timeout, as after a change of the cluster secret.`,
 		Args: cobra.MaximumNArgs(1),
 	}
 	cmd.Flags().StringArrayVar(&prefixes, "prefix", nil, "watch the keys with this prefix; repeat it for several")
@@ -104,6 +106,13 @@ that it needs has been compacted.`,
 			return err
 		}
 		defer watcher.Close()
+		failures := outage{conn: conn}
+		watcher.OnRetry(func(err error) error {
+			if err := failures.report(err); err != nil {
+				return fmt.Errorf("%s; then continue with --from %d", advice.Line(err), watcher.Revision()+1)
+			}
+			return nil
+		})
 		return conn.watch(ctx, watcher, o, command, r.Start)
 	})
 }
@@ -194,6 +203,7 @@ func (a *app) execAll(ctx context.Context, command string, events []*kv.Event) e
 	for _, e := range events {
 		err := a.execOne(ctx, command, e.Type.String(), e)
 		if ctx.Err() != nil {
+			a.warnOf(fmt.Sprintf("the signal may have cut the command short; continue with --from %d", e.Revision))
 			return ctx.Err()
 		}
 		if err != nil {

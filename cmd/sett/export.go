@@ -42,7 +42,7 @@ can't hold.`,
 	}
 	var reading kv.ReadOptions
 	a.readFlags(cmd, &reading)
-	cmd.Flags().Var((*nonEmpty)(&prefix), "prefix", "only keys with this prefix")
+	cmd.Flags().Var(lastOnly{(*nonEmpty)(&prefix), a}, "prefix", "only keys with this prefix")
 	cmd.Flags().StringVar(&format, "format", "sett",
 		"sett (lines of JSON), badger (a file for badger restore) or etcd (a snapshot of all data)")
 	force := cmd.Flags().Bool("force", false, "replace FILE even if it is no earlier export")

@@ -167,7 +167,7 @@ func isOutput(name string) bool {
 
 // local returns an error if name is the address of a bucket. As a path, s3://BUCKET would be a directory on this machine.
 func local(name string) error {
-	if target.Remote(name) {
+	if target.Remote(name) || strings.HasPrefix(name, "gs://") {
 		return usagef("%s is in a bucket, but this command writes to a path on this machine", name)
 	}
 	return nil

@@ -158,7 +158,7 @@ type lastOnly struct {
 
 func (f lastOnly) Set(prefix string) error {
 	if was := f.String(); was != "" && was != prefix {
-		f.app.warnOf("only the last --prefix counts; restore " + shownName(was) + " with another command")
+		f.app.warnOf("only the last --prefix counts; run another command for " + shownName(was))
 	}
 	return f.nonEmpty.Set(prefix)
 }

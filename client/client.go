@@ -53,6 +53,10 @@ type Config struct {
 	// SingleBucket makes the Client ignore the names of buckets and filters: all names of Bucket
 	// mean one bucket, and all names of Filter mean one filter.
 	SingleBucket bool
+	// OnStandbyChange may be nil. It is called before a change of tokens, policies, pins or the history goes to a
+	// standby, while the endpoints in silent do not respond. One of them may lead to the site that takes writes. If
+	// the function returns false, the call ends with kv.ErrStandby instead.
+	OnStandbyChange func(silent []string) bool
 }
 
 // Client sends requests to one cluster. It is safe for concurrent use.
@@ -84,6 +88,8 @@ type Client struct {
 	sites sites
 	// moved has an entry for each endpoint.
 	moved []movedCheck
+	// onStandbyChange is that of the Config.
+	onStandbyChange func(silent []string) bool
 	// siteSearch is closed when the running search for the writer ends. It is nil without one.
 	siteSearch chan struct{}
 	// leader is the id of the leader that the last response named.
@@ -101,6 +107,7 @@ func New(cfg Config) (*Client, error) {
 		cfg.Timeout = DefaultTimeout
 	}
 	c := &Client{timeout: cfg.Timeout, token: input.Secret(cfg.Token), http: cfg.HTTPClient, singleBucket: cfg.SingleBucket, nodes: make([]string, len(cfg.Endpoints)), failed: make([]time.Time, len(cfg.Endpoints))}
+	c.onStandbyChange = cfg.OnStandbyChange
 	c.moved = make([]movedCheck, len(cfg.Endpoints))
 	c.sites.clusters = make([]string, len(cfg.Endpoints))
 	for _, text := range cfg.Endpoints {

@@ -125,6 +125,9 @@ func (c *Client) doUnbounded(ctx context.Context, r request) (*response, error) 
 				return nil, c.gaveUp(ctx, &r, failed.explain(), unknown)
 			}
 			if e := c.preflight(ctx, i, &r, first); e != nil {
+				if r.declined {
+					return nil, c.gaveUp(ctx, &r, e, unknown)
+				}
 				last = e
 				failed.note(i, e)
 				c.forget(i)

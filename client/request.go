@@ -47,6 +47,8 @@ type request struct {
 	past bool
 	// forWriter is true if a standby would apply the request to itself, or would refuse it too late for a retry.
 	forWriter bool
+	// declined is set when Config.OnStandbyChange has ended the call.
+	declined bool
 	// stale is true if the request accepts stale data, and so that of any site.
 	stale bool
 	// only is the one cluster that may serve this attempt if it takes writes, or "".

@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -210,38 +211,51 @@ func (c *Client) passesStandby(ctx context.Context, i int, r *request, first boo
 	if !r.write {
 		return nil
 	}
-	if source := c.silentSource(ctx, i, limit); source != "" {
-		return r.unsent(kv.CodeStandby, "%s is a standby, and its source at %s does not respond: try again, or give "+
-			"only the standby's endpoints to change the standby alone", a.endpoint, source)
-	}
-	return nil
+	return c.checkSilent(ctx, i, r, limit)
 }
 
-// silentSource returns an endpoint that has not responded, and at which the standby at endpoint i knows its source.
-// Without one it returns "". Any other silent endpoint may be a node of the standby.
-func (c *Client) silentSource(ctx context.Context, i int, limit time.Duration) string {
+// checkSilent returns an error if the standby at endpoint i knows its source at an endpoint that has not responded. Any
+// other silent endpoint may be a former node of the standby as well as a proxy of its source, so the caller decides.
+func (c *Client) checkSilent(ctx context.Context, i int, r *request, limit time.Duration) *kv.Error {
 	c.mu.Lock()
 	clusters := slices.Clone(c.sites.clusters)
 	c.mu.Unlock()
 	if !slices.Contains(clusters, "") {
-		return ""
+		return nil
 	}
-	var st wire.Standby
-	if a, e := c.probe(ctx, i, standbyPath, limit); e != nil || wire.Unmarshal(a.body, &st) != nil {
-		return ""
-	}
-	for _, text := range slices.Concat(st.Endpoints, st.Members) {
-		source, err := parseEndpoint(text)
-		if err != nil {
+	sources := c.sourcesOf(ctx, i, limit)
+	var silent []string
+	for j, u := range c.endpoints {
+		if clusters[j] != "" {
 			continue
 		}
-		for j, u := range c.endpoints {
-			if clusters[j] == "" && strings.EqualFold(u.Host, source.Host) && u.Path == source.Path {
-				return u.Redacted()
-			}
+		same := func(source *url.URL) bool { return strings.EqualFold(u.Host, source.Host) && u.Path == source.Path }
+		if slices.ContainsFunc(sources, same) {
+			return r.unsent(kv.CodeStandby, "%s is a standby, and its source at %s does not respond: try again, or "+
+				"give only the standby's endpoints to change the standby alone", c.endpoints[i].Redacted(), u.Redacted())
+		}
+		silent = append(silent, u.Redacted())
+	}
+	if c.onStandbyChange != nil && !c.onStandbyChange(silent) {
+		r.declined = true
+		return r.unsent(kv.CodeStandby, "%s is a standby, and %s gave no response: try again",
+			c.endpoints[i].Redacted(), strings.Join(silent, ", "))
+	}
+	return nil
+}
+
+// sourcesOf returns the addresses at which the standby at endpoint i knows its source, or none if it does not tell.
+func (c *Client) sourcesOf(ctx context.Context, i int, limit time.Duration) (sources []*url.URL) {
+	var st wire.Standby
+	if a, e := c.probe(ctx, i, standbyPath, limit); e != nil || wire.Unmarshal(a.body, &st) != nil {
+		return nil
+	}
+	for _, text := range slices.Concat(st.Endpoints, st.Members) {
+		if source, err := parseEndpoint(text); err == nil {
+			sources = append(sources, source)
 		}
 	}
-	return ""
+	return sources
 }
 
 // hasSecondSite reports whether an endpoint leads to another cluster than the one that takes writes.

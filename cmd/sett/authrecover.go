@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/base/adminname"
@@ -34,7 +35,10 @@ func (a *app) recoverToken(ctx context.Context, cl *client.Client, token string)
 		if err == nil && name != want {
 			a.warnOf(fmt.Sprintf("the token is named %s, because %s is in other use, and stays", name, want))
 		}
-		if !shared {
+		// With a free name the error has another cause, such as a silent source among the endpoints.
+		exists := slices.ContainsFunc(policies, func(p kv.Policy) bool { return p.Name == name }) ||
+			slices.ContainsFunc(tokens, func(t kv.Token) bool { return t.Name == name })
+		if !shared || n > 1 && !exists {
 			return err
 		}
 		want = "admin-standby"

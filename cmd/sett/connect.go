@@ -41,6 +41,7 @@ type connection struct {
 	limit time.Duration
 	// knowsStandby is set once the user needs no note that the cluster is a standby.
 	knowsStandby bool
+	silent       silentSite
 	// saves is the node whose data the command saves, if it has chosen one. The endpoints may name both sites.
 	saves *survey.Node
 	// triesOnce is set if the command does not wait for a node that is down.
@@ -121,6 +122,7 @@ func (c *connection) dial(endpoints ...string) (cl *client.Client, err error) {
 	cl, err = client.New(client.Config{
 		Endpoints: endpoints, Timeout: c.limit, TLS: c.trust,
 		Token: c.token, User: c.user.name, Password: c.user.password,
+		OnStandbyChange: c.warnOfSilentSite,
 	})
 	return cl, asUsage(err)
 }
@@ -137,11 +139,12 @@ func (c *connection) surveyor(cl *client.Client) *survey.Surveyor {
 
 // do calls fn with a client and a context that ends after --timeout or at a signal.
 func (c *connection) do(fn func(context.Context, *client.Client) error) error {
-	return c.stream(func(ctx context.Context, cl *client.Client) error {
+	limited := func(ctx context.Context, cl *client.Client) error {
 		ctx, cancel := context.WithTimeout(ctx, c.limit)
 		defer cancel()
 		return fn(ctx, cl)
-	})
+	}
+	return c.askForStandby(func() error { return c.stream(limited) })
 }
 
 // stream is like do, but the context ends only at a signal. --timeout bounds the start of each

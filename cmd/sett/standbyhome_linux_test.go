@@ -244,3 +244,29 @@ func TestForcedSiteNamesItsOldSite(t *testing.T) {
 		t.Errorf("west names %q, but east is %q", got, id)
 	}
 }
+
+func TestChangeForASilentSiteIsRefusedOrReported(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	dir := t.TempDir()
+	secret := "--cluster-secret-file=" + dir + "/secret"
+	operator{t, "", nil}.do("secret new --file " + dir + "/secret")
+	east, west := newOperator(t, dir).closed(), newOperator(t, dir, secret)
+	west.env = append(west.env, east.env[2], "SETT_FROM_TOKEN="+strings.TrimPrefix(east.env[2], "SETT_TOKEN="))
+	line := lineTo(east, new(atomic.Bool))
+	west.do("standby follow --from " + line.URL)
+	must(t, line.Config.Close())
+	westAddr := strings.TrimPrefix(west.env[0], "SETT_ENDPOINTS=")
+	recoverAt := "auth recover " + secret + " --endpoints " + westAddr
+	west.run(recoverAt+","+line.URL, exitUnavailable, "its source at "+line.URL+" does not respond")
+	other := freeURLs(t, "http", 1)[0]
+	west.run(recoverAt+","+other, exitDone, "warning: this change goes to the standby alone, because "+other)
+	create := "token create app --policy admin --endpoints " + westAddr + "," + other
+	west.onTerminal(recoverAt+","+other, "n", exitOther, "nothing was changed")
+	west.onTerminal(create, "n", exitOther, "goes to the standby alone")
+	if list := west.run("token list", exitDone, "(?s).*")[0]; strings.Contains(list, "app") {
+		t.Errorf("the token was made without consent:\n%s", list)
+	}
+	west.onTerminal(create, "y", exitDone, "Go on")
+	west.run("token list", exitDone, "app")
+}

@@ -55,6 +55,7 @@ func TestImportTakesADirectoryOfBadger(t *testing.T) {
 			WithCompression(compression))
 		o.run("import "+dir, exitOther, "in use")
 		check.Must(t, db.Close())
+		awaitUnlocked(t, dir)
 		flags := "--badger-key-file DIR/" + file
 		o.importUnchanged(dir, "", exitOther, "is encrypted")
 		o.importUnchanged(dir, "--badger-key-file DIR/wrong", exitOther, "is wrong")

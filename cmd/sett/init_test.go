@@ -91,6 +91,7 @@ func TestInitKeepsTheOperatorLoggedIn(t *testing.T) {
 	restart := func(dir string, secret byte) {
 		if n != nil {
 			check.Must(t, n.Shutdown(t.Context()))
+			awaitUnlocked(t, dir)
 		}
 		n = startNewNode(t, "n1", func(c *config.Config) {
 			c.Secure, c.HTTPAddr = true, addr

@@ -567,7 +567,7 @@ var doors = map[string]map[string]reach{
 	"github.com/google/uuid":        {"cluster": anywhere, "node": anywhere},
 	"github.com/gofrs/flock": {
 		"internal/cli/contexts": oneFile, "internal/cli/devcluster": oneFile, "internal/cli/rolling": oneFile,
-		"internal/transfer/badger/badgerdir": oneFile, "node": anywhere,
+		"internal/transfer/badger/badgerdir": oneFile, "node": anywhere, "cmd/sett": inTests,
 	},
 	"github.com/hashicorp/go-msgpack/codec":     {"internal/storage/raftlog": oneFile},
 	"github.com/hashicorp/go-msgpack/v2":        {"consensus": oneFile, "internal/storage/raftlog": oneFile},

@@ -106,7 +106,9 @@ func TestBulkBatches(t *testing.T) {
 	addr := f.listen(t)
 	for _, chunk := range []int{in.Len(), 777} {
 		f.store.reset()
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+addr+"/v1/kv", &chunkReader{bytes.NewReader(in.Bytes()), chunk})
+		url := "http://" + addr + "/v1/kv?timeout=5m" // under the race detector, the big value needs seconds
+		body := &chunkReader{bytes.NewReader(in.Bytes()), chunk}
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url, body)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -180,6 +180,7 @@ var ours = map[string][]string{
 	"internal/transfer/etcd/etcdimport": {
 		"engine", "internal/base/sourcetls", "internal/transfer/etcd/etcdauth", "internal/transfer/etcd/etcdfile",
 		"internal/transfer/format", "internal/transfer/scratch", "internal/transfer/scratch/tempindex", "kv",
+		"internal/base/sleep",
 	},
 	// A running etcd as the source of a standby.
 	"internal/standby/etcdsource": {

@@ -22,6 +22,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/kv"
 )
 
@@ -30,6 +31,12 @@ const maxResponseBytes = 2 * kv.MaxValueBytesBound
 
 // windowBytes bounds what arrives for a stream that is not being read.
 const windowBytes = 2 << 20
+
+// A member gets so many pauses of this length to learn of a login.
+const (
+	loginPauses = 40
+	loginPause  = 50 * time.Millisecond
+)
 
 var errOtherCluster = errors.New("it belongs to another cluster")
 
@@ -101,7 +108,15 @@ func (c *Conn) Invoke(ctx context.Context, method string, req, res any, opts ...
 			return err
 		}
 		call, cancel := context.WithTimeout(call, timeout)
-		err = c.check(res, c.grpc.Invoke(call, method, req, res, opts...))
+		err = c.grpc.Invoke(call, method, req, res, opts...)
+		// The token is new, and may come from another member. etcd does not wait until this one has applied the login.
+		for range loginPauses {
+			if retry || !errors.Is(err, rpctypes.ErrGRPCInvalidAuthToken) || !sleep.For(call, loginPause) {
+				break
+			}
+			err = c.grpc.Invoke(call, method, req, res, opts...)
+		}
+		err = c.check(res, err)
 		cancel()
 		if !retry || !slices.Contains(staleLogin, status.Code(err)) {
 			return err

@@ -235,6 +235,22 @@ func TestLoginIsRepeatedWhenItsTokenExpires(t *testing.T) {
 	wantError(t, s, err, "--etcd-user")
 }
 
+func TestMemberMayLearnOfALoginLate(t *testing.T) {
+	t.Parallel()
+	uses := map[string]int{}
+	f := &fakeEtcd{items: []*mvccpb.KeyValue{item("a", "1", 2, 2, 1)}, before: func(ctx context.Context, _ any) error {
+		for _, token := range metadata.ValueFromIncomingContext(ctx, "token") {
+			uses[token]++
+			if uses[token] < 3 {
+				return rpctypes.ErrGRPCInvalidAuthToken
+			}
+		}
+		return nil
+	}}
+	s, err := dial(t, Config{User: "root", Password: "secret"}, f.serve(t))
+	wantEntries(t, s, err, `"a"=1 2 2 v1`, "revision 500")
+}
+
 func TestLiveErrorsNameTheCause(t *testing.T) {
 	t.Parallel()
 	addr := (&fakeEtcd{before: func(_ context.Context, r any) error {

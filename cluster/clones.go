@@ -189,6 +189,7 @@ func (c *Cluster) runCloneCheck(ctx context.Context) {
 	defer c.storeClones()
 	for {
 		c.storeClones() // a check may wait long for a former address
+		c.gossip.recheckCopies()
 		c.checkClones(ctx)
 		c.storeClones()
 		if !sleep.For(ctx, c.cfg.Timing.Reconcile) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"syscall"
 
@@ -54,11 +55,7 @@ func (g *gossip) NotifyConflict(known, other *memberlist.Node) {
 	g.mu.Lock()
 	state := g.moves[m]
 	if state == 0 && len(g.moves) < maxMoves {
-		select {
-		case g.reported <- m:
-			g.moves[m] = moveChecking
-		default: // an observer checks no moves
-		}
+		g.reportLocked(m)
 	}
 	g.mu.Unlock()
 	if state == moveConfirmed {
@@ -67,7 +64,33 @@ func (g *gossip) NotifyConflict(known, other *memberlist.Node) {
 	}
 }
 
-// runMoves checks the moves that NotifyConflict reports.
+func (g *gossip) reportLocked(m move) {
+	select {
+	case g.reported <- m:
+		g.moves[m] = moveChecking
+	default: // an observer checks no moves
+	}
+}
+
+// recheckCopies reports the refused moves that the Raft configuration has by now. This node may have lagged.
+func (g *gossip) recheckCopies() {
+	servers := g.c.cfg.Consensus.Configuration()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for m, state := range g.moves {
+		if state == moveOfCopy && g.isListed(m, servers) {
+			g.reportLocked(m)
+		}
+	}
+}
+
+// isListed reports whether m leads another server to its address in a Raft configuration.
+func (g *gossip) isListed(m move, servers []kv.Server) bool {
+	return m.server != g.c.cfg.ServerID && m.to.raft != m.from.raft &&
+		slices.ContainsFunc(servers, func(s kv.Server) bool { return s.ID == m.server && s.Addr == m.to.raft })
+}
+
+// runMoves checks the reported moves.
 func (g *gossip) runMoves(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -101,8 +124,9 @@ func (g *gossip) checkMove(ctx context.Context, m move) {
 		g.c.log.Error("two processes run as the same server, so one has a copy of the other's data directory: "+
 			"stop the copy, and give it an empty data directory and another id",
 			"node", m.name, "server", m.server, "addr", m.from.gossip, "other_addr", m.to.gossip)
-		if s, _ := g.c.server(m.server); s.Addr == m.to.raft && s.Addr != m.from.raft && m.server != g.c.cfg.ServerID {
+		if g.isListed(m, g.c.cfg.Consensus.Configuration()) {
 			g.confirm(m)
+			g.setMove(move{server: m.server, name: m.name, from: m.to, to: m.from}, moveOfCopy) // for recheckCopies
 		} else {
 			g.setMove(m, moveOfCopy)
 		}

@@ -72,6 +72,31 @@ func TestCopyOfRunningServerIsRefused(t *testing.T) {
 	}
 }
 
+// A node that lags chooses between two processes by an outdated configuration, and must choose again later.
+func TestGossipFollowsTheConfigurationBetweenTwoProcesses(t *testing.T) {
+	t.Parallel()
+	r := newFakeRaft()
+	quiet := func(c *Config) {
+		neverSuspect(c)
+		c.Timing.PushPull = time.Hour
+	}
+	nodes := form(t, r, 2, quiet)
+	witness, original := nodes[0], nodes[1]
+	eventually(t, "the original is seen", func() bool { return sees(witness, original) })
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, os.DirFS(original.dir)); err != nil {
+		t.Fatal(err)
+	}
+	twin := restart(t, original, dir, joining(witness), quiet)
+	eventually(t, "the copy is reported", func() bool {
+		return strings.Contains(witness.log.String(), "two processes run as the same server")
+	})
+	for _, listed := range []*testNode{twin, original} {
+		r.with(func() { r.servers[r.find(listed.id())].Addr = listed.cfg.RaftAddr })
+		eventually(t, "gossip has "+listed.cfg.RaftAddr, func() bool { return sees(witness, listed) })
+	}
+}
+
 func TestCloneNamesTheOriginal(t *testing.T) {
 	t.Parallel()
 	r := newFakeRaft()

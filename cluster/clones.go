@@ -23,6 +23,9 @@ import (
 // there, this one yields: it closes its Raft connections, and refuses new ones. Likewise it connects to no process
 // while another one runs at the address that its own configuration has for that server.
 //
+// A node that lags has former addresses, so it may ask a former disk, which names another former disk. A witness does
+// not count while both it and the process that it names keep out.
+//
 // Invariant (one identity, one log): a process that has yielded does not simply go on when the other one stops, which
 // may only be a restart. A fresh copy waits until a leader reaches it. A process that may have a history of its own
 // waits until its witness lists it, also after a restart: the other one may have acknowledged writes that it lacks.
@@ -58,11 +61,13 @@ type addressRequest struct {
 
 type addressResponse struct {
 	Addr string `json:"addr"` // "" if the configuration lacks the server
+	// KeepsOut is as in the witness's identity.
+	KeepsOut bool `json:"keeps_out,omitempty"`
 }
 
 func (c *Cluster) onAddress(_ context.Context, in addressRequest) (addressResponse, error) {
 	s, _ := c.server(in.ServerID)
-	return addressResponse{s.Addr}, nil
+	return addressResponse{Addr: s.Addr, KeepsOut: c.clones.refuses()}, nil
 }
 
 // watchClones makes every new Raft connection pass vetConnection. Raft has started earlier, so all servers begin as
@@ -116,7 +121,8 @@ func (c *Cluster) vetConnection(ctx context.Context, to peer.Target) error {
 var errRunsTwice = errors.New("another process runs as that server, at its address in the Raft configuration")
 
 // askWitness sets d.addr to the address that the witness has for this server, or to "" if that is this node's own.
-// It returns the other process that responds there, also if the witness fails and d.addr stays.
+// It returns the other process that responds there, also if the witness fails and d.addr stays. It clears d if the
+// witness does not count.
 func (c *Cluster) askWitness(ctx context.Context, d *doubt) (twin *identity, err error) {
 	var listed addressResponse
 	err = c.call(ctx, d.witness, post(pathAddress, addressRequest{c.cfg.ServerID}), &listed)
@@ -127,6 +133,10 @@ func (c *Cluster) askWitness(ctx context.Context, d *doubt) (twin *identity, err
 		d.addr = ""
 	}
 	twin = c.otherProcess(ctx, c.cfg.ServerID, c.cfg.RaftAddr, d.addr)
+	if listed.KeepsOut && twin != nil && twin.KeepsOut {
+		*d = doubt{witness: d.witness}
+		return nil, nil
+	}
 	d.proven = d.proven || twin != nil
 	return twin, err
 }

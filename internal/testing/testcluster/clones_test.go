@@ -1,6 +1,7 @@
 package testcluster
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -161,6 +162,33 @@ func TestFormerDisksOfMovedNodesKeepOut(t *testing.T) {
 	s.awaitKeptOut("the other nodes list that one", s.originals...)
 	s.start(s.third, s.copies[0], s.copies[1])
 	s.wantKey(s.third, "after", http.StatusOK)
+}
+
+// A moved node that lags still has the former addresses, so it takes the former disks for its witnesses.
+func TestLaggingMovedNodeDoesNotYieldToFormerDisks(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	s := startCloned(t, true)
+	lagging := s.copies[1]
+	s.start(s.third, s.copies[0], lagging)
+	s.awaitMoves(s.third)
+	put(t, s.Cluster, s.third, "moved", "v")
+	unmoved := t.TempDir()
+	must(t, os.CopyFS(unmoved, os.DirFS(s.originals[1].cfg.DataDir)))
+	s.start(s.originals...)
+	s.awaitKeptOut("same server", s.originals...)
+
+	s.stop(lagging)
+	lagging.cfg.DataDir = unmoved
+	stalled, resume := context.WithCancel(t.Context())
+	defer resume()
+	lagging.beforeAppend.Store(new(func() { <-stalled.Done() }))
+	s.start(lagging)
+	s.awaitFinding(finding.Cloned, lagging)
+	resume()
+	put(t, s.Cluster, lagging, "after", "v")
+	s.wantKey(lagging, "moved", http.StatusOK)
+	s.awaitKeptOut("same server", s.originals...)
 }
 
 // A copy that has never had a leader takes the place of its original once that stops.

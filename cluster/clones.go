@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/settkv/sett/internal/base/sleep"
@@ -37,8 +38,10 @@ type clones struct {
 	slow   map[string]time.Time // when vetConnection has last timed out, by server id
 	// yieldsTo is the process that a witness knows as this server, or nil.
 	yieldsTo *identity
-	// twin is yieldsTo, or else a process that gossip or twinAtFormerPlace has found. It may be nil.
+	// twin is yieldsTo, or else the result of findTwin. It may be nil.
 	twin *identity
+	// announced is the Raft address that onTwin has got, or nil.
+	announced atomic.Pointer[string]
 	// out is true from the time when this process yields until it may go on.
 	out bool
 	// used is true once a leader has known this process at its address, so that it is no fresh copy.
@@ -194,6 +197,13 @@ func (k *clones) refuses() bool {
 	return k.refusesLocked()
 }
 
+// mayHaveWrites reports whether this process keeps out and is no fresh copy.
+func (k *clones) mayHaveWrites() bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.out && k.used
+}
+
 // runCloneCheck asks the witnesses again while they name another address.
 func (c *Cluster) runCloneCheck(ctx context.Context) {
 	defer c.storeClones()
@@ -235,47 +245,16 @@ func (c *Cluster) checkClones(ctx context.Context) {
 		})
 	}
 	wg.Wait()
-	seen := cmp.Or(c.gossip.twin(ctx), c.twinAtFormerPlace(ctx))
+	seen := c.findTwin(ctx)
+	if twin := cmp.Or(found, seen); twin != nil {
+		c.announceTo(ctx, twin)
+	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if found == nil && k.yieldsTo == was {
 		c.yieldLocked(nil)
 		k.twin = seen
 	}
-}
-
-const (
-	// formerPlaceWatch is how long a node that has moved watches its former address. A stranger may have it later.
-	formerPlaceWatch = 72 * time.Hour
-	// formerPlaceSteps is the number of clone checks between two calls to that address.
-	formerPlaceSteps = 20
-)
-
-// formerPlace is the Raft address that this server had before it moved.
-type formerPlace struct {
-	Addr  string    `json:"addr"`
-	Until time.Time `json:"until"`
-	// Taken is true once another process has responded there.
-	Taken bool `json:"taken,omitzero"`
-	next  time.Time
-}
-
-// twinAtFormerPlace returns another process that runs as this server at its former address. Copies of all disks have no
-// witness and no gossip in common with their originals, so nothing else would find those.
-func (c *Cluster) twinAtFormerPlace(ctx context.Context) *identity {
-	p, now := &c.clones.former, time.Now()
-	if now.Before(p.next) || now.After(p.Until) {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timing.Probe)
-	defer cancel()
-	twin := c.otherProcess(ctx, c.cfg.ServerID, c.cfg.RaftAddr, p.Addr)
-	if twin == nil {
-		p.next = now.Add(formerPlaceSteps * c.cfg.Timing.Reconcile)
-	} else if !p.Taken || p.Until.Sub(now) < formerPlaceWatch-time.Hour { // each change is stored
-		p.Until, p.Taken = now.Add(formerPlaceWatch), true
-	}
-	return twin
 }
 
 // whyKeptOut returns why this process takes no part in elections, or "" if it does.
@@ -303,16 +282,4 @@ func twinText(t *identity) string {
 		"with an empty data directory and another id; keep its directory if it has taken writes. If neither is ready, "+
 		"stop the copies; the originals then go on, or say what they need. Don't recover the cluster",
 		t.ServerID, t.ID, t.RaftAddr, t.GossipAddr)
-}
-
-// Clone returns the Raft address of another process that runs as this server, or "" if none is known. bothServe is true
-// if each of the two has a leader.
-func (c *Cluster) Clone() (addr string, bothServe bool) {
-	k := &c.clones
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.twin == nil {
-		return "", false
-	}
-	return k.twin.RaftAddr, k.twin.HasLeader && c.cfg.Consensus.Leader() != ""
 }

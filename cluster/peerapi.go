@@ -20,6 +20,7 @@ import (
 const (
 	pathIdentity   = "/identity"
 	pathAddress    = "/address"
+	pathTwin       = "/twin"
 	pathFormation  = "/formation/"
 	pathAdopt      = "/adopt"
 	pathRefused    = "/refused"
@@ -54,6 +55,8 @@ type identity struct {
 	HasLeader   bool   `json:"has_leader,omitempty"`
 	// KeepsOut is true if the node takes no entries, because another process runs or ran as its server.
 	KeepsOut bool `json:"keeps_out,omitempty"`
+	// MayHaveWrites is true if the node keeps out, and may have a history of its own.
+	MayHaveWrites bool `json:"may_have_writes,omitempty"`
 	// HadLeader is true if the node has known a leader lately.
 	HadLeader bool `json:"had_leader,omitempty"`
 	// LeftBehind is true while Cluster.LeftBehind has a result.
@@ -123,6 +126,7 @@ func (c *Cluster) handler() http.Handler {
 	handle(mux, "POST "+pathRemoved, members, c.onRemoved)
 	handle(mux, "POST "+pathMembership, members, c.onMembership)
 	handle(mux, "POST "+pathAddress, members, c.onAddress)
+	handle(mux, "POST "+pathTwin, members, c.onTwin)
 	handle(mux, "GET "+pathClock, members, func(context.Context, empty) (clockResponse, error) {
 		return clockResponse{UnixNano: c.cfg.WallClock().UnixNano()}, nil
 	})
@@ -208,7 +212,7 @@ func (c *Cluster) identity() identity {
 		ServerID: cfg.ServerID, ID: cfg.Name, ClusterID: d.ClusterID, Promise: d.Promise, ClusterName: cfg.ClusterName, RaftAddr: cfg.RaftAddr,
 		HTTPAddr: cfg.HTTPAddr, GossipAddr: c.GossipAddr(), Nonvoter: cfg.Nonvoter, Version: cfg.Version,
 		Application: c.application(), EtcdMember: c.etcdMember(), UsedNumbers: c.usedNumbers(),
-		HasLeader: cfg.Consensus.Leader() != "", KeepsOut: c.clones.refuses(),
+		HasLeader: cfg.Consensus.Leader() != "", KeepsOut: c.clones.refuses(), MayHaveWrites: c.clones.mayHaveWrites(),
 		HadLeader: c.hadLeader(), LeftBehind: c.LeftBehind() != "",
 	}
 }

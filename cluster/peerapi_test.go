@@ -40,6 +40,7 @@ func TestPeerCallsAreGuarded(t *testing.T) {
 		{"status for a member", formed, "GET", pathStatus, own, "", "", ""},
 		{"status for a outsider", formed, "GET", pathStatus, "other", "", "", kv.CodeConflict},
 		{"a removal by nobody", formed, "POST", pathRemoved, "", "", `{"from":"n1"}`, kv.CodeConflict},
+		{"a twin without a cluster", formed, "POST", pathTwin, "", "", `{"addr":"a:1"}`, kv.CodeConflict},
 		{"adoption by another", formed, "POST", pathAdopt, "", "", `{"cluster_id":"other","cluster_name":"test"}`, kv.CodeConflict},
 		{"adoption under another name", unformed, "POST", pathAdopt, "", "", `{"cluster_id":"x","cluster_name":"other"}`, kv.CodeConflict},
 		{"adoption by nobody", unformed, "POST", pathAdopt, "", "", `{"cluster_name":"test"}`, kv.CodeConflict},

@@ -42,7 +42,9 @@ func (n *Node) facts() finding.Node {
 		Backups:   record.Target != "" || n.cfg.BackupTarget != "", DiskFull: disk{n}.Full(),
 		Volumes: n.volumes, Secrets: len(n.recovery), AtQuota: n.probes.atQuota(),
 	}
-	f.Clone, f.CloneServes = n.cluster.Clone()
+	clone := n.cluster.Clone()
+	f.Clone, f.CloneServes = clone.Addr, clone.BothServe
+	f.CloneMayHaveWrites = clone.MayHaveWrites
 	f.LeftBehind = n.cluster.LeftBehind() != ""
 	if n.opts.WallClock != nil {
 		f.Now = n.opts.WallClock()

@@ -60,6 +60,8 @@ type Node struct {
 	// Clone is the Raft address of another process that runs as the same server. CloneServes is set if both have a leader.
 	Clone       string
 	CloneServes bool
+	// CloneMayHaveWrites is set if that process keeps out, and is no fresh copy.
+	CloneMayHaveWrites bool
 	// LeftBehind is set if the node takes no writes, because another member was recovered as a new cluster.
 	LeftBehind bool
 }
@@ -207,6 +209,12 @@ func (n Node) clone() []kv.Finding {
 		return []kv.Finding{New(Split, n.ID,
 			"a copy of "+n.ID+" runs at "+n.Clone+" in a second cluster with the same id, and both clusters take writes",
 			"stop all nodes of one cluster, and keep their data directories if they have writes that you need")}
+	case n.CloneMayHaveWrites:
+		return []kv.Finding{New(Split, n.ID,
+			"another process runs as "+n.ID+" at "+n.Clone+"; it keeps out, but may have taken writes that this "+
+				"cluster lacks",
+			"stop that process for good; if clients have used it, keep its data directory, whose keys "+
+				"sett node recover makes readable")}
 	}
 	return []kv.Finding{New(Cloned, n.ID,
 		"another process runs as "+n.ID+" at "+n.Clone+", and one has a copy of the other's data directory",

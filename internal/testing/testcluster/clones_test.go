@@ -120,6 +120,23 @@ func (s cloned) awaitFinding(code kv.FindingCode, nodes ...*Node) {
 	}
 }
 
+// mayHaveWrites is a part of the finding about another process that keeps out.
+const mayHaveWrites = "may have taken writes"
+
+// awaitGrave waits until each node has a grave finding whose message contains text.
+func (s cloned) awaitGrave(text string, nodes ...*Node) {
+	s.t.Helper()
+	matches := func(f kv.Finding) bool { return f.Gravity == kv.GravityGrave && strings.Contains(f.Message, text) }
+	for _, n := range nodes {
+		s.Await(30*time.Second, text+" at "+n.ID, func() error {
+			if list := *s.status(n).Findings; !slices.ContainsFunc(list, matches) {
+				return fmt.Errorf("it has %v", list)
+			}
+			return nil
+		})
+	}
+}
+
 // Invariant (one identity, one log): the leader of two copies does not replicate to the original cluster's third node.
 func TestCopiesLeaveTheThirdNodeToTheOriginals(t *testing.T) {
 	long.Test(t)
@@ -130,6 +147,7 @@ func TestCopiesLeaveTheThirdNodeToTheOriginals(t *testing.T) {
 	s.awaitKeptOut("same server", s.copies...)
 	s.wantKey(s.third, "production", http.StatusOK)
 	s.wantKey(s.third, "staging", http.StatusNotFound)
+	s.awaitGrave(mayHaveWrites, s.originals...)
 
 	// The copies must not take over while the originals restart, although they and the third node are a quorum.
 	s.stop(s.originals...)
@@ -152,7 +170,7 @@ func TestFormerDisksOfMovedNodesKeepOut(t *testing.T) {
 	put(t, s.Cluster, s.third, "moved", "v")
 	s.start(s.originals...)
 	s.awaitKeptOut("same server", s.originals...)
-	s.awaitFinding(finding.Cloned, s.copies...)
+	s.awaitGrave(mayHaveWrites, s.copies...)
 	put(t, s.Cluster, s.copies[1], "after", "v")
 	s.wantKey(s.third, "moved", http.StatusOK)
 
@@ -184,7 +202,7 @@ func TestLaggingMovedNodeDoesNotYieldToFormerDisks(t *testing.T) {
 	defer resume()
 	lagging.beforeAppend.Store(new(func() { <-stalled.Done() }))
 	s.start(lagging)
-	s.awaitFinding(finding.Cloned, lagging)
+	s.awaitGrave(mayHaveWrites, lagging)
 	resume()
 	put(t, s.Cluster, lagging, "after", "v")
 	s.wantKey(lagging, "moved", http.StatusOK)
@@ -200,6 +218,7 @@ func TestFreshCopyFollowsItsOriginal(t *testing.T) {
 	put(t, s.Cluster, s.third, "new", "v")
 	s.start(s.copies[0])
 	s.awaitKeptOut("same server", s.copies[0])
+	s.awaitFinding(finding.Cloned, s.originals[0]) // only a warning, since the copy has taken no write
 	must(t, s.originals[0].Stop())
 	s.Nodes = []*Node{s.copies[0], s.originals[1], s.third}
 	put(t, s.Cluster, s.copies[0], "after", "v")
@@ -221,7 +240,7 @@ func TestCopiesFindTheirOriginalsAtTheFormerAddresses(t *testing.T) {
 	t.Parallel()
 	s := startCloned(t, false)
 	s.writeToBothPairs(t)
-	s.awaitFinding(finding.Split, s.copies...)
+	s.awaitFinding(finding.Split, slices.Concat(s.originals, s.copies)...)
 	s.stop(s.copies...)
 	s.start(s.copies...)
 	s.awaitFinding(finding.Split, s.copies...)

@@ -197,11 +197,11 @@ func (k *clones) refuses() bool {
 	return k.refusesLocked()
 }
 
-// mayHaveWrites reports whether this process keeps out and is no fresh copy.
+// mayHaveWrites reports whether this process is no fresh copy.
 func (k *clones) mayHaveWrites() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.out && k.used
+	return k.used
 }
 
 // runCloneCheck asks the witnesses again while they name another address.

@@ -55,7 +55,7 @@ type identity struct {
 	HasLeader   bool   `json:"has_leader,omitempty"`
 	// KeepsOut is true if the node takes no entries, because another process runs or ran as its server.
 	KeepsOut bool `json:"keeps_out,omitempty"`
-	// MayHaveWrites is true if the node keeps out, and may have a history of its own.
+	// MayHaveWrites is false for a fresh copy of a data directory, which no leader has known at its address.
 	MayHaveWrites bool `json:"may_have_writes,omitempty"`
 	// HadLeader is true if the node has known a leader lately.
 	HadLeader bool `json:"had_leader,omitempty"`

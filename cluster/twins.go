@@ -88,7 +88,7 @@ type Clone struct {
 	Addr string
 	// BothServe is true if each of the two processes has a leader.
 	BothServe bool
-	// MayHaveWrites is true if it keeps out, and may have taken writes that this process lacks.
+	// MayHaveWrites is true unless it is a fresh copy.
 	MayHaveWrites bool
 }
 

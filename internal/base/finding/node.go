@@ -60,7 +60,7 @@ type Node struct {
 	// Clone is the Raft address of another process that runs as the same server. CloneServes is set if both have a leader.
 	Clone       string
 	CloneServes bool
-	// CloneMayHaveWrites is set if that process keeps out, and is no fresh copy.
+	// CloneMayHaveWrites is set unless that process is a fresh copy.
 	CloneMayHaveWrites bool
 	// LeftBehind is set if the node takes no writes, because another member was recovered as a new cluster.
 	LeftBehind bool
@@ -211,10 +211,9 @@ func (n Node) clone() []kv.Finding {
 			"stop all nodes of one cluster, and keep their data directories if they have writes that you need")}
 	case n.CloneMayHaveWrites:
 		return []kv.Finding{New(Split, n.ID,
-			"another process runs as "+n.ID+" at "+n.Clone+"; it keeps out, but may have taken writes that this "+
-				"cluster lacks",
-			"stop that process for good; if clients have used it, keep its data directory, whose keys "+
-				"sett node recover makes readable")}
+			"another process runs as "+n.ID+" at "+n.Clone+", and may have taken writes that this one lacks",
+			"stop the one that clients should not use, and keep its data directory; "+
+				"sett node recover makes its keys readable")}
 	}
 	return []kv.Finding{New(Cloned, n.ID,
 		"another process runs as "+n.ID+" at "+n.Clone+", and one has a copy of the other's data directory",

@@ -120,7 +120,7 @@ func (s cloned) awaitFinding(code kv.FindingCode, nodes ...*Node) {
 	}
 }
 
-// mayHaveWrites is a part of the finding about another process that keeps out.
+// mayHaveWrites is a part of the finding about another process that is no fresh copy.
 const mayHaveWrites = "may have taken writes"
 
 // awaitGrave waits until each node has a grave finding whose message contains text.
@@ -147,7 +147,7 @@ func TestCopiesLeaveTheThirdNodeToTheOriginals(t *testing.T) {
 	s.awaitKeptOut("same server", s.copies...)
 	s.wantKey(s.third, "production", http.StatusOK)
 	s.wantKey(s.third, "staging", http.StatusNotFound)
-	s.awaitGrave(mayHaveWrites, s.originals...)
+	s.awaitGrave(mayHaveWrites, slices.Concat(s.originals, s.copies)...)
 
 	// The copies must not take over while the originals restart, although they and the third node are a quorum.
 	s.stop(s.originals...)
@@ -244,4 +244,17 @@ func TestCopiesFindTheirOriginalsAtTheFormerAddresses(t *testing.T) {
 	s.stop(s.copies...)
 	s.start(s.copies...)
 	s.awaitFinding(finding.Split, s.copies...)
+}
+
+// A copy that has lost its quorum still has the writes that it took.
+func TestCopyWithoutALeaderIsAGraveFinding(t *testing.T) {
+	long.Test(t)
+	t.Parallel()
+	s := startCloned(t, false)
+	s.start(s.copies...)
+	s.awaitMoves(s.copies[0])
+	put(t, s.Cluster, s.copies[0], "moved", "v")
+	s.stop(s.copies[1])
+	s.start(s.originals...)
+	s.awaitGrave(mayHaveWrites, s.originals[0])
 }

@@ -192,12 +192,17 @@ func startSteady(t *testing.T, nodes int, seed uint64, setUps ...func(*Node)) *C
 		elect(t, c, c.Nodes[rand.New(rand.NewPCG(seed, 0)).IntN(nodes)])
 	}
 	// If another node has stood at the same time, the loser can remain a candidate until its election times out.
-	c.until(60*time.Second, "the election to end", func() bool {
-		stands := func(n *Node) bool { return n.Running().Consensus().Role() == kv.RoleCandidate }
-		return !slices.ContainsFunc(c.Nodes, stands)
-	})
+	c.until(60*time.Second, "the election to end", func() bool { return !slices.ContainsFunc(c.Nodes, stands) })
 	c.AwaitReady(60 * time.Second)
 	return c
+}
+
+// stands reports whether a node has no leader, or is a candidate. A candidate that follows a leader ignores a transfer
+// of leadership. Its role is follower, so only raft's log shows it.
+func stands(n *Node) bool {
+	log := n.log.tail(1 << 20)
+	entered := func(state string) int { return bytes.LastIndex(log, []byte("entering "+state+" state")) }
+	return n.Running().Consensus().Leader() == "" || entered("candidate") > max(entered("follower"), entered("leader"))
 }
 
 // elect makes a node of a new cluster stand for election without waiting for its heartbeat timeout.

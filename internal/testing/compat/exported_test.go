@@ -45,6 +45,11 @@ var newNames = map[string]string{
 	"peer.Streams.Bar":      "cluster keeps a copy of a data directory out of Raft",
 	"cluster.Cluster.Clone": "node reports a copy of its data directory as a finding",
 
+	"cluster.Clone":               "the result of Cluster.Clone",
+	"cluster.Clone.Addr":          "the finding names the other process",
+	"cluster.Clone.BothServe":     "the finding is grave if both processes have a leader",
+	"cluster.Clone.MayHaveWrites": "the finding is grave unless the other process is a fresh copy",
+
 	"cluster.Cluster.Discovery":     "the status says whether a node would come back with an empty disk",
 	"fsm.FSM.Restores":              "replica serves GET /v1/cluster/restores",
 	"replica.Session.Restores":      "it serves GET /v1/cluster/restores",

@@ -215,7 +215,8 @@ func TestModel(t *testing.T) {
 		seed := first + uint64(i)
 		t.Run(fmt.Sprintf("SETT_SEED=%d", seed), func(t *testing.T) {
 			t.Parallel()
-			runModel(t, seed)
+			// A parallel subtest stays in memory until its parent ends, and with it all machines of its cleanups.
+			t.Run("history", func(t *testing.T) { runModel(t, seed) })
 		})
 	}
 }

@@ -17,7 +17,8 @@ func (a *app) unfenceCommand() *cobra.Command {
 		Long: `Make a fenced cluster take writes again, for example after its standby was forced by
 mistake. --endpoints names the fenced cluster. The same switch never fences it again.
 
-It fails while the other cluster responds as a writer, or rejects this one's credentials.
+It fails while a member of the other cluster runs as a writer, even without a quorum. So
+it does if one accepts connections but is silent, or rejects this cluster's credentials.
 A writer that is only cut off from this cluster goes on, so stop it first.`,
 	})
 }

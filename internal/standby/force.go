@@ -67,7 +67,7 @@ func (f *Follower) liftFence(ctx context.Context) error {
 }
 
 // checkOtherIsNoWriter returns an error if a member of the cluster that has raised the fence responds as a writer. A
-// server that rejects the credentials may be one. Others don't count, because a lost standby may return empty.
+// server that hangs or rejects the credentials may be one. Others don't count, because a lost standby may return empty.
 func (f *Follower) checkOtherIsNoWriter(ctx context.Context, rec pair.Record) error {
 	const advice = "stop all members of that cluster first, or keep it and see sett standby status"
 	g, probing := errgroup.WithContext(ctx)
@@ -79,6 +79,11 @@ func (f *Follower) checkOtherIsNoWriter(ctx context.Context, rec pair.Record) er
 				return refuse("%s takes writes, so two clusters would: %s", endpoint, advice)
 			case s.Rejects:
 				return refuse("%s rejects this cluster's credentials, and may take writes: %s", endpoint, advice)
+			case s.Failing == rec.SourceID:
+				return refuse("%s takes writes once it has a leader, so two clusters would: %s", endpoint, advice)
+			case s.Hangs:
+				return refuse("%s accepts connections but is silent, so it may be a paused writer: stop that process, "+
+					"or the proxy at that address", endpoint)
 			}
 			return nil
 		})

@@ -33,6 +33,10 @@ type Sight struct {
 	Phase    kv.StandbyPhase
 	Partner  string
 	Revision kv.Revision
+	// Failing is the id of its cluster if it responds with an error, for example because it has no quorum.
+	Failing string
+	// Hangs is set if it accepts the connection and stays silent, as a paused process does. It is not Alive then.
+	Hangs bool
 }
 
 // MayForce reports whether the cluster self may be forced beside s. A proxy may lead to self already, and of two

@@ -44,6 +44,7 @@ type link struct {
 	cluster   atomic.Pointer[string] // nil until it is known
 	current   atomic.Int64           // the endpoint that is tried first
 	certified atomic.Bool            // a node has asked for the certificate
+	timedOut  atomic.Bool            // a request has timed out, and not behind HTTP_PROXY, which hides a dead host
 	// heard describes the last node that has sent an error, or has failed a handshake.
 	heard atomic.Pointer[pair.Sight]
 }
@@ -205,6 +206,9 @@ func (l *link) try(ctx context.Context, at int64, r request) (_ *response, e *kv
 		if sourcetls.Rejected(err) || l.certified.Load() && life.Err() == nil {
 			l.heard.Store(&pair.Sight{Alive: true, Rejects: true})
 		}
+		if via, _ := l.transport.Proxy(req); via == nil && life.Err() != nil {
+			l.timedOut.Store(true)
+		}
 		return nil, kv.Errorf(kv.CodeNotReady, "no response: %v", cmp.Or(context.Cause(life), err)), false
 	}
 	res.body = a.Body
@@ -234,7 +238,7 @@ func (l *link) judge(a *http.Response, body *response) (e *kv.Error, final bool)
 	}
 	l.heard.Store(&pair.Sight{
 		Alive: true, Rejects: a.StatusCode < http.StatusInternalServerError,
-		Phase: kv.StandbyPhase(a.Header.Get("Sett-Standby")),
+		Phase: kv.StandbyPhase(a.Header.Get("Sett-Standby")), Failing: id,
 	})
 	switch p.Code {
 	case kv.CodeNotFound:

@@ -3,9 +3,11 @@ package settsource
 import (
 	"context"
 	"net/http"
+	"net/http/httptrace"
 	"net/url"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/settkv/sett/internal/base/pair"
@@ -34,13 +36,17 @@ func (l *link) read(ctx context.Context, path string, form any) error {
 // Look implements pair.Source. The error page of a proxy does not count.
 func (s *Source) Look(ctx context.Context) pair.Sight {
 	var st wire.Standby
-	if s.link.read(ctx, standbyPath, &st) == nil {
+	var connected atomic.Bool
+	trace := &httptrace.ClientTrace{ConnectDone: func(_, _ string, err error) {
+		connected.CompareAndSwap(false, err == nil)
+	}}
+	if s.link.read(httptrace.WithClientTrace(ctx, trace), standbyPath, &st) == nil {
 		return pair.Sight{Alive: true, ID: s.link.clusterID(), Phase: st.Phase, Partner: st.SourceID, Revision: st.Revision}
 	}
 	if heard := s.link.heard.Load(); heard != nil {
 		return *heard
 	}
-	return pair.Sight{}
+	return pair.Sight{Hangs: connected.Load() && s.link.timedOut.Load()}
 }
 
 // member is a node that a source has named. name is empty if it is unknown.

@@ -269,3 +269,39 @@ func TestFenceIsLiftedBesideAnEmptiedStandbyButNoPossibleWriter(t *testing.T) {
 	a.steps(kv.SwitchUnfence)
 	a.put("k", "lifted")
 }
+
+func TestFenceStaysBesideAWriterThatIsPausedOrHasNoQuorum(t *testing.T) {
+	a, b := startTwo(t)
+	var respond atomic.Pointer[http.HandlerFunc]
+	set := func(h http.HandlerFunc) { respond.Store(&h) }
+	a.put("k", "v")
+	b.follow(a, a.url)
+	back := way(b.proxy(func(w http.ResponseWriter, r *http.Request) bool {
+		h := respond.Load()
+		if h != nil {
+			(*h)(w, r)
+		}
+		return h == nil
+	}, nil))
+	for _, step := range []kv.SwitchStep{kv.SwitchCheck, kv.SwitchDrain} {
+		must(b.Switch(t.Context(), kv.Switch{Step: step, Back: back}))(t)
+	}
+	id := must(a.Standby(t.Context()))(t).SourceID
+	wantRefusal := func(cause string) {
+		t.Helper()
+		if err := a.step(kv.SwitchUnfence); !errors.Is(err, kv.ErrConflict) || !strings.Contains(err.Error(), cause) {
+			t.Fatalf("the result is %v, want a refusal with %q", err, cause)
+		}
+	}
+	set(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })
+	wantRefusal("paused writer")
+	set(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Sett-Cluster", id)
+		w.WriteHeader(http.StatusServiceUnavailable)
+		fmt.Fprintf(w, `{"code": %q}`, kv.CodeNoLeader)
+	})
+	wantRefusal("once it has a leader")
+	set(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }) // a proxy without a server
+	a.steps(kv.SwitchUnfence)
+	a.put("k", "lifted")
+}

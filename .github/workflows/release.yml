@@ -16,6 +16,7 @@ jobs:
       - uses: actions/setup-go@v6
         with: {go-version: "1.26", check-latest: true, cache: false}
       - uses: sigstore/cosign-installer@v3
+      - run: bash .ci/run vulnerabilities
       - run: make test release
       - run: make publish
         env:

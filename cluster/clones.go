@@ -36,7 +36,7 @@ type clones struct {
 	mu     sync.Mutex
 	doubts map[string]doubt     // by the server id of the witness
 	slow   map[string]time.Time // when vetConnection has last timed out, by server id
-	// yieldsTo is the process that a witness knows as this server, or nil.
+	// yieldsTo is the process that a witness knows as this server, or that outranks this one. It may be nil.
 	yieldsTo *identity
 	// twin is yieldsTo, or else the result of findTwin. It may be nil.
 	twin *identity
@@ -46,8 +46,9 @@ type clones struct {
 	out bool
 	// used is true once a leader has known this process at its address, so that it is no fresh copy.
 	used bool
+	rank
 	// former and stored belong to runCloneCheck.
-	former formerPlace
+	former []formerPlace
 	stored []byte // the content of clonesFile
 }
 
@@ -81,10 +82,11 @@ func (c *Cluster) watchClones(known storedClones) {
 		if s.ID != c.cfg.ServerID {
 			c.clones.doubts[s.ID] = doubt{witness: peer.Target{Server: s.ID, Addr: s.Addr}}
 		} else {
-			c.clones.former = formerPlace{Addr: s.Addr, Until: time.Now().Add(formerPlaceWatch)}
+			c.clones.former = []formerPlace{{Addr: s.Addr, Until: time.Now().Add(formerPlaceWatch)}}
 		}
 	}
 	c.loadClones(known)
+	c.loadRank()
 	c.cfg.Port.Streams(peer.Raft).VetWith(c.vetConnection)
 }
 
@@ -182,7 +184,11 @@ func (c *Cluster) yieldLocked(to *identity) {
 	default:
 		k.out = !led
 	}
-	k.out = k.out || to != nil
+	if k.out = k.out || to != nil || k.lost; k.out {
+		k.servingSince = time.Time{}
+	} else if led && k.servingSince.IsZero() {
+		k.servingSince = time.Now()
+	}
 	k.yieldsTo, k.twin = to, to
 	c.cfg.Port.Streams(peer.Raft).Bar(k.refusesLocked(), k.out)
 }
@@ -251,7 +257,11 @@ func (c *Cluster) checkClones(ctx context.Context) {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if found == nil && k.yieldsTo == was {
+	outranked := found == nil && c.outranksLocked(seen)
+	c.noteOutrankedLocked(outranked)
+	if outranked {
+		c.yieldLocked(seen)
+	} else if found == nil && k.yieldsTo == was {
 		c.yieldLocked(nil)
 		k.twin = seen
 	}
@@ -263,6 +273,8 @@ func (c *Cluster) whyKeptOut() string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	switch {
+	case k.lost:
+		return c.outrankedText()
 	case k.twin != nil:
 		return twinText(k.twin)
 	case k.out && k.used:

@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"time"
 
 	"github.com/settkv/sett/internal/base/files"
 )
@@ -24,7 +23,7 @@ type storedClones struct {
 	Server  string `json:"server"`
 	// Listed has the address of the other process for each witness that keeps this one out, by server id.
 	Listed map[string]string `json:"listed,omitempty"`
-	Former formerPlace       `json:"former,omitzero"`
+	Former []formerPlace     `json:"former_places,omitempty"`
 }
 
 func (c *Cluster) clonesPath() string { return filepath.Join(c.state.dir, clonesFile) }
@@ -48,9 +47,7 @@ func (c *Cluster) loadClones(s storedClones) {
 	if s.Cluster != c.ClusterID() || s.Server != c.cfg.ServerID {
 		return
 	}
-	if moved := k.former.Addr != c.cfg.RaftAddr; c.watches(s.Former) && (!moved || s.Former.Taken) {
-		k.former = s.Former
-	}
+	k.former = append(k.former, s.Former...)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for id, d := range k.doubts {
@@ -62,11 +59,6 @@ func (c *Cluster) loadClones(s storedClones) {
 	if k.out {
 		c.yieldLocked(nil)
 	}
-}
-
-// watches reports whether p is another address than this node's, and has not expired.
-func (c *Cluster) watches(p formerPlace) bool {
-	return p.Addr != c.cfg.RaftAddr && time.Now().Before(p.Until)
 }
 
 // storeClones updates clonesFile. After an error, the next call tries again.
@@ -93,9 +85,7 @@ func (c *Cluster) storeClones() {
 func (c *Cluster) encodeClones() ([]byte, error) {
 	k := &c.clones
 	s := storedClones{Cluster: c.ClusterID(), Server: c.cfg.ServerID, Listed: map[string]string{}}
-	if c.watches(k.former) {
-		s.Former = k.former
-	}
+	s.Former = c.watched(k.former)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for id, d := range k.doubts {
@@ -103,7 +93,7 @@ func (c *Cluster) encodeClones() ([]byte, error) {
 			s.Listed[id] = d.addr
 		}
 	}
-	if len(s.Listed) == 0 && s.Former.Addr == "" {
+	if len(s.Listed) == 0 && len(s.Former) == 0 {
 		return nil, nil
 	}
 	return json.Marshal(s)

@@ -3,13 +3,15 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/settkv/sett/peer"
 )
 
-// A twin is another process that runs as this server. clones.go decides which of the two keeps out. This file finds the
-// twins that no witness names, so that both processes report each other.
+// A twin is another process that runs as this server. clones.go and outranked.go decide which of the two keeps out.
+// This file finds the twins that no witness names, so that both processes know of each other.
 
 // findTwin returns a twin that responds, or nil.
 func (c *Cluster) findTwin(ctx context.Context) *identity {
@@ -17,37 +19,55 @@ func (c *Cluster) findTwin(ctx context.Context) *identity {
 }
 
 const (
-	// formerPlaceWatch is how long a node that has moved watches its former address. A stranger may have it later.
-	formerPlaceWatch = 72 * time.Hour
-	// formerPlaceSteps is the number of clone checks between two calls to that address.
-	formerPlaceSteps = 20
+	// formerPlaceWatch is how long a node that has moved watches a former address. A stranger may have it later.
+	formerPlaceWatch = 30 * 24 * time.Hour
+	// maxFormerPlaces bounds the calls of a node that moves often.
+	maxFormerPlaces = 4
 )
 
-// formerPlace is the Raft address that this server had before it moved.
+// formerPlace is a Raft address that this server had before it moved.
 type formerPlace struct {
 	Addr  string    `json:"addr"`
 	Until time.Time `json:"until"`
-	// Taken is true once another process has responded there.
-	Taken bool `json:"taken,omitzero"`
-	next  time.Time
 }
 
-// twinAtFormerPlace returns another process that runs as this server at its former address. Copies of all disks have no
-// witness and no gossip in common with their originals, so nothing else would find those.
-func (c *Cluster) twinAtFormerPlace(ctx context.Context) *identity {
-	p, now := &c.clones.former, time.Now()
-	if now.Before(p.next) || now.After(p.Until) {
-		return nil
+// watched returns the places that have not expired and are not this node's, each once, and the latest first.
+func (c *Cluster) watched(places []formerPlace) (kept []formerPlace) {
+	latestFirst := func(a, b formerPlace) int { return b.Until.Compare(a.Until) }
+	seen := map[string]bool{c.cfg.RaftAddr: true}
+	for _, p := range slices.SortedStableFunc(slices.Values(places), latestFirst) {
+		if !seen[p.Addr] && time.Now().Before(p.Until) && len(kept) < maxFormerPlaces {
+			kept, seen[p.Addr] = append(kept, p), true
+		}
 	}
+	return kept
+}
+
+// twinAtFormerPlace returns another process that runs as this server at a former address. Copies of all disks have no
+// witness and no gossip in common with their originals, so nothing else would find those. Every check looks, to come
+// before their election.
+func (c *Cluster) twinAtFormerPlace(ctx context.Context) *identity {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timing.Probe)
 	defer cancel()
-	twin := c.otherProcess(ctx, c.cfg.ServerID, c.cfg.RaftAddr, p.Addr)
-	if twin == nil {
-		p.next = now.Add(formerPlaceSteps * c.cfg.Timing.Reconcile)
-	} else if !p.Taken || p.Until.Sub(now) < formerPlaceWatch-time.Hour { // each change is stored
-		p.Until, p.Taken = now.Add(formerPlaceWatch), true
+	places := c.watched(c.clones.former)
+	c.clones.former = places
+	twins := make([]*identity, len(places))
+	var wg sync.WaitGroup
+	for i := range places {
+		wg.Go(func() {
+			p := &places[i]
+			if twins[i] = c.otherProcess(ctx, c.cfg.ServerID, c.cfg.RaftAddr, p.Addr); twins[i] == nil {
+				return
+			}
+			// Another address may drop packets.
+			cancel()
+			if time.Until(p.Until) < formerPlaceWatch-time.Hour { // each change is stored
+				p.Until = time.Now().Add(formerPlaceWatch)
+			}
+		})
 	}
-	return twin
+	wg.Wait()
+	return cmp.Or(twins...)
 }
 
 type twinRequest struct {
@@ -62,8 +82,16 @@ func (c *Cluster) announceTo(ctx context.Context, twin *identity) {
 	_ = c.call(ctx, peer.Target{Addr: twin.RaftAddr}, post(pathTwin, twinRequest{c.cfg.RaftAddr}), &empty{})
 }
 
-func (c *Cluster) onTwin(_ context.Context, in twinRequest) (empty, error) {
-	c.clones.announced.Store(&in.Addr)
+// onTwin does not wait for the next check, because an election may come first.
+func (c *Cluster) onTwin(ctx context.Context, in twinRequest) (empty, error) {
+	k := &c.clones
+	k.announced.Store(&in.Addr)
+	twin := c.announcedTwin(ctx)
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.yieldsTo == nil && c.outranksLocked(twin) {
+		c.yieldLocked(twin)
+	}
 	return empty{}, nil
 }
 

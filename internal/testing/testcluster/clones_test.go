@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -77,12 +78,14 @@ func (s cloned) awaitMoves(n *Node) {
 	})
 }
 
-// writeToBothPairs starts the copies and then the originals, and puts a key of its own into each pair.
+// writeToBothPairs gives each pair a key of its own while the other is down. The originals go on running.
 func (s cloned) writeToBothPairs(t *testing.T) {
 	t.Helper()
 	s.start(s.copies...)
 	s.awaitMoves(s.copies[0])
 	put(t, s.Cluster, s.copies[0], "staging", "v")
+	s.awaitMoves(s.copies[1])
+	s.stop(s.copies...)
 	s.start(s.originals...)
 	put(t, s.Cluster, s.originals[0], "production", "v")
 }
@@ -143,6 +146,11 @@ func TestCopiesLeaveTheThirdNodeToTheOriginals(t *testing.T) {
 	t.Parallel()
 	s := startCloned(t, false)
 	s.writeToBothPairs(t)
+	for _, n := range s.copies { // without the former addresses, they don't find the originals
+		must(t, os.Remove(filepath.Join(n.cfg.DataDir, "clones.json")))
+	}
+	s.start(s.copies...)
+	put(t, s.Cluster, s.copies[0], "staging", "v2")
 	s.start(s.third)
 	s.awaitKeptOut("same server", s.copies...)
 	s.wantKey(s.third, "production", http.StatusOK)
@@ -225,12 +233,13 @@ func TestFreshCopyFollowsItsOriginal(t *testing.T) {
 	sameContent(t, s.Cluster)
 }
 
-// Without the third node there is no witness, and both pairs take writes.
+// Without the third node there is no witness, and gossip finds the twins.
 func TestTwoPairsOfOneClusterAreAGraveFinding(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	s := startCloned(t, true)
 	s.writeToBothPairs(t)
+	s.start(s.copies...)
 	s.awaitFinding(finding.Split, slices.Concat(s.originals, s.copies)...)
 }
 
@@ -240,6 +249,7 @@ func TestCopiesFindTheirOriginalsAtTheFormerAddresses(t *testing.T) {
 	t.Parallel()
 	s := startCloned(t, false)
 	s.writeToBothPairs(t)
+	s.start(s.copies...)
 	s.awaitFinding(finding.Split, slices.Concat(s.originals, s.copies)...)
 	s.stop(s.copies...)
 	s.start(s.copies...)

@@ -11,7 +11,13 @@ import (
 
 // runHasten calls Config.Hasten when a node that gossip has just found completes a quorum without a leader. Raft alone
 // would take up to two more seconds to begin an election.
+//
+// A node that starts at its known address may be a former disk. It first gives its twin the time to look there.
 func (c *Cluster) runHasten(ctx context.Context) {
+	own, _ := c.server(c.cfg.ServerID)
+	if own.Addr == c.cfg.RaftAddr && !sleep.For(ctx, c.cfg.Timing.Reconcile*5/4) {
+		return
+	}
 	for c.cfg.Hasten != nil {
 		select {
 		case <-ctx.Done():

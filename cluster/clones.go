@@ -46,7 +46,9 @@ type clones struct {
 	out bool
 	// used is true once a leader has known this process at its address, so that it is no fresh copy.
 	used bool
-	rank
+	// outranked is true once outrankedFile exists.
+	outranked bool
+	service   service
 	// former and stored belong to runCloneCheck.
 	former []formerPlace
 	stored []byte // the content of clonesFile
@@ -86,7 +88,7 @@ func (c *Cluster) watchClones(known storedClones) {
 		}
 	}
 	c.loadClones(known)
-	c.loadRank()
+	c.loadOutranked()
 	c.cfg.Port.Streams(peer.Raft).VetWith(c.vetConnection)
 }
 
@@ -180,17 +182,21 @@ func (c *Cluster) yieldLocked(to *identity) {
 	case !k.out:
 		k.used = k.used || led || own.Addr == c.cfg.RaftAddr
 	case k.used:
-		k.out = slices.ContainsFunc(slices.Collect(maps.Values(k.doubts)), func(d doubt) bool { return d.proven })
+		k.out = k.unlistedLocked()
 	default:
 		k.out = !led
 	}
-	if k.out = k.out || to != nil || k.lost; k.out {
-		k.servingSince = time.Time{}
-	} else if led && k.servingSince.IsZero() {
-		k.servingSince = time.Now()
+	k.out = k.out || to != nil || k.outranked
+	if k.out {
+		k.service = service{}
 	}
 	k.yieldsTo, k.twin = to, to
 	c.cfg.Port.Streams(peer.Raft).Bar(k.refusesLocked(), k.out)
+}
+
+// unlistedLocked reports whether a witness lists another process that has responded.
+func (k *clones) unlistedLocked() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(k.doubts)), func(d doubt) bool { return d.proven })
 }
 
 func (k *clones) refusesLocked() bool { return k.yieldsTo != nil || k.out && k.used }
@@ -257,11 +263,7 @@ func (c *Cluster) checkClones(ctx context.Context) {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	outranked := found == nil && c.outranksLocked(seen)
-	c.noteOutrankedLocked(outranked)
-	if outranked {
-		c.yieldLocked(seen)
-	} else if found == nil && k.yieldsTo == was {
+	if found == nil && !c.yieldIfOutrankedLocked(seen) && k.yieldsTo == was {
 		c.yieldLocked(nil)
 		k.twin = seen
 	}
@@ -273,7 +275,7 @@ func (c *Cluster) whyKeptOut() string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	switch {
-	case k.lost:
+	case k.outranked && !k.unlistedLocked():
 		return c.outrankedText()
 	case k.twin != nil:
 		return twinText(k.twin)

@@ -295,7 +295,7 @@ func Open(ctx context.Context, cfg Config) (*Cluster, error) {
 	for _, loop := range []func(context.Context){
 		g.runJoin, g.runUpdates, g.runMoves, g.runOwnName, c.runHasten, c.form.run, c.recon.run, c.runRemovalCheck, c.runDiagnosis,
 		c.runSuccessorCheck,
-		c.runReservations, c.runLone, c.runRestoreCheck, c.runCallerCheck, c.runCloneCheck,
+		c.runReservations, c.runLone, c.runRestoreCheck, c.runCallerCheck, c.runCloneCheck, c.runService,
 	} {
 		c.wg.Go(func() { loop(run) })
 	}

@@ -57,8 +57,8 @@ type identity struct {
 	KeepsOut bool `json:"keeps_out,omitempty"`
 	// MayHaveWrites is false for a fresh copy of a data directory, which no leader has known at its address.
 	MayHaveWrites bool `json:"may_have_writes,omitempty"`
-	// ServesFor is the rank of the node among its twins; see outranked.go.
-	ServesFor time.Duration `json:"serves_for,omitempty"`
+	// Rank decides between twins that no witness tells apart.
+	Rank rank `json:"rank,omitzero"`
 	// HadLeader is true if the node has known a leader lately.
 	HadLeader bool `json:"had_leader,omitempty"`
 	// LeftBehind is true while Cluster.LeftBehind has a result.
@@ -215,7 +215,7 @@ func (c *Cluster) identity() identity {
 		HTTPAddr: cfg.HTTPAddr, GossipAddr: c.GossipAddr(), Nonvoter: cfg.Nonvoter, Version: cfg.Version,
 		Application: c.application(), EtcdMember: c.etcdMember(), UsedNumbers: c.usedNumbers(),
 		HasLeader: cfg.Consensus.Leader() != "", KeepsOut: c.clones.refuses(), MayHaveWrites: c.clones.mayHaveWrites(),
-		HadLeader: c.hadLeader(), LeftBehind: c.LeftBehind() != "", ServesFor: c.servesFor(),
+		HadLeader: c.hadLeader(), LeftBehind: c.LeftBehind() != "", Rank: c.ownRank(),
 	}
 }
 

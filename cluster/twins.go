@@ -56,7 +56,8 @@ func (c *Cluster) twinAtFormerPlace(ctx context.Context) *identity {
 	for i := range places {
 		wg.Go(func() {
 			p := &places[i]
-			if twins[i] = c.otherProcess(ctx, c.cfg.ServerID, c.cfg.RaftAddr, p.Addr); twins[i] == nil {
+			twins[i] = c.otherProcess(ctx, c.cfg.ServerID, c.cfg.RaftAddr, p.Addr)
+			if twins[i] == nil {
 				return
 			}
 			// Another address may drop packets.
@@ -89,8 +90,8 @@ func (c *Cluster) onTwin(ctx context.Context, in twinRequest) (empty, error) {
 	twin := c.announcedTwin(ctx)
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.yieldsTo == nil && c.outranksLocked(twin) {
-		c.yieldLocked(twin)
+	if k.yieldsTo == nil {
+		c.yieldIfOutrankedLocked(twin)
 	}
 	return empty{}, nil
 }

@@ -84,7 +84,8 @@ func TestFormerDisksAreFoundAfterTwoMoves(t *testing.T) {
 	gossip := procs.Addrs(t, 2)
 	for i, n := range s.copies {
 		n.cfg.RaftAddr, n.cfg.RaftAdvertise = n.ID+":71", n.ID+":71"
-		n.cfg.GossipAddr, n.cfg.GossipAdvertise, n.cfg.Join = gossip[i], gossip[i], gossip
+		n.cfg.GossipAddr, n.cfg.GossipAdvertise = gossip[i], gossip[i]
+		n.cfg.Join = gossip
 	}
 	s.start(s.copies...)
 	put(t, s.Cluster, s.copies[0], "moved", "v2")

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -90,13 +91,13 @@ func (s cloned) writeToBothPairs(t *testing.T) {
 	put(t, s.Cluster, s.originals[0], "production", "v")
 }
 
-// awaitKeptOut waits until each node has no leader, and gives the reason.
+// awaitKeptOut waits until each node has no leader, and gives a reason that matches the pattern.
 func (s cloned) awaitKeptOut(reason string, nodes ...*Node) {
 	s.t.Helper()
 	for _, n := range nodes {
 		s.Await(30*time.Second, n.ID+" to keep out", func() error {
 			checks := fmt.Sprint(n.Running().Replica().Ready())
-			if n.Running().Consensus().Leader() != "" || !strings.Contains(checks, reason) {
+			if n.Running().Consensus().Leader() != "" || !regexp.MustCompile(reason).MatchString(checks) {
 				return errors.New(checks)
 			}
 			return nil
@@ -158,8 +159,9 @@ func TestCopiesLeaveTheThirdNodeToTheOriginals(t *testing.T) {
 	s.awaitGrave(mayHaveWrites, slices.Concat(s.originals, s.copies)...)
 
 	// The copies must not take over while the originals restart, although they and the third node are a quorum.
+	// Its gossip may have shown them their twins before it was their witness.
 	s.stop(s.originals...)
-	s.awaitKeptOut("the other nodes list that one", s.copies...)
+	s.awaitKeptOut("the other nodes list that one|was serving first", s.copies...)
 	s.stop(s.copies...)
 	s.start(s.originals...)
 	s.Nodes = s.Nodes[:3]

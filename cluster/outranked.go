@@ -21,11 +21,9 @@ import (
 	"github.com/settkv/sett/internal/base/sleep"
 )
 
-// rankSteps is, in steps of the reconciler, both the lead that is clear and the gap that ends a rank. It outlasts an
-// election.
-const rankSteps = 6
-
-func (c *Cluster) rankMargin() time.Duration { return rankSteps * c.cfg.Timing.Reconcile }
+// rankMargin is both the lead that is clear and the gap that ends a rank. It outlasts an election, and several steps
+// of runService.
+func (c *Cluster) rankMargin() time.Duration { return max(3*time.Second, 6*c.cfg.Timing.Reconcile) }
 
 // service is the time in which this process has had a leader. A process that was paused, or long without a leader,
 // begins anew, because a copy may have taken its place.

@@ -88,7 +88,9 @@ func (s cloned) writeToBothPairs(t *testing.T) {
 	s.awaitMoves(s.copies[1])
 	s.stop(s.copies...)
 	s.start(s.originals...)
-	put(t, s.Cluster, s.originals[0], "production", "v")
+	for _, n := range s.originals {
+		put(t, s.Cluster, n, "production", "v")
+	}
 }
 
 // awaitKeptOut waits until each node has no leader, and gives a reason that matches the pattern.
@@ -160,6 +162,13 @@ func TestCopiesLeaveTheThirdNodeToTheOriginals(t *testing.T) {
 
 	// The copies must not take over while the originals restart, although they and the third node are a quorum.
 	// Its gossip may have shown them their twins before it was their witness.
+	for _, n := range s.copies {
+		s.until(30*time.Second, n.ID+" to store that it keeps out", func() bool {
+			marks, _ := filepath.Glob(filepath.Join(n.cfg.DataDir, "copy-of-*"))
+			known, _ := os.ReadFile(filepath.Join(n.cfg.DataDir, "clones.json"))
+			return len(marks) > 0 || strings.Contains(string(known), `"listed"`)
+		})
+	}
 	s.stop(s.originals...)
 	s.awaitKeptOut("the other nodes list that one|was serving first", s.copies...)
 	s.stop(s.copies...)

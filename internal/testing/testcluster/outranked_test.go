@@ -56,7 +56,9 @@ func TestCopiesStopNoClusterThatServes(t *testing.T) {
 	s.moveTwo(t)
 	s.stop(s.copies...)
 	s.start(s.originals...)
-	s.wantKey(s.originals[0], "moved", http.StatusNotFound)
+	for _, n := range s.originals {
+		s.wantKey(n, "moved", http.StatusNotFound)
+	}
 	s.start(s.copies...)
 	s.wantOutranked(s.copies...)
 	put(t, s.Cluster, s.originals[0], "production", "v")
@@ -70,7 +72,9 @@ func TestCopiesStopNoClusterThatServes(t *testing.T) {
 		must(t, os.Remove(marks[0]))
 	}
 	s.start(s.copies...)
-	put(t, s.Cluster, s.copies[0], "chosen", "v")
+	for _, n := range s.copies {
+		put(t, s.Cluster, n, "chosen", "v")
+	}
 	s.start(s.originals...)
 	s.wantOutranked(s.originals...)
 }
@@ -88,7 +92,9 @@ func TestFormerDisksAreFoundAfterTwoMoves(t *testing.T) {
 		n.cfg.Join = gossip
 	}
 	s.start(s.copies...)
-	put(t, s.Cluster, s.copies[0], "moved", "v2")
+	for _, n := range s.copies {
+		put(t, s.Cluster, n, "moved", "v2")
+	}
 	s.start(s.originals...)
 	s.wantOutranked(s.originals...)
 }

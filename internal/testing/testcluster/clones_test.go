@@ -79,13 +79,20 @@ func (s cloned) awaitMoves(n *Node) {
 	})
 }
 
+// moveTwo runs the copies as the cluster, and gives them a key that the originals lack.
+func (s cloned) moveTwo(t *testing.T, key string) {
+	t.Helper()
+	s.start(s.copies...)
+	for _, n := range s.copies {
+		s.awaitMoves(n)
+	}
+	put(t, s.Cluster, s.copies[0], key, "v")
+}
+
 // writeToBothPairs gives each pair a key of its own while the other is down. The originals go on running.
 func (s cloned) writeToBothPairs(t *testing.T) {
 	t.Helper()
-	s.start(s.copies...)
-	s.awaitMoves(s.copies[0])
-	put(t, s.Cluster, s.copies[0], "staging", "v")
-	s.awaitMoves(s.copies[1])
+	s.moveTwo(t, "staging")
 	s.stop(s.copies...)
 	s.start(s.originals...)
 	for _, n := range s.originals {
@@ -272,9 +279,7 @@ func TestCopyWithoutALeaderIsAGraveFinding(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	s := startCloned(t, false)
-	s.start(s.copies...)
-	s.awaitMoves(s.copies[0])
-	put(t, s.Cluster, s.copies[0], "moved", "v")
+	s.moveTwo(t, "moved")
 	s.stop(s.copies[1])
 	s.start(s.originals...)
 	s.awaitGrave(mayHaveWrites, s.originals[0])

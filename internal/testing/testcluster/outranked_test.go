@@ -20,21 +20,11 @@ func (s cloned) wantOutranked(nodes ...*Node) {
 	}
 }
 
-// moveTwo runs the copies as the cluster, and gives them a write that the originals lack.
-func (s cloned) moveTwo(t *testing.T) {
-	t.Helper()
-	s.start(s.copies...)
-	for _, n := range s.copies {
-		s.awaitMoves(n)
-	}
-	put(t, s.Cluster, s.copies[0], "moved", "v")
-}
-
 func TestFormerDisksOfAMovedClusterTakeNoWrites(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	s := startCloned(t, false)
-	s.moveTwo(t)
+	s.moveTwo(t, "moved")
 	s.start(s.originals...)
 	s.wantOutranked(s.originals...)
 	s.awaitGrave(mayHaveWrites, s.copies...)
@@ -53,7 +43,7 @@ func TestCopiesStopNoClusterThatServes(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	s := startCloned(t, false)
-	s.moveTwo(t)
+	s.moveTwo(t, "moved")
 	s.stop(s.copies...)
 	s.start(s.originals...)
 	for _, n := range s.originals {
@@ -83,7 +73,7 @@ func TestFormerDisksAreFoundAfterTwoMoves(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	s := startCloned(t, false)
-	s.moveTwo(t)
+	s.moveTwo(t, "moved")
 	s.stop(s.copies...)
 	gossip := procs.Addrs(t, 2)
 	for i, n := range s.copies {

@@ -49,8 +49,8 @@ func forEachServer[T any](ctx context.Context, c *Cluster, fn func(context.Conte
 	return forEach(ctx, c.cfg.Consensus.Configuration(), fn)
 }
 
-// forEach is forEachServer for some servers.
-func forEach[T any](ctx context.Context, servers []kv.Server, fn func(context.Context, kv.Server) T) []T {
+// forEach is forEachServer for some servers, or for places of one.
+func forEach[S, T any](ctx context.Context, servers []S, fn func(context.Context, S) T) []T {
 	out := make([]T, len(servers))
 	var wg sync.WaitGroup
 	for i, s := range servers {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/settkv/sett/peer"
@@ -51,23 +50,18 @@ func (c *Cluster) twinAtFormerPlace(ctx context.Context) *identity {
 	defer cancel()
 	places := c.watched(c.clones.former)
 	c.clones.former = places
-	twins := make([]*identity, len(places))
-	var wg sync.WaitGroup
-	for i := range places {
-		wg.Go(func() {
-			p := &places[i]
-			twins[i] = c.otherProcess(ctx, c.cfg.ServerID, c.cfg.RaftAddr, p.Addr)
-			if twins[i] == nil {
-				return
-			}
-			// Another address may drop packets.
-			cancel()
-			if time.Until(p.Until) < formerPlaceWatch-time.Hour { // each change is stored
-				p.Until = time.Now().Add(formerPlaceWatch)
-			}
-		})
+	twins := forEach(ctx, places, func(ctx context.Context, p formerPlace) *identity {
+		twin := c.otherProcess(ctx, c.cfg.ServerID, c.cfg.RaftAddr, p.Addr)
+		if twin != nil {
+			cancel() // another address may drop packets
+		}
+		return twin
+	})
+	for i, twin := range twins {
+		if twin != nil && time.Until(places[i].Until) < formerPlaceWatch-time.Hour { // each change is stored
+			places[i].Until = time.Now().Add(formerPlaceWatch)
+		}
 	}
-	wg.Wait()
 	return cmp.Or(twins...)
 }
 

@@ -1,0 +1,28 @@
+package cluster
+
+import "testing"
+
+// A call that finds no idle connection fails at the firewall by itself. So a round counts only if calls pass on both
+// sides of the ping, and one round is not enough.
+func TestPingFailsWhileOnlyOpenConnectionsWork(t *testing.T) {
+	t.Parallel()
+	r, from, followers := formLed(t, 2)
+	to, request := followers[0], post(pathPing, ping{})
+	calls := func() bool { return from.call(t.Context(), to.at(), request, &empty{}) == nil }
+	for range 10 {
+		eventually(t, "calls pass the firewall on an open connection", func() bool {
+			r.net.Heal()
+			if err := from.ping(t.Context(), to.at(), request); err != nil {
+				t.Fatalf("a ping without a firewall: %v", err)
+			}
+			r.net.RejectNew(from.cfg.Name, to.cfg.Name)
+			if !calls() {
+				return false
+			}
+			if from.ping(t.Context(), to.at(), request) == nil {
+				t.Fatal("a ping has passed, although no new connection opens")
+			}
+			return calls()
+		})
+	}
+}

@@ -33,7 +33,7 @@ ENV SETT_DEFAULT_DATA_DIR=/data/sett \
 ARG RUN_AS=65532:65532
 USER ${RUN_AS}
 EXPOSE 8080 7000 7946 7946/udp
-HEALTHCHECK --interval=2s --timeout=3s --start-period=20s --retries=3 CMD ["/sett", "health"]
+HEALTHCHECK --interval=4s --timeout=3s --start-period=20s --retries=2 CMD ["/sett", "health"]
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["/sett"]
 CMD ["serve"]

@@ -19,7 +19,8 @@ BENCH_ETCD ?= -duration 1.5s -rounds 5 -chart docs/images/bench-etcd.svg
 SOAK ?= -duration 3m
 # `make check` tests what the difference from this commit can reach. With BASE= it tests all packages.
 BASE ?= $(shell git merge-base HEAD '@{upstream}' 2>/dev/null || echo HEAD)
-# The tests of `make check` write and sync much. Their files are in memory if /dev/shm has 8 GiB free and may hold programs.
+# The tests of `make check` and `make test-long` write and sync much.
+# Their files are in memory if /dev/shm has 8 GiB free and may hold programs.
 CHECK_TMPDIR ?= $(shell [ "$$(df --output=avail -k /dev/shm 2>/dev/null | tail -n 1)" -gt 8388608 ] 2>/dev/null && \
 	! grep -q ' /dev/shm .*noexec' /proc/mounts && echo /dev/shm || echo "$${TMPDIR:-/tmp}")
 # The packages of `make race`, `make test-long` and `make lint-packages`, and the tests of the first two.
@@ -27,6 +28,7 @@ PACKAGES := ./...
 RUN      := .
 # The other modules that have Go files.
 MODULES := scripts/conformance scripts/badger scripts/bench/etcd scripts/bench/nats
+WIDTH_SINCE := 6df10b90
 # The suites of `make conformance`, and the server that they test.
 CONFORMANCE        ?= ./...
 CONFORMANCE_SERVER ?= $(CURDIR)/bin/etcd
@@ -70,7 +72,7 @@ cross: ## compile sett and the client for macOS and Windows; nothing is run
 run: ## a cluster of three nodes on this machine; Ctrl-C ends it
 	$(GO) run ./cmd/sett dev
 
-check: style ## what must hold before a commit, for the packages that the change can reach
+check: lint-width ## what must hold before a commit, for the packages that the change can reach
 	@test -z "$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go'))" || { gofmt -d $$(git ls-files -co --exclude-standard '*.go'); exit 1; }
 	$(GO) mod tidy -diff
 	GO="$(GO)" MODULES="$(MODULES)" TMPDIR="$(CHECK_TMPDIR)" bash scripts/check.sh "$(BASE)"
@@ -82,14 +84,19 @@ ci: ## all checks before a merge
 ci-full: ## all steps of CI at their full size, as every night
 	bash .ci/run --full
 
-.PHONY: style
-style: ## the width and the statements of new lines
-	$(GO) run ./scripts/style
+# Only lines that have changed since WIDTH_SINCE are measured. This linter loads no types, so it takes seconds.
+.PHONY: lint-width
+lint-width: $(GOLANGCI)
+	@git cat-file -e $(WIDTH_SINCE) 2>/dev/null || \
+		{ echo "!!! SKIPPED: the width of new lines, because the commit $(WIDTH_SINCE) is missing"; exit; }; \
+	status=0; for module in . $(MODULES); do \
+		(cd $$module && "$(CURDIR)/$(GOLANGCI)" run --enable-only lll --new-from-rev $(WIDTH_SINCE)) || status=1; \
+	done; exit $$status
 
 lint-workflows: ## actionlint on the workflows for GitHub
 	$(GO) run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 
-lint: lint-packages lint-modules ## golangci-lint on all modules, with go vet and staticcheck
+lint: lint-packages lint-modules lint-width ## golangci-lint on all modules, with go vet and staticcheck
 
 # The suites are linted with the flags of `make conformance`, so that Kubernetes is compiled only once.
 lint-modules: $(GOLANGCI)
@@ -108,14 +115,18 @@ $(GOLANGCI): scripts/tools/go.mod
 test: ## the quick tests of every package, as a newcomer runs them
 	$(GO) test ./...
 
-# Many tests wait more than they work, so three packages run at a time. Those of whole clusters have timers that other
-# packages' compiles and syncs would exceed, so each gets the machine to itself.
+# Many tests wait more than they work, so three packages run at a time, and those that wait most start first. The tests of
+# whole clusters have timers that the big packages would exceed, so testcluster comes last, and faulttest runs alone. That
+# limits the memory of nodes, so its files must be on a disk. FAULT_SIZES is more environment for it.
+WAITING := -e /compat$$ -e /etcdapi$$ -e /takeover$$ -e /guides$$
 test-long: ## all tests at their full size; some need root
 	packages=$$($(GO) list $(PACKAGES)) || exit; status=0; \
-	for group in "$$(echo "$$packages" | grep -v -e /testcluster -e /faulttest)" \
-		"$$(echo "$$packages" | grep /testcluster)" "$$(echo "$$packages" | grep /faulttest)"; do \
-		[ -z "$$group" ] || TEST_LONG=1 $(GO) test -count=1 -p 3 -timeout 30m -run '$(RUN)' $$group || status=1; \
-	done; exit $$status
+	pick() { echo "$$packages" | grep "$$@"; }; \
+	run() { [ $$# -eq 0 ] || TEST_LONG=1 $(GO) test -count=1 -p 3 -timeout 30m -run '$(RUN)' "$$@"; }; \
+	(export TEST_LONG=1 $(FAULT_SIZES); run $$(pick /faulttest)) || status=1; \
+	most=$$(pick $(WAITING); pick -v $(WAITING) -e /testcluster -e /faulttest; pick /testcluster); \
+	(export TMPDIR="$(CHECK_TMPDIR)"; run $$most) || status=1; \
+	exit $$status
 
 seeds: ## every seeded test with 100 seeds, a slow one with ten; SEEDS=N changes the number
 	TMPDIR="$(CHECK_TMPDIR)" bash scripts/seeds.sh
@@ -136,7 +147,7 @@ race-build:
 	$(GO) list $(RACE_FLAGS) -export -test $(PACKAGES) >/dev/null
 
 fault: ## kill -9 on real processes, fifty times
-	TEST_LONG=1 SETT_FAULT_KILLS=50 $(GO) test -count=1 -v -timeout 15m ./internal/testing/faulttest
+	TEST_LONG=1 SETT_FAULT_KILLS=50 $(GO) test -count=1 -v -timeout 15m ./test/faulttest
 
 # The overlay lets the soak test shift the wall clock of its own build of sett.
 soak: ## random faults on real processes under load; most kinds need root
@@ -172,7 +183,9 @@ bench-etcd: ## a plain build of Sett in turn with etcd: the table of ratios, and
 	$(GO) build -o bin/plain/sett ./cmd/sett
 	$(GO) -C scripts/bench/etcd build -o ../../../bin/bench-etcd .
 	$(GO) -C scripts/bench/nats build -o ../../../bin/bench-nats .
-	$(GO) run ./scripts/bench -sett bin/plain/sett -etcd bin/bench-etcd -nats bin/bench-nats $(BENCH_ETCD)
+	$(GO) -C scripts/conformance build -o ../../bin/bench-etcdutl go.etcd.io/etcd/etcdutl/v3
+	$(GO) run ./scripts/bench -sett bin/plain/sett -etcd bin/bench-etcd -etcdutl bin/bench-etcdutl \
+		-nats bin/bench-nats $(BENCH_ETCD)
 
 image: build ## the container image, from bin/sett
 	docker build --target prebuilt --tag sett:$(VERSION) --tag sett:dev .

@@ -21,11 +21,11 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 	"pgregory.net/rapid"
 
+	"github.com/settkv/sett/internal/framing"
 	"github.com/settkv/sett/internal/storage/dbdir"
-	"github.com/settkv/sett/internal/storage/framing"
-	"github.com/settkv/sett/internal/testing/long"
-	"github.com/settkv/sett/internal/testing/property"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/long"
+	"github.com/settkv/sett/test/property"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden files")

@@ -12,16 +12,16 @@ import (
 	"filippo.io/age"
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/transfer/format"
+	"github.com/settkv/sett/internal/format"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
 )
 
 // Files are compressed with zstd, and may then be encrypted with age. Unwrap detects both by their magic
 // bytes, so it accepts plain files too.
 const (
-	// windowBytes bounds the memory of a compressor, and maxWindowBytes that of a decompressor.
-	windowBytes    = 1 << 20
+	// windowBytes is half the memory of a compressor's history, and maxWindowBytes bounds that of a decompressor.
+	windowBytes    = 512 << 10
 	maxWindowBytes = 8 << 20
 	// maxWorkFactor bounds scrypt's memory for a pass phrase to 2^18 KiB, or 256 MiB. It is age's default.
 	maxWorkFactor = 18
@@ -30,16 +30,16 @@ const (
 // Compress returns a writer that compresses a backup into w. Closing it completes the stream but does not close w.
 func Compress(w io.Writer) (io.WriteCloser, error) {
 	return zstd.NewWriter(w, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(windowBytes),
-		zstd.WithEncoderConcurrency(1), zstd.WithLowerEncoderMem(true))
+		zstd.WithEncoderConcurrency(1))
 }
 
-// WriteCompressed is like [Write], but compresses the file.
+// WriteCompressed is like [Write], but compresses the file. Another goroutine may write to w while it reads src.
 func WriteCompressed(w io.Writer, src kv.Backup) (Summary, error) {
 	z, err := Compress(w)
 	if err != nil {
 		return Summary{}, err
 	}
-	sum, err := Write(z, src)
+	sum, err := writeFile(z, src, true)
 	if err != nil {
 		return sum, err // without Close, the compressed data is incomplete too
 	}

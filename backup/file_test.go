@@ -10,9 +10,9 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/settkv/sett/internal/testing/long"
-	"github.com/settkv/sett/internal/transfer/format"
+	"github.com/settkv/sett/internal/format"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/long"
 )
 
 // wrap compresses plain, and encrypts it if secret is not nil.

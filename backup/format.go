@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/settkv/sett/internal/storage/framing"
-	"github.com/settkv/sett/internal/transfer/format"
+	"github.com/settkv/sett/internal/format"
+	"github.com/settkv/sett/internal/framing"
 	"github.com/settkv/sett/kv"
 )
 
@@ -26,18 +26,29 @@ var framed = framing.Format{
 
 // appendHeader appends the header of a file: base, revision, time in milliseconds, keys and bytes, 8 bytes each and
 // little-endian, then the cluster's id and the node's name, each length-prefixed.
+//
+// If the cluster required tokens, the length of the name ends with a needless group of zero bits: 5 is 85 00 instead of
+// 05. Versions before 0.4.0 reject any further field, but read that as the same number.
 func appendHeader(b []byte, h kv.BackupHeader) []byte {
 	for _, n := range []uint64{uint64(h.Base), uint64(h.Revision), uint64(h.CreatedAt.UnixMilli()), h.Keys, h.Bytes} {
 		b = binary.LittleEndian.AppendUint64(b, n)
 	}
-	return appendString(appendString(b, h.ClusterID), h.Node)
+	b = binary.AppendUvarint(appendString(b, h.ClusterID), uint64(len(h.Node)))
+	if h.RequiresTokens {
+		b[len(b)-1] |= 0x80
+		b = append(b, 0)
+	}
+	return append(b, h.Node...)
 }
 
 func decodeHeader(b []byte) (kv.BackupHeader, error) {
 	d := framing.Decoder{Rest: b}
 	h := kv.BackupHeader{Base: kv.Revision(d.Uint64()), Revision: kv.Revision(d.Uint64()), CreatedAt: time.UnixMilli(int64(d.Uint64())).UTC()}
 	h.Keys, h.Bytes = d.Uint64(), d.Uint64()
-	h.ClusterID, h.Node = string(d.Bytes()), string(d.Bytes())
+	h.ClusterID = string(d.Bytes())
+	_, lengthBytes := binary.Uvarint(d.Rest)
+	h.RequiresTokens = lengthBytes > 1 && d.Rest[lengthBytes-1] == 0
+	h.Node = string(d.Bytes())
 	if d.Bad || len(d.Rest) > 0 || h.Revision == 0 || h.Revision > maxCount || h.Base > h.Revision {
 		return h, kv.Errorf(kv.CodeInvalidArgument, "backup has a malformed header")
 	}

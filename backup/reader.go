@@ -8,8 +8,8 @@ import (
 	"hash"
 	"io"
 
-	"github.com/settkv/sett/internal/storage/framing"
-	"github.com/settkv/sett/internal/transfer/format"
+	"github.com/settkv/sett/internal/format"
+	"github.com/settkv/sett/internal/framing"
 	"github.com/settkv/sett/kv"
 )
 

@@ -11,9 +11,9 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/settkv/sett/internal/storage/framing"
-	"github.com/settkv/sett/internal/storage/manifest"
-	"github.com/settkv/sett/internal/transfer/format"
+	"github.com/settkv/sett/internal/format"
+	"github.com/settkv/sett/internal/framing"
+	"github.com/settkv/sett/internal/manifest"
 )
 
 const bufferBytes = 64 << 10

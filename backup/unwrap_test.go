@@ -12,7 +12,7 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/settkv/sett/internal/transfer/format"
+	"github.com/settkv/sett/internal/format"
 )
 
 func newKey(t *testing.T) (*age.X25519Identity, *Secret) {

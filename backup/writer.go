@@ -5,7 +5,7 @@ import (
 	"crypto/sha256"
 	"io"
 
-	"github.com/settkv/sett/internal/storage/framing"
+	"github.com/settkv/sett/internal/framing"
 	"github.com/settkv/sett/kv"
 )
 
@@ -22,11 +22,16 @@ type Summary struct {
 
 // Write writes all entries of src to w as one uncompressed file, in constant memory. It closes neither src nor w. After an
 // error the file is incomplete, and every reader rejects it.
-func Write(w io.Writer, src kv.Backup) (Summary, error) {
+func Write(w io.Writer, src kv.Backup) (Summary, error) { return writeFile(w, src, false) }
+
+func writeFile(w io.Writer, src kv.Backup, overlap bool) (Summary, error) {
 	h := src.Header()
 	out, err := framing.NewWriter(w, &framed, appendHeader(nil, h))
 	if err != nil {
 		return Summary{}, err
+	}
+	if overlap {
+		defer out.Overlap()()
 	}
 	order := order{header: h}
 	var key, attributes []byte

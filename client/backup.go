@@ -6,8 +6,7 @@ import (
 	"net/http"
 	"strconv"
 
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/base/pair"
+	"github.com/settkv/sett/internal/feature"
 	"github.com/settkv/sett/kv"
 )
 
@@ -18,7 +17,7 @@ import (
 func (c *Client) Backup(ctx context.Context, q kv.BackupQuery) (io.ReadCloser, error) {
 	r := readWith("/v1/snapshot", q.ReadOptions)
 	r.header, r.stream, r.forwarded = http.Header{"Accept-Encoding": {"zstd"}}, true, false
-	r.header.Set(pair.LevelHeader, strconv.Itoa(feature.Highest))
+	r.header.Set(headerLevel, strconv.Itoa(feature.Highest))
 	setParam(r.query, "since", q.Since, formatRevision)
 	setParam(r.query, "replaced", q.Replaced, formatRevision)
 	a, err := c.do(ctx, r)
@@ -93,9 +92,12 @@ type RestoreOptions struct {
 	// KeepRevisions keeps the revisions of each key, and lets leases be renewed. The cluster continues at exactly the
 	// backup's revision. The restore fails with kv.ErrConflict unless that is above the cluster's.
 	KeepRevisions bool
-	// OfStandby says that a standby has saved the backup. From feature level 5, a new cluster then needs
-	// kv.SwitchConfirm.
-	OfStandby bool
+	// KeysOnly restores the backup of a cluster that required tokens into one that requires none, where every client
+	// can read the data. Without it, that restore fails with kv.ErrConflict.
+	KeysOnly bool
+	// Force restores although that ends the undo of an earlier restore, or although the backup is of a cluster that never
+	// had a key and this one has some. Without it, such a restore fails with kv.ErrConflict.
+	Force bool
 }
 
 // RestoreWith is Restore with options.

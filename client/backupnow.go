@@ -11,9 +11,7 @@ import (
 // wait; Config.Timeout does not. The error matches kv.ErrConflict if the leader has no target, or the target fails.
 func (c *Client) BackupNow(ctx context.Context) (saved kv.SavedBackup, err error) {
 	// The next request would retry without a limit, so a read first finds out whether the cluster has a leader.
-	probe := read("/v1/revision")
-	probe.query.Set("at", "now")
-	_, err = c.do(ctx, probe)
+	_, err = c.Standby(ctx)
 	if err != nil {
 		return saved, err
 	}

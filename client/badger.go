@@ -1,12 +1,16 @@
 package client
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"time"
 
-	"github.com/settkv/sett/internal/transfer/badger/badgerfile"
+	"github.com/settkv/sett/internal/badgerfile"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/wire"
 )
 
 // BadgerExport is the result of ExportBadger.
@@ -18,7 +22,8 @@ type BadgerExport struct {
 
 // ExportBadger is like Export, but writes a file for DB.Load of Badger v2, v3 and v4. The file has the keys in
 // ascending order, with their values, their expiry rounded up to a second, and the parameter badger-meta of their
-// content type as user metadata. It works with nodes of every version, and w needs no buffer.
+// content type as user metadata. A leased key expires after its lease's time to live, so the token must be allowed to
+// read that lease. It works with nodes of every version, and w needs no buffer.
 //
 // If the scan fails after its first key, the output ends inside a frame, so that DB.Load fails too.
 func (c *Client) ExportBadger(ctx context.Context, w io.Writer, prefix string, o kv.ReadOptions) (BadgerExport, error) {
@@ -28,7 +33,19 @@ func (c *Client) ExportBadger(ctx context.Context, w io.Writer, prefix string, o
 	}
 	defer s.Close()
 	file := badgerfile.NewWriter(w)
+	ends := map[kv.LeaseID]time.Time{}
 	for s.Next(ctx) {
+		if id := s.item.Lease; id != 0 {
+			if _, known := ends[id]; !known {
+				l, err := c.Lease(ctx, id)
+				if err != nil && !errors.Is(err, kv.ErrNotFound) { // the keys of an ended lease expire at once
+					return BadgerExport{}, fmt.Errorf("read the lease of the key %.200q: %w", s.item.Key, err)
+				}
+				ends[id] = time.Now().Add(l.TTL)
+			}
+			s.item.ExpiresAt = ends[id]
+		}
+		file.RequiresTokens = file.RequiresTokens || bytes.HasSuffix(s.line, []byte(wire.ProtectedEnd))
 		err := file.Add(&s.item)
 		if err != nil {
 			return BadgerExport{}, fmt.Errorf("write the export: %w", err)

@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/settkv/sett/internal/base/deadline"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -51,9 +51,8 @@ type batcher struct {
 	readers sync.Pool
 
 	mu sync.Mutex
-	// reads and writes have separate batches, because writes take longer. So have the calls of queues, because nodes of
-	// version 0.2.0 reject a whole batch that has one.
-	reads, writes, jobs lane
+	// reads and writes have separate batches, because writes take longer.
+	reads, writes lane
 }
 
 type lane struct {
@@ -115,18 +114,14 @@ func newBatcher(cfg *Config) *batcher {
 	return &batcher{
 		reads:  lane{open: make([]*batch, n), resume: resume},
 		writes: lane{open: make([]*batch, n), resume: resume},
-		jobs:   lane{open: make([]*batch, n), resume: make([]time.Time, n)},
 	}
 }
 
 // busy reports whether a further call would go in a batch. q may be nil.
 func (q *batcher) busy() bool { return q != nil && q.calls.Load() >= loneCalls }
 
-func (q *batcher) laneOf(r *request) *lane {
-	switch {
-	case r.ofQueue:
-		return &q.jobs
-	case r.write:
+func (q *batcher) laneOf(r *apiCall) *lane {
+	if r.write {
 		return &q.writes
 	}
 	return &q.reads
@@ -141,7 +136,7 @@ func (q *batcher) gathering() int {
 }
 
 // small reports whether r, a request for one key or job, fits a line of a batch.
-func (r *request) small() bool {
+func (r *apiCall) small() bool {
 	size := len(r.path) + len(r.once) + len(r.body)
 	for _, v := range r.query {
 		size += len(v[0])
@@ -158,7 +153,7 @@ func (r *request) small() bool {
 
 // share makes the first attempt of r in a batch. The attempt ends with ctx, or at end. shared is false if r was certainly not
 // executed and must go alone.
-func (c *Client) share(ctx context.Context, i int, r *request, end time.Time) (a *response, v verdict, shared bool) {
+func (c *Client) share(ctx context.Context, i int, r *apiCall, end time.Time) (a *response, v verdict, shared bool) {
 	first := r.batchable && c.batcher != nil
 	r.batchable = false
 	if !first || c.batcher.calls.Load() <= loneCalls || ctx.Err() != nil || httptrace.ContextClientTrace(ctx) != nil || !r.small() || !c.responsive(i) {
@@ -209,7 +204,7 @@ func (b *batch) await(ctx context.Context, call *sharedCall, end time.Time) (*sh
 		select {
 		case res := <-call.done:
 			return res, nil
-		case <-deadline.Parent(ctx).Done():
+		case <-wait.DeadlineParent(ctx).Done():
 		case <-b.slow:
 		}
 	}
@@ -330,9 +325,9 @@ func (c *Client) sendBatch(ctx context.Context, l *lane, b *batch) {
 	if len(calls) == 0 {
 		return
 	}
-	r := request{method: http.MethodPost, path: wire.BatchPath, header: http.Header{"Content-Type": {wire.NDJSON}},
+	r := apiCall{method: http.MethodPost, path: wire.BatchPath, header: http.Header{"Content-Type": {wire.NDJSON}},
 		body: make([]byte, 0, b.bytes), write: true, forwarded: l != &c.batcher.reads,
-		stream: true, heartbeat: true, untimed: true, only: c.onlyCluster()}
+		stream: true, heartbeat: true, untimed: true}
 	for _, call := range calls {
 		r.body = append(r.body, call.line...)
 	}
@@ -345,8 +340,6 @@ func (c *Client) sendBatch(ctx context.Context, l *lane, b *batch) {
 		rest.lost = cmp.Or(v.err.Err, errors.New(v.err.Msg))
 	}
 	if v.foreign || a != nil && (a.status == http.StatusNotFound || a.header.Get(headerNode) == "" || a.stream != nil && a.mediaType() != wire.NDJSON) {
-		c.batcher.suspend(b, longBreak)
-	} else if l == &c.batcher.jobs && a != nil && a.status == http.StatusBadRequest { // the node is too old for them
 		c.batcher.suspend(b, longBreak)
 	} else if (v.err != nil || rest.lost != nil) && ctx.Err() == nil {
 		c.batcher.suspend(b, shortBreak)
@@ -366,7 +359,6 @@ func (c *Client) receive(ctx context.Context, b *batch, a *response, calls []*sh
 	lines := lineReader{r: buffered}
 	node, cluster := a.get(headerNode), a.get(headerCluster)
 	level, phase := a.get(headerLevel), a.get(headerStandby)
-	oldSites := a.get(headerOldSites)
 	var res wire.BatchLine
 	for left := len(calls); left > 0; {
 		line, err := lines.next()
@@ -397,9 +389,6 @@ func (c *Client) receive(ctx context.Context, b *batch, a *response, calls []*sh
 		if phase != "" {
 			res.Headers.Set(headerStandby, phase)
 		}
-		if oldSites != "" {
-			res.Headers.Set(headerOldSites, oldSites)
-		}
 		call.ended, left = true, left-1
 		own.endpoint, own.status, own.listed, own.resent = a.endpoint, res.Status, slices.Clone(res.Headers), resent
 		call.done <- own
@@ -416,6 +405,7 @@ func (c *Client) receive(ctx context.Context, b *batch, a *response, calls []*sh
 
 // findLeader asks the endpoints that have never responded for their nodes, if the leader is at none of the others. A busy client
 // that only writes would stay with a follower, which has to forward each write.
+// It asks once a minute at most.
 func (c *Client) findLeader() {
 	var unknown []int
 	c.mu.Lock()

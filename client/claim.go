@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -72,14 +72,14 @@ type hold struct {
 }
 
 // namedRequest returns a request for the lock or election name. The request is retried as a read is.
-func namedRequest(method, prefix, name, action string) request {
-	return request{
+func namedRequest(method, prefix, name, action string) apiCall {
+	return apiCall{
 		method: method, path: prefix + name + action, rawPath: prefix + escapeKey(name) + action, anyName: name != "",
 		query: url.Values{}, header: http.Header{},
 	}
 }
 
-func (c *claimant) request(method, action string, fence kv.Revision) request {
+func (c *claimant) request(method, action string, fence kv.Revision) apiCall {
 	r := namedRequest(method, c.prefix, c.name, action)
 	r.query.Set("lease", c.s.lease.ID.String())
 	setParam(r.query, "fence", fence, formatRevision)
@@ -165,13 +165,13 @@ func (c *claimant) acquire(ctx context.Context, value []byte, wait bool) error {
 
 // ask sends the claim until a node decides it or the session ends. A repeated request keeps its place in the queue.
 // Its idempotency key keeps a copy that arrives after the decision from having an effect.
-func (c *claimant) ask(caller context.Context, value []byte, wait bool) (kv.Claim, error) {
+func (c *claimant) ask(caller context.Context, value []byte, block bool) (kv.Claim, error) {
 	r := c.request(http.MethodPost, "", 0)
 	r.body, r.untimed = value, true
 	// A single endpoint may be a load balancer, where a probe says nothing about the node that has the request.
 	r.overdue, r.waits = c.awaitOverdue, len(c.s.c.endpoints) > 1
 	r.query.Set("timeout", "0")
-	if wait {
+	if block {
 		r.query.Set("timeout", "never")
 	}
 	if c.limit != 1 {
@@ -194,13 +194,13 @@ func (c *claimant) ask(caller context.Context, value []byte, wait bool) (kv.Clai
 			r.header.Set(headerIdempotencyKey, rand.Text())
 			continue
 		}
-		if final(e) || !sleep.For(c.s.ctx, 4*firstPause) {
+		if final(e) || !wait.For(c.s.ctx, 4*firstPause) {
 			return kv.Claim{}, c.explain(err)
 		}
 	}
 }
 
-func (r *request) claim(a *response) (kv.Claim, error) {
+func (r *apiCall) claim(a *response) (kv.Claim, error) {
 	var f wire.Claim
 	if err := r.decode(a, &f); err != nil {
 		return kv.Claim{}, err
@@ -275,7 +275,7 @@ func (c *claimant) leave(fence kv.Revision) {
 		if !mayRemoveLater(c.remove(c.s.ctx, fence)) {
 			return
 		}
-		sleep.For(c.s.ctx, pause)
+		wait.For(c.s.ctx, pause)
 	}
 }
 

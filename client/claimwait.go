@@ -6,8 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/wire"
 )
 
@@ -23,13 +22,14 @@ const (
 // for ever.
 //
 // The reads are rare and have no retries, because they share the client's limit of requests with the renewals.
+// It reads the queue about once in the session's time to live, and at least every 30 s unless the queue is long.
 func (c *claimant) awaitOverdue(ctx context.Context) {
 	shortest := max(min(4*c.s.interval(), watchIdle), responseGrace)
 	own := func(waiter wire.Claim) bool { return waiter.Lease == wire.LeaseID(c.s.lease.ID) }
-	for pause := shortest; sleep.For(ctx, pause); {
+	for pause := shortest; wait.For(ctx, pause); {
 		queue, ok := c.readQueue(ctx)
 		if ok && !slices.ContainsFunc(queue.Waiters, own) {
-			sleep.For(ctx, responseGrace)
+			wait.For(ctx, responseGrace)
 			return
 		}
 		if ok {
@@ -44,6 +44,6 @@ func (c *claimant) readQueue(ctx context.Context) (queue wire.Lock, ok bool) {
 	defer cancel()
 	r := namedRequest(http.MethodGet, locksPath, c.name, "")
 	a, v := c.s.c.try(ctx, c.s.c.order(false)[0], &r, 0)
-	ok = v.err == nil && a.phase() == kv.StandbyNone && r.decode(a, &queue) == nil
+	ok = v.err == nil && r.decode(a, &queue) == nil
 	return queue, ok
 }

@@ -3,7 +3,6 @@ package client
 import (
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -12,9 +11,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/base/numbered"
+	"github.com/settkv/sett/internal/network"
+	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
 )
 
 // DefaultEndpoint is the endpoint of a local node with default settings.
@@ -25,8 +25,9 @@ const DefaultTimeout = 10 * time.Second
 
 // Config configures a Client. The zero value connects to a node on this machine.
 type Config struct {
-	// Endpoints are URLs of nodes, such as http://10.0.0.1:8080. A URL without a scheme means
-	// http. Default: DefaultEndpoint.
+	// Endpoints are URLs of nodes, such as http://10.0.0.1:8080. One without a scheme means https if TLS is set, or
+	// if a token or a password would go to another address than loopback. Otherwise it means http. Without a port
+	// either, it means 8080. Default: the address of DefaultEndpoint.
 	Endpoints []string
 	// Timeout is the timeout of a call, including retries, if its context has no deadline.
 	// Default: DefaultTimeout.
@@ -38,14 +39,14 @@ type Config struct {
 	HTTPClient *http.Client
 	// Token is sent with every request, if it is not empty. Blanks and line ends around it are ignored.
 	Token string
-	// User and Password are those of a user of etcd's API. Without a Token, the Client logs in with them before its
-	// first request, and again when the login has expired.
+	// User and Password are those of a user of etcd's API. The Client logs in with them before its first request,
+	// and again when the login has expired. They can't be combined with Token.
 	User, Password string
 	// TLS has the authorities that the Client trusts, and its certificate if the nodes want one. Nil means those of the
-	// system, and no certificate. It has no effect if HTTPClient is set.
+	// system, and no certificate. It can't be combined with HTTPClient.
 	TLS *tls.Config
 	// HTTP2 makes the Client use HTTP/2 only, with prior knowledge where there is no TLS. Many
-	// calls then share one connection to each node. It has no effect if HTTPClient is set.
+	// calls then share one connection to each node. It can't be combined with HTTPClient.
 	HTTP2 bool
 	// DisableBatching makes each call a request of its own. Otherwise concurrent calls for single keys and jobs
 	// share requests, unless the Transport of HTTPClient is not an *http.Transport.
@@ -53,24 +54,22 @@ type Config struct {
 	// SingleBucket makes the Client ignore the names of buckets and filters: all names of Bucket
 	// mean one bucket, and all names of Filter mean one filter.
 	SingleBucket bool
-	// OnStandbyChange may be nil. It is called before a change of tokens, policies, pins or the history goes to a
-	// standby, while the endpoints in silent do not respond. One of them may lead to the site that takes writes. If
-	// the function returns false, the call ends with kv.ErrStandby instead.
-	OnStandbyChange func(silent []string) bool
 }
 
 // Client sends requests to one cluster. It is safe for concurrent use.
 type Client struct {
+	// endpoints show no password. basicAuth has the user and the password of each, or nil.
 	endpoints []*url.URL
+	basicAuth []*url.Userinfo
 	timeout   time.Duration
 	http      *http.Client
 	own       bool
 	token     string
 	login     *login   // nil without a user
 	batcher   *batcher // nil if the client does not batch
-	// numbering is true if the last response to a write has shown that the cluster accepts the keys of counter.
+	// numbering is true once a node has accepted the token for a write. Until then, writes have ordinary keys.
 	numbering atomic.Bool
-	counter   numbered.Counter
+	counter   request.KeyCounter
 
 	singleBucket bool
 
@@ -85,13 +84,6 @@ type Client struct {
 	failed []time.Time
 	// nodes has the id of the node at each endpoint, or "" if unknown.
 	nodes []string
-	sites sites
-	// moved has an entry for each endpoint.
-	moved []movedCheck
-	// onStandbyChange is that of the Config.
-	onStandbyChange func(silent []string) bool
-	// siteSearch is closed when the running search for the writer ends. It is nil without one.
-	siteSearch chan struct{}
 	// leader is the id of the leader that the last response named.
 	leader string
 	// searched is the time at which findLeader last asked the endpoints.
@@ -100,24 +92,27 @@ type Client struct {
 
 // New returns a Client. It opens no connection.
 func New(cfg Config) (*Client, error) {
+	if err := cfg.check(); err != nil {
+		return nil, err
+	}
 	if len(cfg.Endpoints) == 0 {
-		cfg.Endpoints = []string{DefaultEndpoint}
+		cfg.Endpoints = []string{strings.TrimPrefix(DefaultEndpoint, "http://")}
 	}
 	if cfg.Timeout <= 0 {
 		cfg.Timeout = DefaultTimeout
 	}
 	c := &Client{timeout: cfg.Timeout, token: input.Secret(cfg.Token), http: cfg.HTTPClient, singleBucket: cfg.SingleBucket, nodes: make([]string, len(cfg.Endpoints)), failed: make([]time.Time, len(cfg.Endpoints))}
-	c.onStandbyChange = cfg.OnStandbyChange
-	c.moved = make([]movedCheck, len(cfg.Endpoints))
-	c.sites.clusters = make([]string, len(cfg.Endpoints))
-	for _, text := range cfg.Endpoints {
-		u, err := parseEndpoint(text)
-		if err != nil {
-			return nil, fmt.Errorf("endpoint %q: %w", text, err)
-		}
-		c.endpoints = append(c.endpoints, u)
+	urls, err := network.Caller{TLS: cfg.TLS != nil, Login: c.token != "" || cfg.User != ""}.URLs(cfg.Endpoints)
+	if err != nil {
+		return nil, err
 	}
-	if cfg.User != "" && c.token == "" {
+	for _, u := range urls {
+		c.endpoints, c.basicAuth = append(c.endpoints, u), append(c.basicAuth, u.User)
+		if _, hasPassword := u.User.Password(); hasPassword {
+			u.User = url.UserPassword(u.User.Username(), "xxxxx")
+		}
+	}
+	if cfg.User != "" {
 		c.login = &login{user: cfg.User, password: cfg.Password}
 	}
 	c.batcher = newBatcher(&cfg)
@@ -131,6 +126,19 @@ func New(cfg Config) (*Client, error) {
 		}
 	}
 	return c, nil
+}
+
+// check returns an error if a Client would ignore a field.
+func (cfg *Config) check() error {
+	switch {
+	case cfg.HTTPClient != nil && (cfg.TLS != nil || cfg.HTTP2):
+		return errors.New("the Config has HTTPClient, which would ignore TLS and HTTP2; set them in its Transport")
+	case cfg.User != "" && input.Secret(cfg.Token) != "":
+		return errors.New("the Config has both Token and User; give one")
+	case cfg.User == "" && cfg.Password != "":
+		return errors.New("the Config has a Password, but no User")
+	}
+	return nil
 }
 
 // deadConnection is how long a connection may take for a TLS handshake, a write or a ping of HTTP/2. Those go on after their
@@ -168,25 +176,13 @@ func (c *Client) Close() {
 	}
 }
 
-// Endpoints returns the endpoints as complete URLs.
+// Endpoints returns the endpoints as complete URLs. A password is replaced by xxxxx.
 func (c *Client) Endpoints() []string {
 	list := make([]string, len(c.endpoints))
 	for i, u := range c.endpoints {
 		list[i] = u.String()
 	}
 	return list
-}
-
-func parseEndpoint(text string) (*url.URL, error) {
-	if !strings.Contains(text, "://") {
-		text = "http://" + text
-	}
-	u, err := url.Parse(text)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.RawQuery != "" || u.Fragment != "" {
-		return nil, errors.New("want a URL such as http://10.0.0.1:8080")
-	}
-	u.Path, u.RawPath = strings.TrimSuffix(u.Path, "/"), ""
-	return u, nil
 }
 
 // sidelined is how long order puts an endpoint last after a failure.
@@ -198,8 +194,7 @@ func (c *Client) sidelinedLocked(i int) bool {
 
 // order returns the indices of the endpoints in the order to try them. A request for the
 // leader goes to the leader if its endpoint is known, else to the endpoint that responded to the
-// last such request. Reads go to each endpoint in turn. Endpoints of a standby come later, and those that failed
-// recently last.
+// last such request. Reads go to each endpoint in turn. Endpoints that failed recently come last.
 func (c *Client) order(forLeader bool) []int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -216,28 +211,14 @@ func (c *Client) order(forLeader bool) []int {
 	for n := range list {
 		list[n] = (first + n) % len(list)
 	}
-	c.sortEndpointsLocked(list)
-	return list
-}
-
-// sortEndpoints applies the preferences of order to the rest of a round, after the client has learned of other sites.
-func (c *Client) sortEndpoints(list []int) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.sortEndpointsLocked(list)
-}
-
-func (c *Client) sortEndpointsLocked(list []int) {
 	rank := func(i int) int {
-		switch {
-		case c.sidelinedLocked(i):
-			return 2
-		case !c.prefersLocked(i):
+		if c.sidelinedLocked(i) {
 			return 1
 		}
 		return 0
 	}
 	slices.SortStableFunc(list, func(i, j int) int { return rank(i) - rank(j) })
+	return list
 }
 
 // learn records that endpoint i responded, and the node and the leader that a names.

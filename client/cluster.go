@@ -11,11 +11,7 @@ import (
 
 // Cluster returns the cluster as the first node that responds sees it. Survey returns the views of all endpoints.
 func (c *Client) Cluster(ctx context.Context) (kv.ClusterInfo, error) {
-	var f wire.Cluster
-	if err := c.call(ctx, read("/v1/cluster"), &f); err != nil {
-		return kv.ClusterInfo{}, err
-	}
-	return clusterInfo(&f)
+	return callAs(ctx, c, read("/v1/cluster"), clusterInfo)
 }
 
 // clusterInfo converts the JSON form of a cluster.
@@ -116,7 +112,7 @@ func (c *Client) Snapshot(ctx context.Context) (uint64, error) {
 	return res.Index, c.call(ctx, r, &res)
 }
 
-func memberRequest(method, id, action string, o MemberOptions) request {
+func memberRequest(method, id, action string, o MemberOptions) apiCall {
 	const prefix = "/v1/cluster/members/"
 	r := change(method, prefix+id+action, nil)
 	r.rawPath = prefix + escapeKey(id) + action
@@ -125,7 +121,7 @@ func memberRequest(method, id, action string, o MemberOptions) request {
 }
 
 // call sends r and decodes the JSON body of the response into out. out may be nil.
-func (c *Client) call(ctx context.Context, r request, out any) error {
+func (c *Client) call(ctx context.Context, r apiCall, out any) error {
 	a, err := c.do(ctx, r)
 	if err != nil {
 		return err
@@ -133,8 +129,17 @@ func (c *Client) call(ctx context.Context, r request, out any) error {
 	return r.decode(a, out)
 }
 
+// callAs is call for a response in the JSON form F, which it converts.
+func callAs[F, T any](ctx context.Context, c *Client, r apiCall, convert func(*F) (T, error)) (none T, err error) {
+	var f F
+	if err := c.call(ctx, r, &f); err != nil {
+		return none, err
+	}
+	return convert(&f)
+}
+
 // decode decodes the JSON body of a, the response to r, into out. out may be nil.
-func (r *request) decode(a *response, out any) error {
+func (r *apiCall) decode(a *response, out any) error {
 	if out == nil || len(a.body) == 0 {
 		return nil
 	}
@@ -157,9 +162,5 @@ func (c *Client) ChangeSettings(ctx context.Context, s kv.SettingsChange) (kv.Cl
 	if s.UndoWindow != nil {
 		body.UndoWindow = kv.FormatDuration(*s.UndoWindow)
 	}
-	var f wire.Settings
-	if err := c.call(ctx, change(http.MethodPut, "/v1/cluster/settings", body), &f); err != nil {
-		return kv.ClusterSettings{}, err
-	}
-	return f.Settings()
+	return callAs(ctx, c, change(http.MethodPut, "/v1/cluster/settings", body), (*wire.Settings).Settings)
 }

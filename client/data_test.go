@@ -21,13 +21,13 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/testing/property"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/property"
 	"github.com/settkv/sett/wire"
 )
 
-// request returns a call as text for comparison, without the parts that differ for each call.
-func request(c call) string {
+// apiCall returns a call as text for comparison, without the parts that differ for each call.
+func apiCall(c call) string {
 	q := url.Values{}
 	for k, v := range c.query {
 		if k != "timeout" {
@@ -75,7 +75,7 @@ func TestDataRequests(t *testing.T) {
 			return err
 		}, `{}`, "DELETE /v1/kv atomic=0&end=b0&start=a", true},
 		{"delete all", func(c *client.Client) error {
-			_, err := c.DeleteRange(ctx, kv.Range{}, client.DeleteRangeOptions{})
+			_, err := c.DeleteRange(ctx, kv.AllKeys, client.DeleteRangeOptions{})
 			return err
 		}, `{}`, "DELETE /v1/kv all=true&atomic=1", true},
 		{"compact", func(c *client.Client) error {
@@ -133,7 +133,7 @@ func TestDataRequests(t *testing.T) {
 				t.Fatal(err)
 			}
 			c := n.seen()[0]
-			if got := request(c); got != tt.want {
+			if got := apiCall(c); got != tt.want {
 				t.Errorf("got  %s\nwant %s", got, tt.want)
 			}
 			if key := c.header.Get("Idempotency-Key"); (key != "") != tt.once {
@@ -178,7 +178,7 @@ func TestTxn(t *testing.T) {
 			{Kind: kv.OpRange, Range: kv.PrefixRange("p"), Limit: 2, Reverse: true, KeysOnly: true},
 			{Kind: kv.OpRange, Range: kv.Range{Start: "a", End: "\xff"}, Limit: 1},
 			{Kind: kv.OpDelete, Key: "a"},
-			{Kind: kv.OpDeleteRange},
+			{Kind: kv.OpDeleteRange, Range: kv.PrefixRange("d")},
 			{Kind: kv.OpIncr, Key: "n", By: -2},
 			{Kind: kv.OpAppend, Key: "a", Value: []byte("+")},
 			{Kind: kv.OpTouch, Key: "a", TTL: time.Minute},
@@ -188,7 +188,10 @@ func TestTxn(t *testing.T) {
 	}
 	body := `{"if":[{"key":"a","mod_revision":{"eq":0}},{"key":"a","create_revision":{"ne":2}},{"key":"a","version":{"ge":3}},{"key":"a","exists":true},{"key":"a","exists":false},{"key":"a","value":{"eq":""}},{"key_base64":"/w==","value_base64":{"eq":"/g=="}}],` +
 		`"then":[{"put":{"key":"a","value":"","content_type":"text/x","ttl":"30s"}},{"put":{"key_base64":"/w==","value_base64":"/g=="}},{"get":{"key":"a"}},{"get":{"key":"b"}},` +
-		`{"range":{"prefix":"p","limit":2,"reverse":true,"keys_only":true}},{"range":{"start":"a","end_base64":"/w==","limit":1}},{"delete":{"key":"a"}},{"delete":{"prefix":""}},{"incr":{"key":"n","by":-2}},{"append":{"key":"a","value":"+"}},{"touch":{"key":"a","ttl":"1m0s"}}],` +
+		`{"range":{"prefix":"p","limit":2,"reverse":true,"keys_only":true}},` +
+		`{"range":{"start":"a","end_base64":"/w==","limit":1}},{"delete":{"key":"a"}},` +
+		`{"delete":{"prefix":"d"}},{"incr":{"key":"n","by":-2}},` +
+		`{"append":{"key":"a","value":"+"}},{"touch":{"key":"a","ttl":"1m0s"}}],` +
 		`"else":[{"incr":{"key":"n","by":0}}]}`
 	response := `{"succeeded":true,"revision":9,"results":[{"put":{"created":true,"mod_revision":9}},{"put":{"created":false,"mod_revision":9}},{"get":{"key":"a","value":"","create_revision":9,"mod_revision":9,"version":1}},{"get":null},
 		{"range":{"items":[{"key":"p","create_revision":1,"mod_revision":1,"version":1}],"count":1,"more":true}},{"range":{"items":[],"count":0,"more":false}},{"delete":{"deleted":1}},{"delete":{"deleted":7}},{"incr":{"value":-2}},{"append":{"created":true,"mod_revision":9}},{"touch":{"mod_revision":9}}]}`
@@ -198,7 +201,7 @@ func TestTxn(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := n.seen()[0]
-	if got := request(c); got != "POST /v1/txn  "+body || c.header.Get("Idempotency-Key") != "mine" {
+	if got := apiCall(c); got != "POST /v1/txn  "+body || c.header.Get("Idempotency-Key") != "mine" {
 		t.Errorf("got  %s\nwant %s", got, body)
 	}
 	want := kv.TxnResult{Succeeded: true, Revision: 9, Replayed: true, Ops: []kv.OpResult{
@@ -350,8 +353,8 @@ func TestScanEnds(t *testing.T) {
 			if tt.want == nil && s.Err() != nil || tt.want != nil && !errors.Is(s.Err(), tt.want) {
 				t.Errorf("%v", s.Err())
 			}
-			if c := n.seen()[0]; c.header.Get("Accept") != "application/x-ndjson" || request(c) != "GET /v1/kv keys_only=1&prefix=a" {
-				t.Errorf("%s", request(c))
+			if c := n.seen()[0]; c.header.Get("Accept") != "application/x-ndjson" || apiCall(c) != "GET /v1/kv keys_only=1&prefix=a" {
+				t.Errorf("%s", apiCall(c))
 			}
 		})
 	}
@@ -379,8 +382,8 @@ func TestLoad(t *testing.T) {
 		t.Fatalf("%+v, %v", res, err)
 	}
 	call := n.seen()[0]
-	if request(call) != "POST /v1/kv  "+strings.TrimSpace(text) || call.header.Get("Content-Type") != "application/x-ndjson" || call.header.Get("Idempotency-Key") != "" {
-		t.Errorf("%s %v", request(call), call.header)
+	if apiCall(call) != "POST /v1/kv  "+strings.TrimSpace(text) || call.header.Get("Content-Type") != "application/x-ndjson" || call.header.Get("Idempotency-Key") != "" {
+		t.Errorf("%s %v", apiCall(call), call.header)
 	}
 	changes := func(fail error) func(func(client.Change, error) bool) {
 		return func(yield func(client.Change, error) bool) {
@@ -392,7 +395,7 @@ func TestLoad(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := `POST /v1/kv  {"key":"a","value_base64":"/w==","content_type":"x","expires_at":"1970-01-01T00:00:01Z"}` + "\n" + `{"delete_base64":"/w=="}`
-	if got := request(n.seen()[1]); got != want {
+	if got := apiCall(n.seen()[1]); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 	mine := errors.New("mine")

@@ -23,8 +23,12 @@
 // names the idempotency key with which the caller can retry the write.
 //
 // Only a node's response counts as a success or as "not found". After a response of another
-// server, the client goes on to the next endpoint.
+// server, the client goes on to the next endpoint. A write that got a 2xx from such a server has
+// an unknown outcome.
 //
 // A Scanner and a Watcher are streams. They resume after a failure, but never at another cluster,
 // and treat a connection that is idle for too long as lost. They hold no goroutine between calls.
+//
+// If net/http has sent a write twice by itself, as on a broken idle connection, a later rejection leaves the outcome
+// unknown.
 package client

@@ -7,7 +7,7 @@ import (
 	"iter"
 	"net/http"
 
-	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -56,7 +56,6 @@ func (e *Election) Observe(ctx context.Context) iter.Seq2[kv.Claim, error] {
 // Leader returns the leader of the election name. It returns kv.ErrNotFound if there is none.
 func (c *Client) Leader(ctx context.Context, name string) (kv.Claim, error) {
 	r := namedRequest(http.MethodGet, electionsPath, name, "")
-	r.newest = true
 	a, err := c.do(ctx, r)
 	if err != nil {
 		return kv.Claim{}, err
@@ -75,7 +74,7 @@ func (c *Client) Observe(ctx context.Context, name string) iter.Seq2[kv.Claim, e
 // of date.
 func (c *Client) ObserveWith(ctx context.Context, name string, onRetry func(error) error) iter.Seq2[kv.Claim, error] {
 	r := namedRequest(http.MethodGet, electionsPath, name, "/observe")
-	r.heartbeat, r.newest = true, true
+	r.heartbeat = true
 	return func(yield func(kv.Claim, error) bool) {
 		var last *kv.Claim
 		resumed := false
@@ -92,7 +91,7 @@ func (c *Client) ObserveWith(ctx context.Context, name string, onRetry func(erro
 			case err == nil:
 				return
 			case last == nil && ctx.Err() == nil || final(kv.AsError(err)) && !errors.Is(err, kv.ErrCompacted):
-			case !sleep.For(ctx, 2*firstPause):
+			case !wait.For(ctx, 2*firstPause):
 				err = endOfContext(ctx)
 			case resumed:
 				err = nil
@@ -108,7 +107,7 @@ func (c *Client) ObserveWith(ctx context.Context, name string, onRetry func(erro
 }
 
 // observe passes the leaders of one stream to next. It returns nil when next returns false.
-func (c *Client) observe(ctx context.Context, r request, next func(kv.Claim) bool) error {
+func (c *Client) observe(ctx context.Context, r apiCall, next func(kv.Claim) bool) error {
 	a, err := c.open(ctx, r)
 	if err != nil {
 		return err
@@ -130,8 +129,6 @@ func (c *Client) observe(ctx context.Context, r request, next func(kv.Claim) boo
 			return l.Err
 		case l.Vacant && !next(kv.Claim{}), l.Leader != nil && !next(*l.Leader):
 			return nil
-		case c.writesHaveLeft(ctx, a.stream):
-			return kv.Errorf(kv.CodeStandby, "%s takes no writes, and may lag behind", a.endpoint)
 		}
 	}
 }

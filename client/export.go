@@ -9,9 +9,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 
-	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
 	"github.com/settkv/sett/wire"
 )
 
@@ -30,10 +31,18 @@ func (c *Client) Export(ctx context.Context, w io.Writer, prefix string, o kv.Re
 		return ExportResult{}, err
 	}
 	defer s.Close()
-	if err := writeLine(w, wire.BeginExport(s.Revision(), prefix)); err != nil {
+	begin := wire.BeginExport(s.Revision(), prefix)
+	if c.token != "" || c.login != nil { // without a response, the data counts as protected
+		id, err := c.WhoAmI(ctx)
+		begin.RequiresTokens = id.Name != "" || err != nil
+	}
+	if err := writeLine(w, begin); err != nil {
 		return ExportResult{}, err
 	}
 	for s.nextLine(ctx) {
+		if item, ok := bytes.CutSuffix(s.line, []byte(wire.ProtectedEnd)); ok { // 0.3.0 takes it only in the first line
+			s.line = append(item, '}')
+		}
 		if _, err := w.Write(append(s.line, '\n')); err != nil {
 			return ExportResult{}, fmt.Errorf("write the export: %w", err)
 		}
@@ -66,20 +75,11 @@ func errNoEnd() *kv.Error {
 }
 
 // CheckExport returns an error with the code kv.CodeCorruption if f is a truncated export. size
-// is the size of f in bytes. It reads only the start and the end of f, unless f is UTF-16.
+// is the size of f in bytes.
 func CheckExport(f io.ReaderAt, size int64) error {
-	n := min(size, edgeBytes)
-	e := &edges{head: make([]byte, n), tail: make([]byte, n)}
-	_, badHead := f.ReadAt(e.head, 0)
-	_, badTail := f.ReadAt(e.tail, size-n)
-	if err := cmp.Or(badHead, badTail); err != nil && !errors.Is(err, io.EOF) {
+	e := &edges{r: input.Text(bufio.NewReaderSize(io.NewSectionReader(f, 0, size), edgeBytes))}
+	if _, err := io.Copy(io.Discard, e); err != nil {
 		return fmt.Errorf("read the export: %w", err)
-	}
-	if bytes.IndexByte(e.head[:min(n, 4)], 0) >= 0 { // JSON begins with ASCII, which has a zero byte in UTF-16
-		e = &edges{r: input.Text(io.NewSectionReader(f, 0, size))}
-		if _, err := io.Copy(io.Discard, e); err != nil {
-			return err
-		}
 	}
 	if !e.whole() {
 		return errNoEnd()
@@ -146,10 +146,24 @@ func copyWholeLines(w io.Writer, r io.Reader) error {
 	}
 }
 
-// ImportOptions are the options of Import.
+// ImportOptions are the options of Import and ImportChanges.
 type ImportOptions struct {
 	// Partial makes Import load the complete lines of a truncated export.
 	Partial bool
+	// KeysOnly is as in RestoreOptions, for an export of a cluster that required tokens.
+	KeysOnly bool
+	// Force loads jobs of queues that the cluster may have finished. They run again.
+	Force bool
+	// SkipEqual leaves out the puts whose keys have the same value, content type, lease and expiry, so they cause no
+	// event. It needs the permission to read all keys of the input. Without that, or at a node of 0.3.0, they are put.
+	SkipEqual bool
+}
+
+func (o ImportOptions) header() http.Header {
+	header := uploadHeader(wire.NDJSON, o.KeysOnly, o.Force)
+	header.Set("Sett-Partial", "true") // the client checks the end
+	header.Set("Sett-Skip-Equal", fmt.Sprint(o.SkipEqual))
+	return header
 }
 
 // Import loads lines as Load does. An input that starts with the "begin" line of an export must
@@ -160,10 +174,10 @@ type ImportOptions struct {
 func (c *Client) Import(ctx context.Context, r io.Reader, o ImportOptions) (LoadResult, error) {
 	r = input.Text(r)
 	if o.Partial {
-		return c.load(ctx, newUpload(func(w io.Writer) error { return copyWholeLines(w, r) }))
+		return c.load(ctx, newUpload(func(w io.Writer) error { return copyWholeLines(w, r) }), o.header())
 	}
 	e := &edges{r: r}
-	res, err := c.Load(ctx, e)
+	res, err := c.load(ctx, newUpload(copyOf(e)), o.header())
 	if err == nil && !e.whole() {
 		bad := errNoEnd()
 		bad.Msg = fmt.Sprintf("%d keys were loaded, and then the input ended: %s", res.Applied, bad.Msg)

@@ -56,7 +56,7 @@ func (f failures) explain() *kv.Error {
 
 // finalError returns the error to report for a request whose last attempt failed with e. unknown is
 // true if the outcome of any attempt is unknown.
-func finalError(e *kv.Error, r *request, unknown bool) *kv.Error {
+func finalError(e *kv.Error, r *apiCall, unknown bool) *kv.Error {
 	switch {
 	case !unknown || e.Reason == kv.ReasonForgotten: // the latter is unknown already, and no retry can help
 		return e
@@ -121,7 +121,7 @@ func rank(e *kv.Error) int {
 func connectAdvice(err error) (kv.Hint, string) {
 	switch {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
-		return kv.HintAuthority, "trust the authority that signed the node's certificate"
+		return kv.HintAuthority, "trust the node's CA certificate"
 	case errors.As(err, new(x509.HostnameError)):
 		return kv.HintCertName, "use a name of the node's certificate in the endpoint"
 	case errors.As(err, new(*tls.CertificateVerificationError)):

@@ -27,7 +27,7 @@ func (byHost) RoundTrip(r *http.Request) (*http.Response, error) {
 	fail := func(status int, code kv.Code, detail string) {
 		problem(status, map[string]any{"code": code, "detail": detail})(w, r)
 	}
-	switch strings.TrimRight(r.URL.Host, "0123456789") {
+	switch strings.TrimRight(r.URL.Hostname(), "0123456789") {
 	case "dead":
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
 	case "frozen":
@@ -39,8 +39,6 @@ func (byHost) RoundTrip(r *http.Request) (*http.Response, error) {
 		fail(503, kv.CodeNotReady, "it was removed")
 	case "corrupt":
 		fail(500, kv.CodeCorruption, "a block is corrupt")
-	case "old": // the exact response of versions 0.0.2 and 0.0.3
-		fail(404, kv.CodeNotFound, "there is no such resource; the API is described in docs/api.md")
 	default:
 		respondWith(200, `{"id":"good"}`)(w, r)
 	}
@@ -62,7 +60,9 @@ func statusVia(t *testing.T, timeout time.Duration, endpoints string) (s kv.Stat
 
 func TestCallReachesTheLastEndpoint(t *testing.T) {
 	t.Parallel()
-	for _, endpoints := range []string{"dead good", "frozen good", "frozen1 frozen2 frozen3 frozen4 good", "removed leaderless good", "corrupt good", "old good"} {
+	for _, endpoints := range []string{
+		"dead good", "frozen good", "frozen1 frozen2 frozen3 frozen4 good", "removed leaderless good", "corrupt good",
+	} {
 		for _, timeout := range []time.Duration{time.Second, client.DefaultTimeout} {
 			if s, err := statusVia(t, timeout, endpoints); err != nil || s.ID != "good" {
 				t.Errorf("%s within %v: %q, %v", endpoints, timeout, s.ID, err)
@@ -73,7 +73,10 @@ func TestCallReachesTheLastEndpoint(t *testing.T) {
 
 func TestErrorNamesTheLostQuorumInAnyOrder(t *testing.T) {
 	t.Parallel()
-	for _, endpoints := range []string{"leaderless dead1 dead2", "dead1 leaderless dead2", "dead1 dead2 leaderless", "leaderless frozen", "frozen leaderless", "leaderless removed", "leaderless old"} {
+	for _, endpoints := range []string{
+		"leaderless dead1 dead2", "dead1 leaderless dead2", "dead1 dead2 leaderless", "leaderless frozen",
+		"frozen leaderless", "leaderless removed",
+	} {
 		if _, err := statusVia(t, client.DefaultTimeout, endpoints); !errors.Is(err, kv.ErrNoLeader) || kv.AsError(err).Msg != "no quorum" {
 			t.Errorf("%s: %v", endpoints, err)
 		}
@@ -123,7 +126,7 @@ func TestErrorNamesAMistakeWithTLS(t *testing.T) {
 	defer secure.Close()
 	plain := newNode(t, respondWith(200, "ok"))
 	for endpoint, want := range map[string]string{
-		secure.URL: "trust the authority",
+		secure.URL: "trust the node's CA certificate",
 		strings.Replace(plain.URL, "http:", "https:", 1): "begin the endpoint with http://",
 	} {
 		if err := dial(t, time.Minute, endpoint).Ready(t.Context()); err == nil || !strings.Contains(err.Error(), want) {

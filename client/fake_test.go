@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/testing/faultnet"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/faultnet"
 )
 
 // patience is the timeout of calls that must not time out.

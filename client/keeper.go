@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 )
 
@@ -60,7 +60,7 @@ func (k *keeper) expire() { k.end(fmt.Errorf("%w: %s could not be renewed in tim
 func (k *keeper) run(sent time.Time, expiry *time.Timer) {
 	defer close(k.stopped)
 	defer expiry.Stop()
-	for pause := time.Until(sent.Add(k.interval())); sleep.For(k.ctx, pause) && k.err() == nil; {
+	for pause := time.Until(sent.Add(k.interval())); wait.For(k.ctx, pause) && k.err() == nil; {
 		sent = time.Now()
 		switch err := k.renewOnce(k.ctx); {
 		case err == nil:

@@ -14,18 +14,18 @@ import (
 	"github.com/settkv/sett/wire"
 )
 
-// WriteOptions are the options of a write. The zero value has no conditions.
+// WriteOptions are the options of a write. The zero value has no conditions. A call fails with kv.ErrInvalidArgument
+// if it gets an option that it does not take.
 type WriteOptions struct {
-	// IfMatch makes the write fail unless it equals the key's mod revision. 0 is no condition, so the
-	// ModRevision of a key that was absent guards nothing. Client.Update guards absent keys too.
-	IfMatch kv.Revision
+	// IfMatch, a kv.Revision, makes the write fail unless it equals the key's mod revision. That of an absent key is 0.
+	IfMatch kv.Expected
 	// IfExists makes the write fail if the key is absent, and IfAbsent if it exists.
 	IfExists, IfAbsent bool
-	// TTL is the time after which the key expires; 0 means never. Put only; IncrCounter has its own.
+	// TTL is the time after which the key of a Put expires; 0 means never.
 	TTL time.Duration
-	// Lease makes the key end with that lease, instead of a TTL. Put only.
+	// Lease makes the key of a Put end with that lease, instead of a TTL.
 	Lease kv.LeaseID
-	// ContentType is stored with the value. Put only.
+	// ContentType is stored with the value of a Put.
 	ContentType string
 	// Previous requests the item as it was before the write.
 	Previous bool
@@ -78,7 +78,7 @@ func (c *Client) Incr(ctx context.Context, key string, by int64, o WriteOptions)
 }
 
 // IncrCounter is Incr with bounds for the sum, and a time to live for a new key. Outside the bounds it changes nothing,
-// and returns kv.ErrConflict with kv.ReasonOutOfBounds. A node of version 0.1.0 rejects these options.
+// and returns kv.ErrConflict with kv.ReasonOutOfBounds.
 func (c *Client) IncrCounter(
 	ctx context.Context, key string, by int64, counter kv.Counter, o WriteOptions,
 ) (WriteResult, error) {
@@ -151,8 +151,8 @@ func (c *Client) get(ctx context.Context, key string, o kv.ReadOptions, cluster 
 
 // keyRequest returns a request for key. Proxies decode and clean paths, so a key that this could change goes into the
 // query.
-func keyRequest(method, key string) request {
-	r := request{method: method, path: keyPrefix + key, query: url.Values{}, header: http.Header{}, batchable: true}
+func keyRequest(method, key string) apiCall {
+	r := apiCall{method: method, path: keyPrefix + key, query: url.Values{}, header: http.Header{}, batchable: true}
 	if !plainKey(key) {
 		r.path = rangePath
 		r.query.Set("key", key)
@@ -170,21 +170,17 @@ func plainKey(key string) bool {
 	return true
 }
 
-func (c *Client) write(ctx context.Context, r request, o WriteOptions) (WriteResult, error) {
+func (c *Client) write(ctx context.Context, r apiCall, o WriteOptions) (WriteResult, error) {
 	res, _, err := c.writeWithResponse(ctx, r, o)
 	return res, err
 }
 
-func (c *Client) writeWithResponse(ctx context.Context, r request, o WriteOptions) (WriteResult, *response, error) {
-	switch {
-	case o.IfMatch != 0:
-		r.header.Set("If-Match", `"`+formatRevision(o.IfMatch)+`"`)
-	case o.IfExists:
-		r.header.Set("If-Match", "*")
+func (c *Client) writeWithResponse(ctx context.Context, r apiCall, o WriteOptions) (WriteResult, *response, error) {
+	if r.method != http.MethodPut && (o.TTL != 0 || o.Lease != 0 || o.ContentType != "") {
+		return WriteResult{}, nil, kv.NotApplied(kv.CodeInvalidArgument,
+			"only Put takes WriteOptions.TTL, Lease and ContentType; IncrCounter and Touch have a TTL of their own")
 	}
-	if o.IfAbsent {
-		r.header.Set("If-None-Match", "*")
-	}
+	o.setConditions(r.header)
 	setFlag(r.query, "previous", o.Previous)
 	r.setTxnOnce(o.IdempotencyKey)
 	a, err := c.do(ctx, r)
@@ -202,9 +198,25 @@ func (c *Client) writeWithResponse(ctx context.Context, r request, o WriteOption
 	return res, a, nil
 }
 
+func (o WriteOptions) setConditions(h http.Header) {
+	if o.IfExists {
+		h.Set("If-Match", "*")
+	}
+	if o.IfMatch != nil {
+		if rev := kv.Revision(o.IfMatch.Unchanged("").Number); rev != 0 {
+			h.Set("If-Match", `"`+formatRevision(rev)+`"`)
+		} else {
+			o.IfAbsent = true
+		}
+	}
+	if o.IfAbsent {
+		h.Set("If-None-Match", "*")
+	}
+}
+
 // unreadable returns the error of a successful response whose content is invalid. If r is a
 // write, it was applied, but its result is lost, so the outcome is unknown.
-func (r *request) unreadable(a *response, err error) *kv.Error {
+func (r *apiCall) unreadable(a *response, err error) *kv.Error {
 	e := kv.Errorf(kv.CodeInternal, "%s responded %d with content that cannot be read: is it a Sett node of this version?", a.endpoint, a.status)
 	if r.write {
 		e.Code, e.Outcome = kv.CodeOutcomeUnknown, kv.OutcomeUnknown

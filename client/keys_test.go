@@ -14,8 +14,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/testing/property"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/property"
 )
 
 func TestRequests(t *testing.T) {
@@ -26,7 +26,8 @@ func TestRequests(t *testing.T) {
 		want     string // method, path, query without timeout, headers, body
 	}{
 		{"put", func(c *client.Client) error {
-			_, err := c.Put(t.Context(), "a", []byte("v"), client.WriteOptions{TTL: 90 * time.Second, ContentType: "text/x", IfMatch: 12})
+			o := client.WriteOptions{TTL: 90 * time.Second, ContentType: "text/x", IfMatch: kv.Revision(12)}
+			_, err := c.Put(t.Context(), "a", []byte("v"), o)
 			return err
 		}, created, `PUT /v1/kv/a ttl=1m30s If-Match:"12" Content-Type:text/x v`},
 		{"put if absent", func(c *client.Client) error {

@@ -29,7 +29,6 @@ type lineStream struct {
 	body     io.ReadCloser
 	cancel   context.CancelFunc
 	once     sync.Once
-	opened   time.Time
 }
 
 // next returns the next line without its line feed. The line is valid until the next call. At
@@ -127,7 +126,7 @@ func (l *lineReader) next() ([]byte, error) {
 }
 
 // open starts a stream of lines. ctx and Config.Timeout bound only the start.
-func (c *Client) open(ctx context.Context, r request) (*response, error) {
+func (c *Client) open(ctx context.Context, r apiCall) (*response, error) {
 	r.stream, r.header = true, http.Header{"Accept": {wire.NDJSON}}
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()

@@ -31,11 +31,15 @@ type LoadResult struct {
 	Revision kv.Revision
 	// SkippedLeased is the number of lines among Applied that stored nothing, because they are leased keys of an export.
 	SkippedLeased uint64
+	// SkippedExpired is the number of lines among Applied that stored nothing, because their expires_at has passed.
+	SkippedExpired uint64
+	// SkippedEqual is the number of lines among Applied that stored nothing, because of ImportOptions.SkipEqual.
+	SkippedEqual uint64
 }
 
 // Load sends lines that the cluster applies in large batches. An item in JSON puts its key, and
 // {"delete":KEY} deletes a key. A load is not atomic. It uses constant memory in the client and
-// in the node, and it is safe to retry.
+// in the node, and it is safe to retry. It fails at a job that the cluster may have finished.
 //
 // If a load fails, exactly the first kv.Error.Applied lines were applied, unless the outcome is
 // kv.OutcomeUnknown. kv.Error.Line is the number of the invalid line. ctx bounds the whole load,
@@ -43,12 +47,12 @@ type LoadResult struct {
 // stops responding for about Config.Timeout. If Load returns early, one Read of r may still be in
 // progress. r may pause for up to 10 minutes at a time, unless the node is overloaded.
 func (c *Client) Load(ctx context.Context, r io.Reader) (LoadResult, error) {
-	return c.load(ctx, newUpload(copyOf(r)))
+	return c.load(ctx, newUpload(copyOf(r)), uploadHeader(wire.NDJSON, false, false))
 }
 
 // Change is a line of a bulk load.
 type Change struct {
-	// Item is the item to put. Only its Key, Value, ContentType and ExpiresAt are used.
+	// Item is the item to put. The cluster gives it new revisions and a new version.
 	Item kv.Item
 	// Delete makes the line delete Item.Key instead.
 	Delete bool
@@ -57,6 +61,13 @@ type Change struct {
 // LoadChanges loads the changes that an iterator yields, like Load. It reads about 32 KiB of changes at a time. If the
 // iterator yields an error, LoadChanges stops and returns it; earlier changes may or may not have been applied.
 func (c *Client) LoadChanges(ctx context.Context, changes iter.Seq2[Change, error]) (LoadResult, error) {
+	return c.ImportChanges(ctx, changes, ImportOptions{})
+}
+
+// ImportChanges is LoadChanges with options. Changes are no export, so only Force and SkipEqual have an effect.
+func (c *Client) ImportChanges(
+	ctx context.Context, changes iter.Seq2[Change, error], o ImportOptions,
+) (LoadResult, error) {
 	var yielded error
 	u := newUpload(func(w io.Writer) error {
 		lines := bufio.NewWriterSize(w, uploadPieceBytes)
@@ -66,6 +77,10 @@ func (c *Client) LoadChanges(ctx context.Context, changes iter.Seq2[Change, erro
 				yielded = err
 			case ch.Delete:
 				_, err = lines.Write(wire.AppendDelete(lines.AvailableBuffer(), ch.Item.Key))
+			case ch.Item.Lease != 0: // without its lease the key would never end
+				yielded = kv.Errorf(kv.CodeInvalidArgument, "LoadChanges can't attach the key %s to its lease; "+
+					"leave the key out, or clear Item.Lease", wire.Quote(ch.Item.Key))
+				err = yielded
 			default:
 				_, err = lines.Write(wire.AppendPut(lines.AvailableBuffer(), &ch.Item))
 			}
@@ -75,13 +90,20 @@ func (c *Client) LoadChanges(ctx context.Context, changes iter.Seq2[Change, erro
 		}
 		return lines.Flush()
 	})
-	res, err := c.load(ctx, u)
+	res, err := c.load(ctx, u, o.header())
 	<-u.ended // the iterator must not run after the call has returned
 	return res, cmp.Or(yielded, err)
 }
 
-func (c *Client) load(ctx context.Context, u *upload) (LoadResult, error) {
-	r := request{method: http.MethodPost, path: rangePath, header: http.Header{"Content-Type": {wire.NDJSON}}}
+// uploadHeader returns the header of a load or a restore. Older nodes would reject these options in the query.
+func uploadHeader(contentType string, keysOnly, force bool) http.Header {
+	return http.Header{
+		"Content-Type": {contentType}, "Sett-Keys-Only": {fmt.Sprint(keysOnly)}, "Sett-Force": {fmt.Sprint(force)},
+	}
+}
+
+func (c *Client) load(ctx context.Context, u *upload, header http.Header) (LoadResult, error) {
+	r := apiCall{method: http.MethodPost, path: rangePath, header: header}
 	a, err := c.send(ctx, u, &r)
 	if err != nil {
 		return LoadResult{Applied: kv.AsError(err).Applied}, u.loadError(err)
@@ -95,7 +117,7 @@ func (c *Client) load(ctx context.Context, u *upload) (LoadResult, error) {
 
 // send sends r, a write, with u as its body. ctx bounds the whole request, and Config.Timeout the time until a node
 // accepts the body.
-func (c *Client) send(ctx context.Context, u *upload, r *request) (*response, error) {
+func (c *Client) send(ctx context.Context, u *upload, r *apiCall) (*response, error) {
 	r.write, r.forwarded, r.upload, r.untimed = true, true, u, true
 	r.header.Set("Expect", "100-continue")
 	query := url.Values{"timeout": {serverTimeout(time.Now().Add(c.timeout)).String()}}

@@ -17,7 +17,7 @@ type login struct {
 }
 
 // attempt sends r to endpoint i, after a login there if it needs one. It does not set verdict.again.
-func (c *Client) attempt(ctx context.Context, i int, r *request) (*response, verdict) {
+func (c *Client) attempt(ctx context.Context, i int, r *apiCall) (*response, verdict) {
 	if c.login == nil || r.path == "/livez" || r.path == "/readyz" { // a login needs a leader, and a probe must not
 		return c.roundTrip(ctx, i, r, c.token)
 	}

@@ -3,7 +3,7 @@ package client_test
 import (
 	"testing"
 
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/test/long"
 )
 
 func TestMain(m *testing.M) {

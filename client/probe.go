@@ -21,6 +21,16 @@ func (c *Client) LiveNode(ctx context.Context) (id string, err error) {
 	return c.probeFirst(ctx, "/livez")
 }
 
+// Fingerprint returns a hash of the id of the cluster at the first endpoint. It needs no token. The hash is empty if no
+// node responds, or if the node has no cluster or is too old.
+func (c *Client) Fingerprint(ctx context.Context) string {
+	a, _ := c.probe(ctx, 0, "/livez", c.timeout) // a node that fails the probe sends the header too
+	if a == nil {
+		return ""
+	}
+	return a.get("Sett-Fingerprint")
+}
+
 func (c *Client) probeFirst(ctx context.Context, path string) (id string, err error) {
 	a, e := c.probe(ctx, 0, path, c.timeout)
 	if a != nil {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net/http"
 	"path"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -82,32 +81,6 @@ func TestBigCallOfAQueueGoesAlone(t *testing.T) {
 	_, err := c.Queue("q").Add(t.Context(), []byte(big), client.OnceOptions{})
 	if err := errors.Join(err, c.Queue("q").Finish(t.Context(), kv.Job{ID: big, Fence: 7})); err != nil {
 		t.Error(err)
-	}
-}
-
-func TestOlderNodeGetsJobsAloneAndKeysInBatches(t *testing.T) {
-	t.Parallel()
-	var rejected, alone atomic.Int32
-	c := busyClient(t, client.Config{}, func(w http.ResponseWriter, r *http.Request, calls []wire.BatchCall) {
-		if slices.ContainsFunc(calls, func(c wire.BatchCall) bool { return !strings.HasPrefix(c.Path, "/v1/kv") }) {
-			rejected.Add(1)
-			refusal(kv.CodeInvalidArgument, 400)(w, r)
-			return
-		}
-		sendResult(w, calls, 0)
-	}, func(w http.ResponseWriter, r *http.Request) {
-		alone.Add(1)
-		respondWith(201, takenJob)(w, r)
-	})
-	for range 3 {
-		_, added := c.Queue("q").Add(t.Context(), nil, client.OnceOptions{})
-		_, put := c.Put(t.Context(), "k", []byte("1"), client.WriteOptions{})
-		if err := errors.Join(added, put); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if rejected.Load() != 1 || alone.Load() != 3 {
-		t.Errorf("%d batches were rejected and %d calls went alone, want 1 and 3", rejected.Load(), alone.Load())
 	}
 }
 

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"net/http"
 	"net/url"
@@ -42,6 +43,8 @@ type Page struct {
 	// More is true if there is another page. Next is then its ListOptions.After.
 	More bool
 	Next string
+	// RequiresTokens is true if the page has values of a cluster that requires tokens. Nodes of 0.3.0 don't tell.
+	RequiresTokens bool
 }
 
 // List reads a page of the keys in r.
@@ -53,11 +56,16 @@ func (c *Client) List(ctx context.Context, r kv.Range, o ListOptions) (Page, err
 	setText(req.query, "delimiter", o.Delimiter)
 	setFlag(req.query, "reverse", o.Reverse)
 	setFlag(req.query, "keys_only", o.KeysOnly)
+	a, err := c.do(ctx, req)
+	if err != nil {
+		return Page{}, err
+	}
 	var res wire.Page
-	if err := c.call(ctx, req, &res); err != nil {
+	if err := req.decode(a, &res); err != nil {
 		return Page{}, err
 	}
 	p := Page{Revision: res.Revision, Items: res.Items, CommonPrefixes: res.CommonPrefixes, More: res.More, Next: res.Next}
+	p.RequiresTokens = bytes.Contains(a.body, []byte(wire.ProtectedEnd)) // a string would escape its quotes
 	for _, b := range res.CommonPrefixesBase64 {
 		p.CommonPrefixes = append(p.CommonPrefixes, string(b))
 	}
@@ -107,17 +115,20 @@ type DeleteRangeResult struct {
 	Pages *[]kv.Revision
 }
 
-// DeleteRange deletes all keys in r. The zero Range contains all keys of the store.
+// DeleteRange deletes all keys in r. It rejects an empty prefix or bound: use kv.AllKeys, kv.FirstKey or kv.NoEnd.
 func (c *Client) DeleteRange(ctx context.Context, r kv.Range, o DeleteRangeOptions) (DeleteRangeResult, error) {
+	if r.HasEmptyBound() {
+		return DeleteRangeResult{}, errEmptyBound()
+	}
 	req := change(http.MethodDelete, rangePath, nil)
 	setRange(req.query, r)
 	setMatch(req.query, o.Match)
-	if r == (kv.Range{}) {
+	if r == kv.AllKeys {
 		req.query.Set("all", "true")
 	}
 	if o.Paged {
 		req.query.Set("atomic", "0")
-	} else if r == (kv.Range{}) {
+	} else if r == kv.AllKeys {
 		req.query.Set("atomic", "1") // without it the server deletes all keys in pages
 	}
 	req.setOnce(o.IdempotencyKey)
@@ -132,7 +143,12 @@ func (c *Client) DeleteRange(ctx context.Context, r kv.Range, o DeleteRangeOptio
 	return DeleteRangeResult{Deleted: res.Deleted, Revision: res.Revision, Replayed: replayed(a), Pages: res.Pages}, nil
 }
 
-func rangeRead(r kv.Range, o kv.ReadOptions) request {
+func errEmptyBound() error {
+	return kv.NotApplied(kv.CodeInvalidArgument, "the prefix or a bound of the range to delete is empty "+
+		"(is a variable unset?); if you mean that, use kv.AllKeys, or kv.FirstKey or kv.NoEnd as a bound")
+}
+
+func rangeRead(r kv.Range, o kv.ReadOptions) apiCall {
 	req := readWith(rangePath, o)
 	setRange(req.query, r)
 	return req
@@ -141,6 +157,7 @@ func rangeRead(r kv.Range, o kv.ReadOptions) request {
 // setRange adds the parameters of r to q. It sends a prefix if r is a prefix range, because the
 // server groups keys by the delimiter after the prefix.
 func setRange(q url.Values, r kv.Range) {
+	r = r.Short()
 	if prefix, ok := r.Prefix(); ok {
 		setText(q, "prefix", prefix)
 		return

@@ -9,27 +9,23 @@ import (
 	"net/url"
 	"strconv"
 
-	"github.com/settkv/sett/internal/base/pair"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
 
 // RestoreWithAccess is RestoreWith, and applies changes of the tokens and policies at the moment at which the data is
 // replaced. If the backup or one change is rejected, neither data nor tokens change. It also returns the node's
-// warnings, such as that protected data has become open.
+// warnings, such as that the disks are too small for an undo.
 //
 // access has changes that ChangeAccess accepts. Unless it is empty, the call needs feature level 5 and the permission
 // auth. The call succeeds even if the changes end the Client's token.
 func (c *Client) RestoreWithAccess(
 	ctx context.Context, r io.Reader, o RestoreOptions, access []kv.AccessChange,
 ) (res kv.Restored, warnings []string, err error) {
-	put := request{method: http.MethodPut, path: "/v1/snapshot", query: url.Values{}}
-	put.header = http.Header{"Content-Type": {"application/octet-stream"}}
+	put := apiCall{method: http.MethodPut, path: "/v1/snapshot", query: url.Values{}}
+	put.header = uploadHeader("application/octet-stream", o.KeysOnly, o.Force)
 	if o.KeepRevisions {
 		put.query.Set("keep_revisions", "true")
-	}
-	if o.OfStandby {
-		put.header.Set(pair.OfStandbyHeader, "true")
 	}
 	if len(access) > 0 {
 		lines, err := accessLines(access)

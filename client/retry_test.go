@@ -242,7 +242,7 @@ func TestRejectedWriteIsNotApplied(t *testing.T) {
 // must then still ask the next node.
 func TestNextEndpointAfterAnIsolatedNode(t *testing.T) {
 	network := roundTripper(func(r *http.Request) (*http.Response, error) {
-		if r.URL.Host == "isolated" {
+		if r.URL.Hostname() == "isolated" {
 			return leaderless{}.RoundTrip(r)
 		}
 		w := httptest.NewRecorder()

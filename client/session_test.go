@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 )
 
@@ -53,7 +53,7 @@ func fakeSession(t *testing.T, margin time.Duration, rest http.HandlerFunc) *cli
 		if err := s.Close(context.Background()); err != nil {
 			t.Error(err)
 		}
-		sleep.For(context.Background(), time.Minute) // the background calls end
+		wait.For(context.Background(), time.Minute) // the background calls end
 	})
 	return s
 }
@@ -68,7 +68,7 @@ func TestSessionEndsBeforeItsLeaseCan(t *testing.T) {
 				hang(w, r)
 				return
 			}
-			sleep.For(r.Context(), 2*time.Second) // the lease's time runs while the response travels
+			wait.For(r.Context(), 2*time.Second) // the lease's time runs while the response travels
 			granted(w, r)
 		})
 		<-s.Done()
@@ -87,7 +87,7 @@ func TestSessionAndWaiterOutliveAFrozenNode(t *testing.T) {
 		var asked atomic.Int64
 		s := fakeSession(t, 0, func(w http.ResponseWriter, r *http.Request) {
 			switch {
-			case r.Host == "a.test":
+			case r.URL.Hostname() == "a.test":
 				hang(w, r)
 			case r.URL.Path != "/v1/locks/l":
 				granted(w, r)
@@ -95,7 +95,7 @@ func TestSessionAndWaiterOutliveAFrozenNode(t *testing.T) {
 				respondWith(200, `{"waiters":[{"key":"l/7","fence":5,"lease":"7"}]}`)(w, r)
 			default:
 				asked.Add(1)
-				sleep.For(r.Context(), time.Hour)
+				wait.For(r.Context(), time.Hour)
 				respondWith(200, `{"key":"l/7","fence":5}`)(w, r)
 			}
 		})
@@ -123,7 +123,7 @@ func TestWaiterAsksAgainIfItIsNoLongerInTheQueue(t *testing.T) {
 				case r.Method == http.MethodGet:
 					respondWith(200, queue)(w, r)
 				case asked.Add(1) == 1:
-					sleep.For(r.Context(), time.Hour)
+					wait.For(r.Context(), time.Hour)
 				default:
 					respondWith(200, `{"key":"l/7","fence":5}`)(w, r)
 				}
@@ -161,7 +161,7 @@ func TestCanceledLockLeavesNoClaim(t *testing.T) {
 				claimed.Store(false)
 				respondWith(204, "")(w, r)
 			default:
-				sleep.For(context.Background(), 5*time.Second+time.Millisecond)
+				wait.For(context.Background(), 5*time.Second+time.Millisecond)
 				claimed.Store(true)
 				respondWith(200, `{"key":"l/7","fence":5}`)(w, r)
 			}
@@ -171,7 +171,7 @@ func TestCanceledLockLeavesNoClaim(t *testing.T) {
 		if err := s.Mutex("l").Lock(ctx); !errors.Is(err, context.DeadlineExceeded) {
 			t.Fatal(err)
 		}
-		if sleep.For(t.Context(), time.Minute); claimed.Load() {
+		if wait.For(t.Context(), time.Minute); claimed.Load() {
 			t.Error("the session holds a lock that nobody uses")
 		}
 	})
@@ -221,7 +221,7 @@ func TestUnlockGoesOnWhileTheDiskIsFull(t *testing.T) {
 		if err := cmp.Or(m.Lock(t.Context()), m.Unlock(t.Context())); !errors.Is(err, kv.ErrDiskFull) {
 			t.Error(err)
 		}
-		sleep.For(t.Context(), time.Minute)
+		wait.For(t.Context(), time.Minute)
 		if removals.Load() != 5 {
 			t.Errorf("%d of 5 removals", removals.Load())
 		}

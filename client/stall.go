@@ -6,7 +6,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 )
 
@@ -34,7 +34,7 @@ func (c *Client) supervise(i int, progress func() int64, abort func()) (stop fun
 				abort()
 				return
 			}
-			if !sleep.For(ctx, patience/4) {
+			if !wait.For(ctx, patience/4) {
 				return
 			}
 		}
@@ -65,10 +65,7 @@ func (c *Client) probe(ctx context.Context, i int, path string, limit time.Durat
 // preflight returns an error if r can be sent only once and another endpoint is a better place for it than endpoint i. In
 // the first round over the endpoints, the node must be ready. Later any response suffices, because a node that is not
 // ready accepts some requests, and a proxy may hide /readyz.
-func (c *Client) preflight(ctx context.Context, i int, r *request, first bool) *kv.Error {
-	if e := c.passesStandby(ctx, i, r, first); e != nil {
-		return e
-	}
+func (c *Client) preflight(ctx context.Context, i int, r *apiCall, first bool) *kv.Error {
 	if !r.singleUse() || len(c.endpoints) == 1 {
 		return nil
 	}
@@ -77,7 +74,8 @@ func (c *Client) preflight(ctx context.Context, i int, r *request, first bool) *
 		limit = min(limit, time.Until(deadline))
 	}
 	a, e := c.probe(ctx, i, "/readyz", limit/time.Duration(min(len(c.endpoints)+1, 5)))
-	if first && r.upload != nil && c.writesElsewhere(ctx, i, a) { // a standby refuses only once it has read the body
+	// A standby refuses an upload only once it has read the body.
+	if first && r.upload != nil && a != nil && a.phase() != kv.StandbyNone {
 		return kv.NotApplied(kv.CodeStandby, "%s takes no writes: try again", a.endpoint)
 	}
 	if e == nil || a != nil && !first {

@@ -19,9 +19,5 @@ func (c *Client) Top(ctx context.Context, q kv.TopQuery) (kv.Top, error) {
 	if q.ByBytes {
 		r.query.Set("by", "bytes")
 	}
-	var f wire.Top
-	if err := c.call(ctx, r, &f); err != nil {
-		return kv.Top{}, err
-	}
-	return f.Top()
+	return callAs(ctx, c, r, (*wire.Top).Top)
 }

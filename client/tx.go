@@ -15,6 +15,7 @@ import (
 // Only one goroutine may use it, and only until the function returns. It shares no byte slice with its caller.
 //
 // Any error of a Tx, except for the kv.ErrNotFound of Get, fails the transaction even if the function ignores it.
+// Its first read is linearizable. A token needs only the permissions of the calls that the function makes.
 type Tx struct {
 	c   *Client
 	ctx context.Context
@@ -25,6 +26,8 @@ type Tx struct {
 	// revision is that of all reads, and cluster is the id of its cluster. The first read sets them.
 	revision kv.Revision
 	cluster  string
+	// committed is the revision of the commit.
+	committed kv.Revision
 
 	// seen has the mod revision of each key that was read, or 0 if it was absent. It is nil unless writable is true.
 	seen map[string]kv.Revision
@@ -45,6 +48,9 @@ type SetOptions struct {
 
 // Revision returns the revision of all reads, or 0 before the first one.
 func (tx *Tx) Revision() kv.Revision { return tx.revision }
+
+// Committed returns the revision of the commit, after Update has succeeded with tx. It is 0 if there was no commit.
+func (tx *Tx) Committed() kv.Revision { return tx.committed }
 
 // Get reads key like Client.Get. It returns kv.ErrNotFound if the key is absent. If the transaction has set the key,
 // the item's revisions and version are 0, and its ExpiresAt is an estimate.

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/check"
 )
 
 func TestTxSeesItsOwnWrites(t *testing.T) {

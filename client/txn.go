@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 
@@ -10,7 +11,7 @@ import (
 
 // Txn executes t atomically and linearizably. If one operation fails, the transaction fails and
 // changes nothing. t.Once.Key is the idempotency key; if it is empty, Txn generates one.
-// Txn ignores t.Once.Request, because the cluster computes it. The result has no FailedRevision.
+// The result has no FailedRevision. Txn rejects a field that it would ignore, and the ranges that DeleteRange rejects.
 // If t is read-only, Txn is like View with the default options.
 func (c *Client) Txn(ctx context.Context, t kv.Txn) (kv.TxnResult, error) {
 	return c.txn(ctx, t, kv.ReadOptions{})
@@ -27,7 +28,7 @@ func (c *Client) View(ctx context.Context, t kv.Txn, o kv.ReadOptions) (kv.TxnRe
 
 func (c *Client) txn(ctx context.Context, t kv.Txn, o kv.ReadOptions) (kv.TxnResult, error) {
 	body, err := wire.MarshalTxn(t)
-	if err != nil {
+	if err := cmp.Or(err, checkTxn(t)); err != nil {
 		return kv.TxnResult{}, err
 	}
 	r := txnRequest(body, o)
@@ -44,6 +45,18 @@ func (c *Client) txn(ctx context.Context, t kv.Txn, o kv.ReadOptions) (kv.TxnRes
 	}
 	res.Replayed = replayed(a)
 	return res, nil
+}
+
+func checkTxn(t kv.Txn) error {
+	if t.Patient || t.Once != (kv.Idempotency{Key: t.Once.Key}) {
+		return kv.NotApplied(kv.CodeInvalidArgument, "only nodes use Txn.Patient and Txn.Once.Request; leave them out")
+	}
+	for op := range t.Ops {
+		if op.Kind == kv.OpDeleteRange && op.Range.HasEmptyBound() {
+			return errEmptyBound()
+		}
+	}
+	return nil
 }
 
 // TxnJSON executes a transaction in the JSON form of the HTTP API and returns the API's response.
@@ -82,7 +95,7 @@ func onlyReads(body []byte) bool {
 }
 
 // txnRequest returns the request of a read-only transaction.
-func txnRequest(body []byte, o kv.ReadOptions) request {
+func txnRequest(body []byte, o kv.ReadOptions) apiCall {
 	r := readWith("/v1/txn", o)
 	r.method, r.body, r.header = http.MethodPost, body, http.Header{"Content-Type": {"application/json"}}
 	return r

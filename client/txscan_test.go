@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/check"
 )
 
 // scanned returns the items of a scan and the code of its error as text. It stops after limit items, unless that is 0.
@@ -51,7 +51,7 @@ func TestUpdateGuardsRanges(t *testing.T) {
 	} {
 		for want, changes := range map[int]string{1: c.other, 2: c.conflicts} {
 			for change := range strings.FieldsSeq(changes) {
-				_, err := s.DeleteRange(t.Context(), kv.Range{}, client.DeleteRangeOptions{})
+				_, err := s.DeleteRange(t.Context(), kv.AllKeys, client.DeleteRangeOptions{})
 				check.Must(t, err)
 				s.write("p/2=o p/4=o")
 				if n := s.runs(c.read, func() { s.write(change) }); n != want {

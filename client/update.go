@@ -20,7 +20,7 @@ import (
 
 	"github.com/cenkalti/backoff/v5"
 
-	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 )
 
@@ -41,8 +41,10 @@ const leastRuns = 5
 // does not replace. The retries end with kv.ErrConflict shortly before the deadline of ctx. Without one, they end
 // after Config.Timeout and at least five runs. Update never runs fn again after a commit that may have been applied.
 // If it can't learn the result of that commit, it returns kv.ErrOutcomeUnknown.
-//
-// The cluster needs feature level 2.
+// The wait after a conflict is random, and half a second at most. A compaction, a restore or a forced switch that ends
+// the revision counts as a conflict. A commit beyond the limits of a transaction gives kv.ErrTooLarge; each key that
+// fn has read is a condition.
+// If fn only reads, Update sends no commit.
 func (c *Client) Update(ctx context.Context, fn func(tx *Tx) error) error {
 	end := time.Now().Add(c.timeout)
 	deadline, limited := ctx.Deadline()
@@ -59,14 +61,14 @@ func (c *Client) Update(ctx context.Context, fn func(tx *Tx) error) error {
 		if !conflict {
 			return err
 		}
-		wait := pause.NextBackOff()
-		if wait+time.Since(began) > time.Until(end) && (limited || runs >= leastRuns) {
+		delay := pause.NextBackOff()
+		if delay+time.Since(began) > time.Until(end) && (limited || runs >= leastRuns) {
 			e := kv.NotApplied(kv.CodeConflict, "the data that the transaction read has changed before each of its "+
 				"%d commits: allow more time, or read fewer keys", runs)
 			e.Err = err
 			return e
 		}
-		sleep.For(ctx, wait)
+		wait.For(ctx, delay)
 	}
 }
 
@@ -128,13 +130,14 @@ func (tx *Tx) commit() (conflict bool, err error) {
 	case required && !res.Ops[0].Txn.Succeeded:
 		return false, kv.NotApplied(kv.CodePreconditionFailed, "a condition of Tx.Require does not hold")
 	}
+	tx.committed = res.Revision
 	return false, nil
 }
 
 // guards returns the conditions under which all reads of tx are still valid.
 func (tx *Tx) guards() (conds []kv.Cond) {
 	for _, key := range slices.Sorted(maps.Keys(tx.seen)) {
-		conds = append(conds, kv.Cond{Key: key, Target: kv.CondModRevision, Op: kv.CmpEqual, Number: uint64(tx.seen[key])})
+		conds = append(conds, tx.seen[key].Unchanged(key))
 	}
 	for _, r := range tx.scanned {
 		conds = append(conds, kv.Cond{Range: r, Target: kv.CondModRevision, Op: kv.CmpLessEqual, Number: uint64(tx.revision)})

@@ -19,10 +19,10 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/testing/check"
-	"github.com/settkv/sett/internal/testing/long"
-	"github.com/settkv/sett/internal/testing/testnode"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/check"
+	"github.com/settkv/sett/test/long"
+	"github.com/settkv/sett/test/testnode"
 )
 
 // liveStore is a client of a real node.

@@ -14,7 +14,7 @@ import (
 // Usage returns the usage of a directory and its subdirectories, depth levels down. A long list comes in several responses, each at a
 // revision of its own.
 func (c *Client) Usage(ctx context.Context, directory string, depth int) ([]kv.Usage, error) {
-	r := readNewest("/v1/usage")
+	r := read("/v1/usage")
 	r.query = url.Values{"prefix": {directory}, "depth": {strconv.Itoa(depth)}, "limit": {strconv.Itoa(kv.MaxUsageLimit)}}
 	var list []kv.Usage
 	for {
@@ -42,7 +42,7 @@ func (c *Client) Usage(ctx context.Context, directory string, depth int) ([]kv.U
 // Quotas returns all quotas in the order of the directories.
 func (c *Client) Quotas(ctx context.Context) ([]kv.DirectoryQuota, error) {
 	var f wire.Quotas
-	if err := c.call(ctx, readNewest("/v1/quotas"), &f); err != nil {
+	if err := c.call(ctx, read("/v1/quotas"), &f); err != nil {
 		return nil, err
 	}
 	list := make([]kv.DirectoryQuota, len(f.Quotas))
@@ -55,7 +55,11 @@ func (c *Client) Quotas(ctx context.Context) ([]kv.DirectoryQuota, error) {
 	return list, nil
 }
 
-// SetQuota replaces the quota of a directory. The zero quota removes it.
+// SetQuota replaces the quota of a directory. The zero quota removes it, or returns kv.ErrNotFound if there is none.
 func (c *Client) SetQuota(ctx context.Context, q kv.DirectoryQuota) error {
-	return c.call(ctx, change(http.MethodPut, "/v1/quotas", wire.NewQuota(q)), nil)
+	r := change(http.MethodPut, "/v1/quotas", wire.NewQuota(q))
+	if q.Quota == (kv.Quota{}) {
+		r.setOnce("") // a retry would not find the quota
+	}
+	return c.call(ctx, r, nil)
 }

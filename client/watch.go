@@ -11,7 +11,7 @@ import (
 
 	"github.com/cenkalti/backoff/v5"
 
-	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -136,7 +136,7 @@ func (w *Watcher) Next(ctx context.Context) (kv.WatchBatch, error) {
 			if len(b.Events) > 0 || b.Restored || b.Initial {
 				return b, nil
 			}
-			if w.followWriter(ctx) && w.opts.Progress && b.Revision != 0 {
+			if w.opts.Progress && b.Revision != 0 {
 				return b, nil
 			}
 		case errors.Is(err, kv.ErrTooLarge):
@@ -146,22 +146,6 @@ func (w *Watcher) Next(ctx context.Context) (kv.WatchBatch, error) {
 		}
 	}
 	return kv.WatchBatch{}, w.err
-}
-
-// followWriter reports whether the stream goes on. If the writes have left its cluster, a watch with Initial begins
-// again where they are. Any other can't move, and tells the function of OnRetry.
-func (w *Watcher) followWriter(ctx context.Context) bool {
-	switch {
-	case w.err != nil || w.stream == nil || w.listing || len(w.pending) > 0 || !w.c.writesHaveLeft(ctx, w.stream):
-	case w.opts.Initial:
-		w.drop()
-		w.cluster, w.next = "", fromKeys
-		return false
-	case w.retrying != nil:
-		w.err = w.retrying(kv.Errorf(kv.CodeStandby, "%s takes no writes, and may lag behind: start the watch again",
-			w.stream.endpoint))
-	}
-	return true
 }
 
 // take handles a line. It returns the batch that the line completes, or the zero batch.
@@ -261,7 +245,7 @@ func (w *Watcher) drop() {
 func (w *Watcher) resume(ctx context.Context) {
 	if w.stuck++; w.stuck == 1 {
 		w.pause.Reset()
-	} else if !sleep.For(ctx, w.pause.NextBackOff()) {
+	} else if !wait.For(ctx, w.pause.NextBackOff()) {
 		return
 	}
 	switch err := w.start(ctx); {
@@ -275,9 +259,8 @@ func (w *Watcher) resume(ctx context.Context) {
 	}
 }
 
-// OnRetry makes Next call f after each failure to resume that it would retry. f also gets kv.ErrStandby from time to
-// time if the watch stays at a standby, although another endpoint takes writes. If f returns an error, the watch ends
-// with it.
+// OnRetry makes Next call f after each failure to resume that it would retry. If f returns an error, the watch
+// ends with it.
 func (w *Watcher) OnRetry(f func(error) error) { w.retrying = f }
 
 // final reports whether a watch that failed with e would also fail at any other node and at any
@@ -295,7 +278,6 @@ func final(e *kv.Error) bool {
 func (w *Watcher) start(ctx context.Context) error {
 	r := read("/v1/watch")
 	r.heartbeat, r.cluster = true, w.cluster
-	r.newest = w.cluster == "" // later starts are bound to the cluster of the first
 	maps.Copy(r.query, w.keys)
 	setMatch(r.query, w.opts.Match)
 	setFlag(r.query, "initial", w.opts.Initial)

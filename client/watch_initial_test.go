@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 )
 
@@ -99,7 +99,7 @@ func TestInitialWatchResetsAtAnotherCluster(t *testing.T) {
 	}
 }
 
-// East becomes a standby under a running watch, and goes on reporting progress.
+// East becomes a standby under a running watch, and ends it.
 func TestWatchDoesNotStayAtAnOldSiteUnnoticed(t *testing.T) {
 	t.Parallel()
 	for _, initial := range []bool{true, false} {
@@ -112,13 +112,14 @@ func TestWatchDoesNotStayAtAnOldSiteUnnoticed(t *testing.T) {
 					w.Header().Set("Sett-Cluster", id)
 					w.Header().Set("Sett-Revision", "2")
 					if writer.Load() != id {
-						w.Header().Set("Sett-Standby", string(kv.StandbyFollowing))
+						standbyIn(kv.StandbyFollowing)(w, r)
+						return
 					}
 					if r.URL.Query().Get("initial") != "" {
 						_, _ = io.WriteString(w, keys)
 					}
-					for r.URL.Path == "/v1/watch" && http.NewResponseController(w).Flush() == nil &&
-						sleep.For(r.Context(), 5*time.Second) {
+					for writer.Load() == id && http.NewResponseController(w).Flush() == nil &&
+						wait.For(r.Context(), 5*time.Second) {
 						_, _ = io.WriteString(w, `{"type":"progress","revision":2}`+"\n")
 					}
 				}
@@ -131,12 +132,11 @@ func TestWatchDoesNotStayAtAnOldSiteUnnoticed(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer w.Close()
-			w.OnRetry(func(err error) error { return err })
 			writer.Store("west")
 			for err == nil && w.Revision() != 3 {
 				_, err = w.Next(ctx)
 			}
-			if initial && err != nil || !initial && !errors.Is(err, kv.ErrStandby) {
+			if initial && err != nil || !initial && !errors.Is(err, kv.ErrCompacted) {
 				t.Errorf("with Initial %t: %v", initial, err)
 			}
 		})

@@ -15,8 +15,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/testing/property"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/property"
 	"github.com/settkv/sett/wire"
 )
 

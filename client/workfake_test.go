@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 )
 
@@ -99,7 +99,7 @@ func (q *fakeQueue) work(o client.WorkOptions, do client.WorkFunc) error {
 	if err != nil {
 		q.t.Fatal(err)
 	}
-	defer sleep.For(context.Background(), time.Minute) // the background calls end
+	defer wait.For(context.Background(), time.Minute) // the background calls end
 	defer c.Close()
 	ctx, stop := context.WithTimeout(q.t.Context(), 2*time.Hour)
 	defer stop()
@@ -141,7 +141,7 @@ func failWith(err error) client.WorkFunc {
 // workFor returns a function that succeeds after d, unless its context ends.
 func workFor(d time.Duration) client.WorkFunc {
 	return func(ctx context.Context, _ kv.Job) ([]kv.Op, error) {
-		sleep.For(ctx, d)
+		wait.For(ctx, d)
 		return nil, ctx.Err()
 	}
 }

@@ -26,7 +26,7 @@ func TestGossipFollowsItsName(t *testing.T) {
 	r, dns := newFakeRaft(), &fakeDNS{}
 	first := form(t, r, 1, neverSuspect)[0]
 	n := startNode(t, r, "n2", func(c *Config) {
-		c.GossipAdvertise, c.lookup = "n2.test:0", dns.lookup
+		c.GossipAdvertise, c.Lookup = "n2.test:0", dns.lookup
 		neverSuspect(c)
 		joining(first)(c)
 	})
@@ -47,38 +47,9 @@ func TestJoinAwaitsItsNames(t *testing.T) {
 	r, dns := newFakeRaft(), &fakeDNS{}
 	first := form(t, r, 1)[0]
 	n := startNode(t, r, "n2", func(c *Config) {
-		c.Join, c.lookup = []string{strings.Replace(first.GossipAddr(), "127.0.0.1", "n1.test", 1)}, dns.lookup
+		c.Join, c.Lookup = []string{strings.Replace(first.GossipAddr(), "127.0.0.1", "n1.test", 1)}, dns.lookup
 	})
 	eventually(t, "the node says what it waits for", func() bool { return strings.Contains(n.log.String(), "waiting for a name in join to resolve") })
 	dns.set("127.0.0.1")
 	eventually(t, "the node is a member", func() bool { return n.Ready()[0].OK })
-}
-
-func TestChoiceOfOwnAddress(t *testing.T) {
-	const own = "10.0.0.1"
-	for name, test := range map[string]struct {
-		responses []string // each lists the addresses of one lookup
-		want      string
-	}{
-		"no name yet":                {[]string{""}, own},
-		"a stale address is left":    {[]string{"10.0.0.9", own}, own},
-		"the own one among many":     {[]string{"10.0.0.7 " + own + " 10.0.0.8"}, own},
-		"a stale DNS server":         {[]string{own, "10.0.0.9"}, own},
-		"NAT":                        {[]string{"", "192.0.2.1"}, "192.0.2.1"},
-		"NAT with a new address":     {[]string{"192.0.2.1", "192.0.2.2"}, "192.0.2.2"},
-		"NAT with a changing order":  {[]string{"192.0.2.1 192.0.2.2", "192.0.2.2 192.0.2.1"}, "192.0.2.1"},
-		"NAT with a failure of DNS ": {[]string{"192.0.2.1", ""}, "192.0.2.1"},
-	} {
-		o := ownName{bind: netip.MustParseAddr(own)}
-		for _, response := range test.responses {
-			var ips []netip.Addr
-			for ip := range strings.FieldsSeq(response) {
-				ips = append(ips, netip.MustParseAddr(ip))
-			}
-			o.choose(ips)
-		}
-		if o.ip.String() != test.want {
-			t.Errorf("%s: chose %s, want %s", name, o.ip, test.want)
-		}
-	}
 }

@@ -6,15 +6,15 @@ import (
 	"sync"
 	"time"
 
-	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/internal/roster"
+	"github.com/settkv/sett/internal/wait"
 )
 
 // Raft needs only connections that the leader opens. So a leader behind a firewall that admits no connection keeps its
 // leadership, while its followers can forward no request. Each follower asks for a read index every second, so the
 // leader notices their silence without any traffic. It then tests the links, and transfers leadership.
 //
-// Leadership does not flap, because the successor has passed the test that this leader has failed.
+// Leadership does not flap, because the next leader has passed the test that this leader has failed.
 const (
 	// callerPeriod is the time within which a majority of the voters must call the leader.
 	callerPeriod = 3 * time.Second
@@ -50,11 +50,11 @@ func (s *callers) take() (ids []string) {
 // runCallerCheck ends the leadership of a node that no majority of the voters can call.
 func (c *Cluster) runCallerCheck(ctx context.Context) {
 	var failedAt time.Time
-	for led := false; sleep.For(ctx, sleep.UntilTick(callerPeriod)); led = c.IsLeader() {
+	for led := false; wait.For(ctx, wait.UntilTick(callerPeriod)); led = c.IsLeader() {
 		if c.isQuorum(append(c.callers.take(), c.cfg.ServerID)) || !led || time.Since(failedAt) < yieldPause {
 			continue
 		}
-		// No successor can call this node, so a transfer that has succeeded returns an error too.
+		// The next leader can't call this node, so a transfer that has succeeded returns an error too.
 		err := c.yieldIfUncallable(ctx)
 		if err != nil && c.IsLeader() && ctx.Err() == nil {
 			c.log.Warn("leadership not handed over", "error", err)
@@ -65,9 +65,9 @@ func (c *Cluster) runCallerCheck(ctx context.Context) {
 
 // isQuorum reports whether the server ids include a majority of the voters.
 func (c *Cluster) isQuorum(ids []string) bool {
-	voters := c.voters()
+	voters := c.Voters()
 	need := quorum(len(voters))
-	return len(slices.DeleteFunc(voters, func(s kv.Server) bool { return !slices.Contains(ids, s.ID) })) >= need
+	return len(slices.DeleteFunc(voters, func(s roster.Server) bool { return !slices.Contains(ids, s.ID) })) >= need
 }
 
 // yieldIfUncallable transfers leadership if this leader has working links with no majority, and another voter has.
@@ -79,12 +79,12 @@ func (c *Cluster) yieldIfUncallable(ctx context.Context) error {
 			return nil
 		}
 		voters := c.askVoters(ctx, c.inContact)
-		next = c.successors(voters)
+		next = c.nextLeaders(voters)
 		if len(next) == 0 || voters.canLead(c.cfg.ServerID) {
 			return nil
 		}
 	}
-	c.log.Warn("no majority of the voters can call this leader; transferring leadership: " + kv.CutRemedy)
+	c.log.Warn("no majority of the voters can call this leader; transferring leadership: " + linkRemedy)
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	return c.transferToFirst(ctx, next)

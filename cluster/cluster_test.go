@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/internal/roster"
 	"github.com/settkv/sett/kv"
 )
 
@@ -42,7 +43,7 @@ func TestThreeFormAndAFourthComesIn(t *testing.T) {
 			t.Errorf("member %+v", m)
 		}
 	}
-	if got, ok := n4.Leader(); !ok || got != (kv.LeaderInfo{ServerID: l.id(), ID: l.cfg.Name, HTTPAddr: l.cfg.HTTPAddr}) {
+	if got, ok := n4.Leader(); !ok || got != (roster.LeaderInfo{ServerID: l.id(), ID: l.cfg.Name, HTTPAddr: l.cfg.HTTPAddr}) {
 		t.Errorf("n4 sees the leader %+v, %v", got, ok)
 	}
 }

@@ -5,27 +5,22 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/roster"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 )
 
 // runHasten calls Config.Hasten when a node that gossip has just found completes a quorum without a leader. Raft alone
 // would take up to two more seconds to begin an election.
-//
-// A node that starts at its known address may be a former disk. It first gives its twin the time to look there.
 func (c *Cluster) runHasten(ctx context.Context) {
-	own, _ := c.server(c.cfg.ServerID)
-	if own.Addr == c.cfg.RaftAddr && !sleep.For(ctx, c.cfg.Timing.Reconcile*5/4) {
-		return
-	}
 	for c.cfg.Hasten != nil {
 		select {
 		case <-ctx.Done():
 			return
-		case <-c.gossip.found:
+		case <-c.found:
 		}
 		// The voters find each other at the same instant, and would split their votes.
-		if sleep.For(ctx, c.cfg.Timing.Gossip/4+rand.N(c.cfg.Timing.Gossip)) && c.cfg.Consensus.Leader() == "" && c.leaderlessQuorum(ctx) {
+		if wait.For(ctx, c.cfg.Timing.Gossip/4+rand.N(c.cfg.Timing.Gossip)) && c.cfg.Consensus.Leader() == "" && c.leaderlessQuorum(ctx) {
 			c.cfg.Hasten()
 		}
 	}
@@ -33,9 +28,9 @@ func (c *Cluster) runHasten(ctx context.Context) {
 
 // leaderlessQuorum reports whether a quorum of the voters responds, and none of those leads.
 func (c *Cluster) leaderlessQuorum(ctx context.Context) bool {
-	voters := c.voters()
-	roles := forEachServer(ctx, c, func(ctx context.Context, s kv.Server) string {
-		if _, seen := c.gossip.peer(s.ID); !s.Voter || !seen && s.ID != c.cfg.ServerID {
+	voters := c.Voters()
+	roles := forEachServer(ctx, c, func(ctx context.Context, s roster.Server) string {
+		if _, seen := c.gossip.Peer(s.ID); !s.Voter || !seen && s.ID != c.cfg.ServerID {
 			return ""
 		}
 		st, _ := c.askStatus(ctx, s.ID, statusTimeout) // without a response there is no role

@@ -1,14 +1,12 @@
 package cluster
 
 import (
-	"fmt"
-
-	"github.com/settkv/sett/internal/base/etcdadvice"
+	"github.com/settkv/sett/cluster/formation"
 	"github.com/settkv/sett/kv"
 )
 
 // IfMajorityIsLost is the remedy for a takeover that lacks the data of a majority of etcd's members.
-const IfMajorityIsLost = etcdadvice.IfMajorityIsLost
+const IfMajorityIsLost = formation.IfMajorityIsLost
 
 // EtcdData says how far the data reaches that etcd has left in a node's data directory. Indexes and terms are those of etcd's log.
 type EtcdData struct {
@@ -33,21 +31,4 @@ type EtcdData struct {
 	Last      uint64 `json:"last"`
 	LastTerm  uint64 `json:"last_term"`
 	LastWrite uint64 `json:"last_write"`
-}
-
-// takingOver reports whether this node continues a cluster of etcd, and serves no clients yet.
-func (c *Cluster) takingOver() bool { return c.cfg.TakingOver != nil && c.cfg.TakingOver() }
-
-// etcdMember returns this node's id in etcd while it takes over, and otherwise 0.
-func (c *Cluster) etcdMember() uint64 {
-	if !c.takingOver() {
-		return 0
-	}
-	return c.cfg.EtcdMember
-}
-
-// removedFromEtcd continues a sentence about a node with the files of a member that the cluster does not have.
-func removedFromEtcd(member uint64) string {
-	return fmt.Sprintf("has etcd's files of the member %x, which was removed or belongs to another cluster. Keep the files until you have checked that "+
-		"the running cluster has your data: members without files may have formed an empty one. To join it, move everything out of the data directory", member)
 }

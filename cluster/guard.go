@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/settkv/sett/internal/roster"
 	"github.com/settkv/sett/kv"
 )
 
@@ -14,7 +15,7 @@ import (
 //
 // If s does not serve, it is enough that those voters have working links with this leader: they carry the cluster
 // already. Fewer are not enough, because a voter that serves no reads may still store the entries for the quorum.
-func (c *Cluster) checkRemoval(ctx context.Context, w *world, s kv.Server, atLeast int) error {
+func (c *Cluster) checkRemoval(ctx context.Context, w *world, s roster.Server, atLeast int) error {
 	if err := w.checkQuorumWithout(s.ID, false); err != nil || !s.Voter {
 		return err
 	}
@@ -36,7 +37,7 @@ func (c *Cluster) checkRemoval(ctx context.Context, w *world, s kv.Server, atLea
 }
 
 // servesNothing reports whether a server is gone, or says that it does not serve.
-func (c *Cluster) servesNothing(ctx context.Context, s kv.Server) bool {
+func (c *Cluster) servesNothing(ctx context.Context, s roster.Server) bool {
 	ctx, cancel := context.WithTimeout(ctx, ReportTimeout)
 	defer cancel()
 	if !c.inContact(s.ID) {

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"strings"
 	"sync/atomic"
 	"testing"
 )
@@ -40,10 +41,10 @@ func TestEachAddressOfANameHasItsCause(t *testing.T) {
 	t.Parallel()
 	r := newFakeRaft()
 	first := startNode(t, r, "n1", nil)
-	port := portOf(signAt(t, func() *testNode { return first }))
+	port := strings.TrimPrefix(signAt(t, func() *testNode { return first }), "http://127.0.0.1:")
 	n := startNode(t, r, "n2", func(c *Config) {
 		c.Join = []string{"http://all.test:" + port, "typo.test"}
-		c.lookup = func(_ context.Context, host string) ([]netip.Addr, error) {
+		c.Lookup = func(_ context.Context, host string) ([]netip.Addr, error) {
 			if host != "all.test" {
 				return nil, &net.DNSError{Name: host, Err: "no such host"}
 			}
@@ -72,12 +73,19 @@ func TestNodeWithCorruptDataFindsItsClusterByURL(t *testing.T) {
 	}
 }
 
-func TestRestoredNodeKnowsItsOwnAddresses(t *testing.T) {
+// Containers behind port mapping often have the same address.
+func TestNodesThatAdvertiseOneAddressFormNothing(t *testing.T) {
 	t.Parallel()
-	for join, want := range map[string]int{"a:1": 1, "a:2": 1, "http://a:3/": 1, "a:4": 2, "http://b:3/": 2, "b": 2} {
-		cfg := Config{GossipAddr: "a:1", RaftAddr: "a:2", HTTPAddr: "a:3", Join: []string{join}}
-		if got := cfg.expectedMembers(); got != want {
-			t.Errorf("%s: %d members, want %d", join, got, want)
-		}
+	start := func(name string, join ...string) *testNode {
+		return startNode(t, newFakeRaft(), name, func(c *Config) { c.RaftAddr, c.Join = "container:7000", join })
 	}
+	other := start("n2")
+	n := start("n1", signAt(t, func() *testNode { return other }))
+	eventually(t, "init names the shared address", func() bool {
+		_, err := n.Init(t.Context(), 0)
+		if err == nil {
+			t.Fatal("the node has taken the other one for itself, and formed a cluster")
+		}
+		return strings.Contains(err.Error(), "advertises container:7000 as this one does")
+	})
 }

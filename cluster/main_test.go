@@ -3,7 +3,7 @@ package cluster
 import (
 	"testing"
 
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/test/long"
 )
 
 func TestMain(m *testing.M) {

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/settkv/sett/kv"
@@ -21,7 +22,7 @@ const marginAge = time.Second
 
 // recentMargin is the last result of Margin.
 type recentMargin struct {
-	turn   chan struct{} // a semaphore that guards the other fields
+	mu     sync.Mutex
 	at     time.Time
 	margin kv.Margin
 }
@@ -30,11 +31,11 @@ type recentMargin struct {
 // ReportTimeout.
 func (c *Cluster) Margin() kv.Margin {
 	last := &c.margin
-	last.turn <- struct{}{}
-	defer func() { <-last.turn }()
+	last.mu.Lock()
+	defer last.mu.Unlock()
 	if time.Since(last.at) >= marginAge {
 		last.margin = c.MarginOf(c.askVoters(context.Background(), func(id string) bool {
-			_, seen := c.gossip.peer(id)
+			_, seen := c.gossip.Peer(id)
 			return seen || c.inContact(id)
 		}))
 		last.at = time.Now()

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/settkv/sett/internal/feature"
+	"github.com/settkv/sett/internal/roster"
 	"github.com/settkv/sett/kv"
 )
 
@@ -25,32 +27,14 @@ func (c *Cluster) Members(ctx context.Context) []kv.Member {
 	return out
 }
 
-// EtcdURL returns the URL at which a server serves etcd's API. It is "" if the server has none. Below feature level 3 the
-// server's record has the URL only if the nodes advertise one URL for both APIs, so it may be unknown while the server is down.
-func (c *Cluster) EtcdURL(serverID string) string {
-	if serverID == c.cfg.ServerID {
-		return c.cfg.EtcdURL
-	}
-	r := c.describe(serverID)
-	if c.cfg.EtcdURL == c.cfg.HTTPAddr && strings.Contains(r.HTTPAddr, "://") {
-		return r.HTTPAddr
-	}
-	c.gossip.mu.RLock()
-	defer c.gossip.mu.RUnlock()
-	if p, seen := c.gossip.last[serverID]; seen {
-		return p.EtcdURL
-	}
-	return r.EtcdURL
-}
-
 // forEachServer calls fn for all servers of the Raft configuration at the same time, and returns the results in their
 // order.
-func forEachServer[T any](ctx context.Context, c *Cluster, fn func(context.Context, kv.Server) T) []T {
+func forEachServer[T any](ctx context.Context, c *Cluster, fn func(context.Context, roster.Server) T) []T {
 	return forEach(ctx, c.cfg.Consensus.Configuration(), fn)
 }
 
-// forEach is forEachServer for some servers, or for places of one.
-func forEach[S, T any](ctx context.Context, servers []S, fn func(context.Context, S) T) []T {
+// forEach is forEachServer for some servers.
+func forEach[T any](ctx context.Context, servers []roster.Server, fn func(context.Context, roster.Server) T) []T {
 	out := make([]T, len(servers))
 	var wg sync.WaitGroup
 	for i, s := range servers {
@@ -75,7 +59,7 @@ type ServerStatus struct {
 // Statuses asks every server of the Raft configuration for its status. It takes at most
 // half a second.
 func (c *Cluster) Statuses(ctx context.Context) []ServerStatus {
-	return forEachServer(ctx, c, func(ctx context.Context, s kv.Server) ServerStatus {
+	return forEachServer(ctx, c, func(ctx context.Context, s roster.Server) ServerStatus {
 		st, err := c.askStatus(ctx, s.ID, statusTimeout)
 		return ServerStatus{
 			ServerID: s.ID, Name: c.nameOf(s.ID), Voter: s.Voter, Answered: err == nil, Status: st,
@@ -90,9 +74,12 @@ func (c *Cluster) askStatus(ctx context.Context, serverID string, timeout time.D
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	err = c.call(ctx, c.Target(serverID), get(pathStatus), &st)
+	err = c.call(ctx, c.Target(serverID), pathStatus, nil, &st)
 	return st, err
 }
+
+// IsBelowFloor reports whether the server responds, and its version or its settings keep it below feature.Floor.
+func (s ServerStatus) IsBelowFloor() bool { return feature.CheckCluster(s.Level) != nil }
 
 // RoomForGrowth reports whether a quorum of the voters can store more data. A live voter counts as full only
 // if it reported a full disk. If the live voters are no quorum, RoomForGrowth returns true, because then the
@@ -122,7 +109,7 @@ func (c *Cluster) member(ctx context.Context, serverID string) (kv.Member, error
 	return kv.Member{}, kv.Errorf(kv.CodeNotFound, "server %s is not a member any more", serverID)
 }
 
-func (c *Cluster) describeMember(ctx context.Context, s kv.Server) kv.Member {
+func (c *Cluster) describeMember(ctx context.Context, s roster.Server) kv.Member {
 	cons := c.cfg.Consensus
 	r := c.describe(s.ID)
 	m := kv.Member{
@@ -130,7 +117,7 @@ func (c *Cluster) describeMember(ctx context.Context, s kv.Server) kv.Member {
 		LastContactMS: -1,
 	}
 	commit := cons.CommitIndex()
-	p, seen := c.gossip.peer(s.ID)
+	p, seen := c.gossip.Peer(s.ID)
 	contact, known := cons.LastContact(s.ID)
 	recent := c.inContact(s.ID)
 	if s.ID == c.cfg.ServerID {
@@ -181,13 +168,13 @@ func memberState(gossip, raft, leader bool) string {
 
 func behind(commit, index uint64) uint64 { return commit - min(commit, index) }
 
-// voters returns the servers of the Raft configuration that have a vote.
-func (c *Cluster) voters() []kv.Server {
-	return slices.DeleteFunc(slices.Clone(c.cfg.Consensus.Configuration()), func(s kv.Server) bool { return !s.Voter })
+// Voters returns the servers of the Raft configuration that have a vote.
+func (c *Cluster) Voters() []roster.Server {
+	return slices.DeleteFunc(slices.Clone(c.cfg.Consensus.Configuration()), func(s roster.Server) bool { return !s.Voter })
 }
 
-func (c *Cluster) server(serverID string) (kv.Server, bool) {
-	return find(c.cfg.Consensus.Configuration(), func(s kv.Server) bool { return s.ID == serverID })
+func (c *Cluster) server(serverID string) (roster.Server, bool) {
+	return roster.Find(c.cfg.Consensus.Configuration(), func(s roster.Server) bool { return s.ID == serverID })
 }
 
 func (c *Cluster) inConfiguration(serverID string) bool {
@@ -202,7 +189,7 @@ func (c *Cluster) AwaitsThirdVote() bool {
 	var awaits bool
 	for _, s := range c.cfg.Consensus.Configuration() {
 		r, recorded := c.cfg.Directory.Record(s.ID)
-		_, runs := c.gossip.peer(s.ID)
+		_, runs := c.gossip.Peer(s.ID)
 		switch {
 		case s.Voter:
 			voters++

@@ -1,14 +1,11 @@
 package cluster
 
 import (
-	"net"
 	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/settkv/sett/internal/testing/faultnet"
 )
 
 // neverSuspect disables gossip's failure detection, so that only the check of a move can change an address.
@@ -28,7 +25,7 @@ func restart(t *testing.T, n *testNode, dir string, changes ...func(*Config)) *t
 
 // sees reports whether the gossip of n has the server of other at the addresses of other.
 func sees(n, other *testNode) bool {
-	p, ok := n.gossip.peer(other.id())
+	p, ok := n.gossip.Peer(other.id())
 	return ok && p.GossipAddr == other.GossipAddr() && p.RaftAddr == other.cfg.RaftAddr
 }
 
@@ -52,7 +49,7 @@ func TestCrashedNodesAreFoundAtNewAddresses(t *testing.T) {
 	eventually(t, "a change of the metadata arrives", nodes[0].TokensAnnounced)
 }
 
-// Invariant (one identity, one log): a copy of a running server does not take its place.
+// A copy with the home of a running server does not take its place in gossip.
 func TestCopyOfRunningServerIsRefused(t *testing.T) {
 	t.Parallel()
 	r := newFakeRaft()
@@ -63,70 +60,10 @@ func TestCopyOfRunningServerIsRefused(t *testing.T) {
 	if err := os.CopyFS(dir, os.DirFS(original.dir)); err != nil {
 		t.Fatal(err)
 	}
-	twin := restart(t, original, dir, joining(witness))
-	for _, n := range []*testNode{witness, twin} {
-		eventually(t, "the copy is reported", func() bool { return strings.Contains(n.log.String(), "two processes run as the same server") })
-	}
-	if addr, _ := witness.Resolve(original.id()); addr != original.cfg.RaftAddr || !sees(witness, original) {
+	restart(t, original, dir, joining(witness))
+	eventually(t, "the copy is reported", func() bool { return strings.Contains(witness.log.String(), "same home") })
+	if addr := witness.Target(original.id()).Addr; addr != original.cfg.RaftAddr || !sees(witness, original) {
 		t.Errorf("the server is at %s, want %s", addr, original.cfg.RaftAddr)
-	}
-}
-
-// A node that lags chooses between two processes by an outdated configuration, and must choose again later.
-func TestGossipFollowsTheConfigurationBetweenTwoProcesses(t *testing.T) {
-	t.Parallel()
-	r := newFakeRaft()
-	quiet := func(c *Config) {
-		neverSuspect(c)
-		c.Timing.PushPull = time.Hour
-	}
-	nodes := form(t, r, 2, quiet)
-	witness, original := nodes[0], nodes[1]
-	eventually(t, "the original is seen", func() bool { return sees(witness, original) })
-	dir := t.TempDir()
-	if err := os.CopyFS(dir, os.DirFS(original.dir)); err != nil {
-		t.Fatal(err)
-	}
-	twin := restart(t, original, dir, joining(witness), quiet)
-	eventually(t, "the copy is reported", func() bool {
-		return strings.Contains(witness.log.String(), "two processes run as the same server")
-	})
-	for _, listed := range []*testNode{twin, original} {
-		r.with(func() { r.servers[r.find(listed.id())].Addr = listed.cfg.RaftAddr })
-		eventually(t, "gossip has "+listed.cfg.RaftAddr, func() bool { return sees(witness, listed) })
-	}
-}
-
-func TestCloneNamesTheOriginal(t *testing.T) {
-	t.Parallel()
-	r := newFakeRaft()
-	original := form(t, r, 2, neverSuspect)[1]
-	dir := t.TempDir()
-	if err := os.CopyFS(dir, os.DirFS(original.dir)); err != nil {
-		t.Fatal(err)
-	}
-	r.with(func() { r.leader = "" }) // no leader talks to a clone
-	clone := restart(t, original, dir)
-	says := func(text string) bool {
-		why, _ := clone.WhyNoLeader()
-		return strings.Contains(why, text)
-	}
-	eventually(t, "the clone names the original", func() bool { return says("clone") && says(original.cfg.RaftAddr) })
-	original.stop(t)
-	eventually(t, "the only process is no clone", func() bool { return !says("clone") })
-}
-
-func TestNodeDoesNotStartBesideUnreadableClones(t *testing.T) {
-	t.Parallel()
-	n := form(t, newFakeRaft(), 2, neverSuspect)[1]
-	n.stop(t)
-	err := os.WriteFile(n.clonesPath(), []byte(`{"listed":`), 0o600)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, err = Open(t.Context(), n.cfg)
-	if err == nil || !strings.Contains(err.Error(), clonesFile) {
-		t.Fatalf("the start: %v", err)
 	}
 }
 
@@ -153,31 +90,6 @@ func TestSwappedAddressesReachTheConfiguration(t *testing.T) {
 			if want := w.peers[s.ID].RaftAddr; s.Addr != want {
 				t.Errorf("ring %v: %s is at %s, want %s", ring, s.ID, s.Addr, want)
 			}
-		}
-	}
-}
-
-// A paused process responds to nothing, but its kernel accepts connections. It will run again, so a copy must not take its place.
-func TestPausedServerHasNotLeft(t *testing.T) {
-	t.Parallel()
-	r := newFakeRaft()
-	n := startNode(t, r, "n1", func(c *Config) {
-		neverSuspect(c)
-		c.Timing.Call = 100 * time.Millisecond
-	})
-	raft, err := r.net.Listen("n2", "n2.raft:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer raft.Close()
-	paused, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer paused.Close()
-	for addr, want := range map[string]bool{paused.Addr().String(): false, faultnet.DeadAddr(t): true} {
-		if left := n.gossip.hasLeft(t.Context(), move{server: "n2", from: place{addr, "n2.raft:0"}}); left != want {
-			t.Errorf("the server has left %s: %t, want %t", addr, left, want)
 		}
 	}
 }

@@ -4,9 +4,11 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
-	"github.com/settkv/sett/internal/testing/procs"
+	"github.com/settkv/sett/cluster/formation"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/procs"
 )
 
 func TestNewClusterFormsAtAnAddressInTheJoinOfAnother(t *testing.T) {
@@ -59,10 +61,25 @@ func TestInitFormsNothingAtTheAddressOfAMember(t *testing.T) {
 	lost := startNode(t, r, "n2", joining(member))
 	eventually(t, "n2 is a member", func() bool { return lost.Ready()[0].OK })
 	lost.crash(t)
-	emptied := startNode(t, r.another(), "n2", func(c *Config) { c.RaftAddr, c.FixedAddr = lost.cfg.RaftAddr, true })
-	eventually(t, "its address is reserved", func() bool { return emptied.form.claim.Load() != nil })
+	emptied := startNode(t, r.another(), "n2", func(c *Config) {
+		c.RaftAddr, c.ReserveWait = lost.cfg.RaftAddr, time.Millisecond
+	})
+	eventually(t, "its address is reserved", func() bool { // only then would it accept this invitation
+		return emptied.form.MayEnter(t.Context(), formation.Invitation{ClusterID: member.ClusterID(), NewName: true})
+	})
 	member.stop(t)
 	if _, err := emptied.Init(t.Context(), 1); !errors.Is(err, kv.ErrNotReady) || emptied.state.Named() {
-		t.Errorf("init has left %s: %v", emptied.state, err)
+		t.Errorf("init has left %s: %v", emptied.state.Describe(), err)
+	}
+}
+
+func TestSoleFounderEntersTheClusterInItsJoin(t *testing.T) {
+	t.Parallel()
+	r := newFakeRaft()
+	member := form(t, r, 1)[0]
+	n := startNode(t, r, "n2", func(c *Config) { c.BootstrapExpect, c.Join = 1, []string{member.GossipAddr()} })
+	eventually(t, "the node has a cluster", func() bool { return n.ClusterID() != "" })
+	if n.ClusterID() != member.ClusterID() {
+		t.Error("the node has formed a second cluster")
 	}
 }

@@ -6,7 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/settkv/sett/peer"
+	"github.com/settkv/sett/cluster/gossip"
+	"github.com/settkv/sett/cluster/peer"
 )
 
 func TestConfirmQuorum(t *testing.T) {
@@ -26,8 +27,10 @@ func TestConfirmQuorum(t *testing.T) {
 		t.Helper()
 		addr := fmt.Sprintf("n3:%d", r.net.starts.Add(1))
 		port := r.net.open(t, "n3", peer.Config{ServerID: "n3", ClusterID: func() string { return clusterID }, Addr: addr, Logger: slog.New(slog.DiscardHandler)})
-		cfg := Config{Port: port, Name: "n3", ClusterName: "test", GossipAddr: "127.0.0.1:0", Join: join, Timing: nodes[0].cfg.Timing}
-		if err := ConfirmQuorum(t.Context(), cfg, clusterID); err != nil {
+		cfg := Config{Node: gossip.Node{
+			Port: port, Name: "n3", ClusterName: "test", GossipAddr: "127.0.0.1:0", Join: join, Timing: nodes[0].cfg.Timing,
+		}}
+		if _, err := AskStanding(t.Context(), cfg, clusterID); err != nil {
 			return err.Error()
 		}
 		return ""

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -11,9 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/base/seldom"
+	"github.com/settkv/sett/cluster/formation"
+	"github.com/settkv/sett/cluster/gossip"
+	"github.com/settkv/sett/cluster/peer"
 	"github.com/settkv/sett/kv"
-	"github.com/settkv/sett/peer"
 )
 
 func TestPeerCallsAreGuarded(t *testing.T) {
@@ -30,23 +30,28 @@ func TestPeerCallsAreGuarded(t *testing.T) {
 		body          string
 		want          kv.Code // "" for success
 	}{
-		{"identity for anybody", formed, "GET", pathIdentity, "", "", "", ""},
-		{"identity for a outsider", formed, "GET", pathIdentity, "other", "", "", kv.CodeConflict},
-		{"identity of somebody else", formed, "GET", pathIdentity, own, "another", "", kv.CodeConflict},
-		{"identity of the unformed", unformed, "GET", pathIdentity, "any", "", "", ""},
+		{"identity for anybody", formed, "GET", gossip.PathIdentity, "", "", "", ""},
+		{"identity for a outsider", formed, "GET", gossip.PathIdentity, "other", "", "", kv.CodeConflict},
+		{"identity of somebody else", formed, "GET", gossip.PathIdentity, own, "another", "", kv.CodeConflict},
+		{"identity of the unformed", unformed, "GET", gossip.PathIdentity, "any", "", "", ""},
 		{"clock for a member", formed, "GET", pathClock, own, formed.id(), "", ""},
 		{"clock for nobody", formed, "GET", pathClock, "", "", "", kv.CodeConflict},
 		{"clock of the unformed", unformed, "GET", pathClock, own, "", "", kv.CodeNotReady},
 		{"status for a member", formed, "GET", pathStatus, own, "", "", ""},
 		{"status for a outsider", formed, "GET", pathStatus, "other", "", "", kv.CodeConflict},
 		{"a removal by nobody", formed, "POST", pathRemoved, "", "", `{"from":"n1"}`, kv.CodeConflict},
-		{"a twin without a cluster", formed, "POST", pathTwin, "", "", `{"addr":"a:1"}`, kv.CodeConflict},
 		{"adoption by another", formed, "POST", pathAdopt, "", "", `{"cluster_id":"other","cluster_name":"test"}`, kv.CodeConflict},
 		{"adoption under another name", unformed, "POST", pathAdopt, "", "", `{"cluster_id":"x","cluster_name":"other"}`, kv.CodeConflict},
 		{"adoption by nobody", unformed, "POST", pathAdopt, "", "", `{"cluster_name":"test"}`, kv.CodeConflict},
-		{"commit of nothing promised", unformed, "POST", pathFormation + msgCommit, "", "", `{"cluster_id":"x","target":"` + unformed.id() + `"}`, ""},
+		{
+			"commit of nothing promised", unformed, "POST", formation.Path + "commit", "", "", `{"cluster_id":"x","target":"` +
+				unformed.id() + `"}`, "",
+		},
 		{"malformed", formed, "POST", pathAdopt, own, "", `{"cluster_id":`, kv.CodeInvalidArgument},
-		{"too big", formed, "POST", pathAdopt, own, "", `{"cluster_id":"` + strings.Repeat("x", maxPeerBody) + `"}`, kv.CodeInvalidArgument},
+		{
+			"too big", formed, "POST", pathAdopt, own, "", `{"cluster_id":"` + strings.Repeat("x", peer.MaxCallBytes) + `"}`,
+			kv.CodeInvalidArgument,
+		},
 		{"unknown call", formed, "POST", "/nonsense", own, "", "{}", kv.CodeNotFound},
 	}
 	for _, tt := range tests {
@@ -89,13 +94,11 @@ func TestPeerCallsAreGuarded(t *testing.T) {
 // A node that holds a promise can be adopted only by the cluster that it promised to form.
 func TestAdoptionKeepsPromises(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, newFakeRaft(), "n", func(c *Config) { c.BootstrapExpect = 3 })
-	p := &promise{Proposer: "a", ClusterID: "X", Founders: []founder{testFounder("a"), testFounder("b"), {ID: n.id(), Name: "n"}}}
-	p.Founders[0].RaftAddr, p.Founders[1].RaftAddr = "nowhere:1", "nowhere:1"
-	if err := n.cfg.State.update(func(d *durable) error { d.Promise = p; return nil }); err != nil {
-		t.Fatal(err)
-	}
-	adopt := adoptRequest{ClusterID: "Y", ClusterName: "test", Seeds: []string{n.GossipAddr()}}
+	founders := []formation.Founder{testFounder("a"), testFounder("b"), {ID: "n", Name: "n"}}
+	founders[0].RaftAddr, founders[1].RaftAddr = "nowhere:1", "nowhere:1"
+	dir := dirWithPromise(t, formation.Promise{Proposer: "a", ClusterID: "X", Founders: founders})
+	n := startNodeIn(t, dir, newFakeRaft(), "n", func(c *Config) { c.ServerID, c.BootstrapExpect = "n", 3 })
+	adopt := formation.Invitation{ClusterID: "Y", ClusterName: "test", Seeds: []string{n.GossipAddr()}}
 	if _, err := n.onAdopt(t.Context(), adopt); !errors.Is(err, kv.ErrConflict) || n.ClusterID() != "" {
 		t.Errorf("adopted by another cluster: %v", err)
 	}
@@ -107,21 +110,24 @@ func TestAdoptionKeepsPromises(t *testing.T) {
 		t.Errorf("adopted by its own cluster: %v", err)
 	}
 	st, err := OpenState(n.dir)
-	if err != nil || st.ClusterID() != "X" || st.load().Promise != nil {
-		t.Errorf("on disk %+v, %v", st.load(), err)
+	if err != nil || st.ClusterID() != "X" {
+		t.Errorf("on disk %s, %v", st.Describe(), err)
 	}
 }
 
 func TestOpenChecksItsConfiguration(t *testing.T) {
 	t.Parallel()
 	open := func(change func(*Config)) error {
-		st := &State{dir: t.TempDir()}
-		st.cur.Store(&durable{})
+		st, err := OpenState(t.TempDir())
+		if err != nil {
+			t.Fatal(err)
+		}
 		f := &fakeConsensus{r: newFakeRaft(), id: "s"}
 		port := newFakeRaft().net.open(t, "s", peer.Config{ServerID: "s", ClusterID: st.ClusterID, Addr: "r", Logger: slog.New(slog.DiscardHandler)})
-		cfg := Config{
+		cfg := Config{State: st, Consensus: f, Directory: f, Status: func() Status { return Status{} }}
+		cfg.Node = gossip.Node{
 			Port: port, ServerID: "s", Name: "n", ClusterName: "test", RaftAddr: "r", HTTPAddr: "h", GossipAddr: "127.0.0.1:0",
-			State: st, Consensus: f, Directory: f, Logger: slog.New(slog.DiscardHandler), Timing: Timing{LeaveWithin: time.Millisecond},
+			Logger: slog.New(slog.DiscardHandler), Timing: Timing{LeaveWithin: time.Millisecond},
 		}
 		if change != nil {
 			change(&cfg)
@@ -139,7 +145,7 @@ func TestOpenChecksItsConfiguration(t *testing.T) {
 	}
 	for name, change := range map[string]func(*Config){
 		"no name":               func(c *Config) { c.Name = "" },
-		"expecting too many":    func(c *Config) { c.BootstrapExpect = maxFounders + 1 },
+		"expecting too many":    func(c *Config) { c.BootstrapExpect = formation.MaxFounders + 1 },
 		"a nonvoter that forms": func(c *Config) { c.BootstrapExpect, c.Nonvoter = 3, true },
 		"long cluster name":     func(c *Config) { c.ClusterName = strings.Repeat("x", 256) },
 		"long id":               func(c *Config) { c.Name = strings.Repeat("x", 500) },
@@ -150,53 +156,6 @@ func TestOpenChecksItsConfiguration(t *testing.T) {
 	} {
 		if err := open(change); err == nil {
 			t.Errorf("%s: opened", name)
-		}
-	}
-}
-
-// Many similar warnings of memberlist make one log line.
-func TestGossipWarningsAreRateLimited(t *testing.T) {
-	t.Parallel()
-	log := &logBuffer{}
-	b := &logBridge{&gossip{c: &Cluster{log: slog.New(slog.NewTextHandler(log, nil)), warn: &seldom.Limiter{Every: time.Hour}}}}
-	for i := range 5 {
-		for _, line := range []string{"[ERR] memberlist: discarding packet with unacceptable label \"x\": from=127.0.0.1:%d\n", "[DEBUG] memberlist: chatter\n"} {
-			if _, err := io.WriteString(b, strings.ReplaceAll(line, "%d", strings.Repeat("7", i+1))); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-	if n := strings.Count(log.String(), "\n"); n != 1 || !strings.Contains(log.String(), "level=WARN") {
-		t.Errorf("%d lines:\n%s", n, log)
-	}
-}
-
-// Both sides log once why gossip can't connect two nodes whose secrets differ.
-func TestDifferentSecretsAreLogged(t *testing.T) {
-	t.Parallel()
-	a, b := [][]byte{bytes.Repeat([]byte{1}, 32)}, [][]byte{bytes.Repeat([]byte{2}, 32)}
-	for _, test := range []struct {
-		member, joiner     [][]byte
-		ofMember, ofJoiner error
-	}{
-		{a, nil, peer.ErrPlain, peer.ErrEncrypted},
-		{nil, a, peer.ErrEncrypted, peer.ErrPlain},
-		{a, b, peer.ErrOtherSecret, peer.ErrOtherSecret},
-	} {
-		r := newFakeRaft()
-		member := startNode(t, r, "member", func(c *Config) { c.GossipKeys = test.member })
-		joiner := startNode(t, r, "joiner", func(c *Config) { c.GossipKeys = test.joiner; joining(member)(c) })
-		for range 5 {
-			if _, err := joiner.gossip.ml.Join([]string{member.GossipAddr()}); err == nil {
-				t.Fatal("they are connected")
-			}
-		}
-		const line = "no gossip with a node: "
-		for n, why := range map[*testNode]error{member: test.ofMember, joiner: test.ofJoiner} {
-			eventually(t, n.cfg.Name+" says why", func() bool { return strings.Contains(n.log.String(), line+why.Error()) })
-			if log := n.log.String(); strings.Count(log, line) != 1 || strings.Contains(log, "memberlist") || strings.Contains(log, "gossip: ") {
-				t.Errorf("%s, whose secrets are %x, logged:\n%s", n.cfg.Name, n.cfg.GossipKeys, log)
-			}
 		}
 	}
 }

@@ -8,6 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/cluster/formation"
+	"github.com/settkv/sett/cluster/gossip"
+	"github.com/settkv/sett/internal/roster"
 	"github.com/settkv/sett/kv"
 )
 
@@ -17,7 +20,8 @@ var noon = time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 // The other servers are voters with records, seen by gossip and live.
 func testWorld(ids ...string) *world {
 	w := &world{
-		now: noon, self: "a", clusterID: "X", readySince: noon.Add(-time.Hour), peers: map[string]sighting{}, records: map[string]kv.MemberRecord{},
+		now: noon, self: "a", clusterID: "X", readySince: noon.Add(-time.Hour), peers: map[string]gossip.Sighting{},
+		records: map[string]roster.MemberRecord{},
 		contact: map[string]time.Time{}, match: map[string]uint64{}, commit: 1000, caughtUp: map[string]time.Time{}, failed: map[string]bool{}, leaving: map[string]bool{},
 		replaceAfter: 30 * time.Second, liveWithin: 3 * time.Second, stabilize: 2 * time.Second,
 	}
@@ -27,12 +31,22 @@ func testWorld(ids ...string) *world {
 	return w
 }
 
+func testFounder(id string) formation.Founder {
+	p := testPeer(id)
+	return formation.Founder{ID: id, Name: p.Name, RaftAddr: p.RaftAddr, HTTPAddr: p.HTTPAddr}
+}
+
+func testPeer(id string) gossip.Sighting {
+	m := gossip.Meta{Name: "name-" + id, RaftAddr: id + ":7000", HTTPAddr: id + ":8080"}
+	return gossip.Sighting{Meta: m, ServerID: id, GossipAddr: id + ":7946"}
+}
+
 func (w *world) join(id string, voter bool) {
-	p := testPeer(id, 0)
+	p := testPeer(id)
 	p.ClusterID = w.clusterID
 	w.peers[id] = p
-	w.servers = append(w.servers, kv.Server{ID: id, Addr: p.RaftAddr, Voter: voter})
-	w.records[id] = kv.MemberRecord{ServerID: id, ID: p.Name, HTTPAddr: p.HTTPAddr, GossipAddr: p.GossipAddr}
+	w.servers = append(w.servers, roster.Server{ID: id, Addr: p.RaftAddr, Voter: voter})
+	w.records[id] = roster.MemberRecord{ServerID: id, ID: p.Name, HTTPAddr: p.HTTPAddr, GossipAddr: p.GossipAddr}
 	w.contact[id] = w.now
 	w.match[id] = w.commit
 }
@@ -45,7 +59,7 @@ func (w *world) lose(id string, d time.Duration) {
 
 // newcomer adds a node to gossip that is not in the configuration.
 func (w *world) newcomer(id, name string) {
-	p := testPeer(id, 0)
+	p := testPeer(id)
 	p.Name = name
 	w.peers[id] = p
 }
@@ -79,15 +93,40 @@ func show(steps []step) string {
 }
 
 // Invariant (a lost disk is a new server): a new server replaces the old one of its name only
-// after replace-after without Raft contact, and only if the others are a quorum.
+// after replace-after or at its address, and only if the others are a quorum.
 func TestWipedNodeIsReplacedOnlyAfterSilence(t *testing.T) {
 	const minute = time.Minute
 	refused, clash, replaced := "refuse new clash=false", "refuse new clash=true", "replace c by new"
+	elected := func(w *world, ago, absence time.Duration) {
+		delete(w.peers, "c")
+		delete(w.contact, "c")
+		w.readySince, w.absence = noon.Add(-ago), map[string]time.Duration{"c": absence}
+	}
+	atItsAddress := func(w *world) {
+		p := w.peers["new"]
+		p.RaftAddr = "c:7000"
+		w.peers["new"] = p
+	}
 	tests := []struct {
 		name   string
 		change func(w *world)
 		want   string
 	}{
+		{"gone since an earlier term", func(w *world) { elected(w, 5*time.Second, minute) }, replaced},
+		{"gone briefly, since an earlier term", func(w *world) { elected(w, 5*time.Second, 20*time.Second) }, refused},
+		{"the new leader has not tried it yet", func(w *world) { elected(w, time.Second, minute) }, refused},
+		{"only gossip has missed it for long", func(w *world) {
+			elected(w, 10*time.Second, minute)
+			w.contact["c"] = noon.Add(-5 * time.Second)
+		}, refused},
+		{"emptied at its address", func(w *world) { atItsAddress(w); w.contact["c"] = noon.Add(-4 * time.Second) }, replaced},
+		{"emptied at its address, with a new leader", func(w *world) { atItsAddress(w); elected(w, 0, 0) }, replaced},
+		{"advertises the address of a live one", atItsAddress, clash},
+		{"emptied at its address, without a quorum", func(w *world) {
+			atItsAddress(w)
+			w.lose("b", minute)
+			w.lose("c", minute)
+		}, refused},
 		{"silent for long", func(w *world) { w.lose("c", minute) }, replaced},
 		{"never heard of in this term", func(w *world) { w.lose("c", 0); delete(w.contact, "c") }, replaced},
 		{"just silent", func(w *world) { w.lose("c", 5*time.Second) }, refused},
@@ -124,12 +163,6 @@ func TestWipedNodeIsReplacedOnlyAfterSilence(t *testing.T) {
 			p.ClusterID = "X"
 			w.peers["new"] = p
 		}, replaced},
-		{"of another cluster", func(w *world) {
-			w.lose("c", minute)
-			p := w.peers["new"]
-			p.ClusterID = "Y"
-			w.peers["new"] = p
-		}, ""},
 		{"at the address of the lost", func(w *world) {
 			p := w.peers["new"]
 			p.RaftAddr = "c:7000"
@@ -182,7 +215,7 @@ func TestPlan(t *testing.T) {
 		{"a failing one lets others go first", func(w *world) {
 			w.newcomer("d", "d")
 			w.newcomer("e", "e")
-			w.failed[step{kind: stepInvite, peer: sighting{ServerID: "d"}}.key()] = true
+			w.failed[step{kind: stepInvite, peer: gossip.Sighting{ServerID: "d"}}.key()] = true
 		}, "invite e"},
 		{"two newcomers of one name", func(w *world) { w.newcomer("d", "d"); w.newcomer("e", "d") }, "refuse e clash=true, invite d"},
 		{"a used address", func(w *world) {
@@ -202,14 +235,14 @@ func TestPlan(t *testing.T) {
 			p := w.peers["d"]
 			p.ClusterID = "X"
 			w.peers["d"] = p
-			w.records["d"] = kv.MemberRecord{ServerID: "d", ID: "d", Removed: true}
+			w.records["d"] = roster.MemberRecord{ServerID: "d", ID: "d", Removed: true}
 		}, "tell d"},
 		{"and left alone once it knows", func(w *world) {
 			w.newcomer("d", "d")
 			p := w.peers["d"]
 			p.ClusterID, p.Removed = "X", true
 			w.peers["d"] = p
-			w.records["d"] = kv.MemberRecord{ServerID: "d", ID: "d", Removed: true}
+			w.records["d"] = roster.MemberRecord{ServerID: "d", ID: "d", Removed: true}
 		}, ""},
 		{"caught up long enough", func(w *world) {
 			w.join("d", false)
@@ -281,7 +314,7 @@ func TestPlan(t *testing.T) {
 		{"a founder that was never seen", func(w *world) {
 			w.lose("b", 0)
 			delete(w.records, "b")
-			w.founders = []founder{testFounder("b")}
+			w.founders = []formation.Founder{testFounder("b")}
 		}, "record b"},
 		{"lost, and nobody came", func(w *world) { w.lose("b", time.Hour); w.lose("c", time.Hour) }, ""},
 		{"a leader on its way out does not invite itself", func(w *world) { w.servers = w.servers[1:] }, ""},
@@ -310,7 +343,8 @@ func TestPlanIsOneChangeAtATime(t *testing.T) {
 	w.peers["b"] = p
 	for range 4 {
 		steps := w.plan()
-		changes := slices.DeleteFunc(slices.Clone(steps), func(s step) bool { return s.kind < stepAddress })
+		noChange := func(s step) bool { return s.kind == stepRecord || s.kind == stepRefuse }
+		changes := slices.DeleteFunc(slices.Clone(steps), noChange)
 		if len(changes) > 1 || len(changes) == 1 && steps[len(steps)-1].kind != changes[0].kind {
 			t.Errorf("plan: %s", show(steps))
 		}

@@ -2,17 +2,18 @@ package cluster
 
 import (
 	"context"
+	"slices"
 
-	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/cluster/peer"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
-	"github.com/settkv/sett/peer"
 )
 
 // runRemovalCheck keeps this node's Removed flag correct. The flag can be wrong if the leader's notice was lost, or if
 // the node was added again while the leader's response was in flight. While the flag disagrees with the state that was
 // replicated to this node, runRemovalCheck asks the leader.
 func (c *Cluster) runRemovalCheck(ctx context.Context) {
-	for sleep.For(ctx, 4*c.cfg.Timing.Reconcile) {
+	for wait.For(ctx, 4*c.cfg.Timing.Reconcile) {
 		if c.ClusterID() == "" || c.Removed() == c.looksRemoved() {
 			continue
 		}
@@ -35,18 +36,13 @@ func (c *Cluster) verifyRemoval(ctx context.Context, first string) error {
 	var err error = c.noLeader()
 	for _, to := range c.leaderGuesses(first) {
 		var a membershipResponse
-		if err = c.call(ctx, to, post(pathMembership, membershipRequest{ServerID: c.cfg.ServerID}), &a); err != nil {
+		if err = c.call(ctx, to, pathMembership, membershipRequest{ServerID: c.cfg.ServerID}, &a); err != nil {
 			continue // not the leader, or unreachable
 		}
 		if a.Member == a.Removed {
 			return kv.Errorf(kv.CodeConflict, "the leader is changing the membership of this node")
 		}
-		changed := false
-		err = c.state.update(func(d *durable) error {
-			changed = d.Removed != a.Removed
-			d.Removed = a.Removed
-			return nil
-		})
+		changed, err := c.state.SetRemoved(a.Removed)
 		if err != nil || !changed {
 			return err
 		}
@@ -55,32 +51,22 @@ func (c *Cluster) verifyRemoval(ctx context.Context, first string) error {
 		} else {
 			c.log.Info("this node is a member of the cluster again", "cluster", c.ClusterID())
 		}
-		c.gossip.announce()
+		c.gossip.Announce()
 		return nil
 	}
 	return err
 }
 
 // leaderGuesses returns the servers that may be the leader, the most likely first.
-func (c *Cluster) leaderGuesses(first string) []peer.Target {
+func (c *Cluster) leaderGuesses(first string) (out []peer.Target) {
 	ids := []string{first, c.cfg.Consensus.Leader()}
-	for _, p := range c.gossip.alive() {
-		if p.ClusterID == c.ClusterID() {
-			ids = append(ids, p.ServerID)
-		}
+	for _, p := range c.gossip.Alive() {
+		ids = append(ids, p.ServerID)
 	}
-	for _, r := range c.cfg.Directory.Records() {
-		if !r.Removed {
-			ids = append(ids, r.ServerID)
-		}
-	}
-	seen := map[string]bool{"": true, c.cfg.ServerID: true}
-	var out []peer.Target
-	for _, id := range ids {
-		if to := c.Target(id); !seen[id] && to.Addr != "" {
+	for _, id := range append(ids, idsOf(c.Voters())...) {
+		if to := c.Target(id); id != c.cfg.ServerID && to.Addr != "" && !slices.Contains(out, to) {
 			out = append(out, to)
 		}
-		seen[id] = true
 	}
 	return out
 }

@@ -3,12 +3,13 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/settkv/sett/internal/health"
+	"github.com/settkv/sett/internal/roster"
 	"github.com/settkv/sett/kv"
 )
 
@@ -16,12 +17,12 @@ import (
 type Report struct {
 	Status kv.Status  `json:"status"`
 	Checks []kv.Check `json:"checks"`
-	// Activity and Backups are optional, and older versions ignore them.
+	// Activity and Backups are optional.
 	Activity *kv.Activity     `json:"activity,omitempty"`
 	Backups  *kv.BackupStatus `json:"backups,omitempty"`
 }
 
-// ReportWith sets the function that returns this node's report. Until then the node reports only its Status.
+// ReportWith sets the function that returns this node's report. Until then the node counts as not responding.
 func (c *Cluster) ReportWith(report func() Report) { c.report.Store(&report) }
 
 func (c *Cluster) onReport(context.Context, empty) (Report, error) {
@@ -36,61 +37,34 @@ func (c *Cluster) onReport(context.Context, empty) (Report, error) {
 // ends for servers that don't respond.
 func (c *Cluster) Reports(ctx context.Context) []kv.NodeReport {
 	out := forEachServer(ctx, c, c.askReport)
-	if c.cfg.Consensus.Leader() == "" {
-		// The cluster may have been replaced. Starting a missing voter could then give the old cluster a quorum again,
-		// so the advice must warn of that.
-		remedy := "start, resume or reconnect it, unless the cluster has been recovered or restored elsewhere"
-		if slices.ContainsFunc(out, func(n kv.NodeReport) bool { return n.OtherCluster != "" }) {
-			remedy = "don't start it with its old data if the other cluster replaces this one"
-		}
-		for i := range out {
-			out[i].Problem = strings.Replace(out[i].Problem, startIt, remedy, 1)
-			out[i].Remedy = strings.Replace(out[i].Remedy, startIt, remedy, 1)
-		}
-	}
 	slices.SortFunc(out, func(a, b kv.NodeReport) int {
 		return cmp.Or(strings.Compare(a.ID, b.ID), strings.Compare(a.ServerID, b.ServerID))
 	})
 	return out
 }
 
-func (c *Cluster) askReport(ctx context.Context, s kv.Server) kv.NodeReport {
-	n := kv.NodeReport{ID: c.nameOf(s.ID), ServerID: s.ID, Responded: true}
+func (c *Cluster) askReport(ctx context.Context, s roster.Server) kv.NodeReport {
+	n := kv.NodeReport{ID: c.nameOf(s.ID), ServerID: s.ID}
 	asked := time.Now()
 	var r Report
 	var err error
 	if s.ID == c.cfg.ServerID {
 		r, err = c.onReport(ctx, empty{})
 	} else {
-		err = c.call(ctx, c.Target(s.ID), get(pathReport), &r)
+		err = c.call(ctx, c.Target(s.ID), pathReport, nil, &r)
 	}
 	if err == nil {
-		n.Status, n.Checks, n.Activity, n.Backups = &r.Status, r.Checks, r.Activity, r.Backups
+		n.Responded, n.Status, n.Checks, n.Activity, n.Backups = true, &r.Status, r.Checks, r.Activity, r.Backups
 		return n
-	}
-	if errors.Is(err, kv.ErrNotFound) { // an older version
-		if st, err := c.askStatus(ctx, s.ID, c.cfg.Timing.Call); err == nil {
-			n.Checks = []kv.Check{DiskCheck(st.DiskFull)}
-			return n
-		}
 	}
 	f := c.examine(ctx, s)
 	contact, _ := c.cfg.Consensus.LastContact(s.ID)
 	if ctx.Err() != nil && contact.After(asked) {
-		f.remedy = "it runs, because it responds to heartbeats; check its load, and " + kv.CutRemedy
+		f.problem = health.Late.Of(n.ID, c.cfg.Name)
 	}
-	n.Responded, n.Problem, n.OtherCluster = false, f.cause+": "+f.remedy, f.cluster
-	n.Remedy, n.Seceded = f.remedy, f.seceded
+	n.Finding = cmp.Or(f.problem, health.Intermittent.Of(n.ID)) // this node does not examine itself
+	n.Problem, n.Remedy, n.OtherCluster, n.Seceded = health.Text(n.Finding), n.Finding.Remedy, f.cluster, f.seceded
 	return n
-}
-
-// DiskCheck returns the readiness check of a node's disk.
-func DiskCheck(full bool) kv.Check {
-	if full {
-		return kv.Check{Name: "disk", Detail: "the disk is nearly full, so writes fail unless a majority of the voters has space: " +
-			"grow the volume, free space on it or delete keys; don't delete files in the data directory"}
-	}
-	return kv.Check{Name: "disk", OK: true}
 }
 
 // Installing returns the progress of the snapshot that this node receives, or nil if it receives none.
@@ -116,7 +90,7 @@ const (
 func (c *Cluster) Clocks(ctx context.Context) []time.Time {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
-	voters := c.voters()
+	voters := c.Voters()
 	responses := make(chan *time.Duration, len(voters))
 	for _, s := range voters {
 		wg.Go(func() { responses <- c.clockOffset(ctx, s.ID) })
@@ -159,7 +133,7 @@ func (c *Cluster) clockOffset(ctx context.Context, serverID string) *time.Durati
 	}
 	start, own := time.Now(), c.cfg.WallClock()
 	var a clockResponse
-	if err := c.call(ctx, c.Target(serverID), get(pathClock), &a); err != nil {
+	if err := c.call(ctx, c.Target(serverID), pathClock, nil, &a); err != nil {
 		return nil
 	}
 	return new(time.Unix(0, a.UnixNano).Sub(own.Round(0).Add(time.Since(start) / 2)))

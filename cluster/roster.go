@@ -7,28 +7,31 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/settkv/sett/cluster/peer"
+	"github.com/settkv/sett/internal/roster"
 	"github.com/settkv/sett/kv"
 )
 
 // Roster returns the servers and the unstarted members as this node knows them, ordered by number. It asks no other node.
 // A server that an operator chose as a voter is no learner, even while it catches up.
-func (c *Cluster) Roster() []kv.RosterEntry {
-	var out []kv.RosterEntry
+func (c *Cluster) Roster() []roster.Entry {
+	var out []roster.Entry
 	servers := c.cfg.Consensus.Configuration()
 	for _, s := range servers {
 		r := c.describe(s.ID)
-		e := kv.RosterEntry{ListedMember: r.Listed(), ServerID: s.ID, RaftAddr: cmp.Or(c.Target(s.ID).Addr, s.Addr), EtcdURL: c.EtcdURL(s.ID)}
+		addr := cmp.Or(c.Target(s.ID).Addr, s.Addr)
+		e := roster.Entry{ListedMember: r.Listed(), ServerID: s.ID, RaftAddr: addr, EtcdURL: r.EtcdURL}
 		e.Name, e.Learner = cmp.Or(e.Name, s.ID), isLearner(s, r)
 		out = append(out, e)
 	}
 	for _, r := range unstarted(c.cfg.Directory.Records(), servers) {
-		out = append(out, kv.RosterEntry{ListedMember: r.Listed(), ServerID: r.ServerID})
+		out = append(out, roster.Entry{ListedMember: r.Listed(), ServerID: r.ServerID})
 	}
-	slices.SortFunc(out, func(a, b kv.RosterEntry) int { return cmp.Compare(a.Number, b.Number) })
+	slices.SortFunc(out, func(a, b roster.Entry) int { return cmp.Compare(a.Number, b.Number) })
 	return out
 }
 
-func isLearner(s kv.Server, r kv.MemberRecord) bool { return !s.Voter && !r.ChosenVoter() }
+func isLearner(s roster.Server, r roster.MemberRecord) bool { return !s.Voter && !r.ChosenVoter() }
 
 // Unstarted returns the members that were added and have not started. One without a name has its server id as ID.
 func (c *Cluster) Unstarted() []kv.Member {
@@ -36,7 +39,8 @@ func (c *Cluster) Unstarted() []kv.Member {
 	for _, r := range c.unstarted() {
 		first, _, _ := strings.Cut(r.PeerURLs, ",")
 		out = append(out, kv.Member{
-			ID: cmp.Or(r.ID, r.ServerID), ServerID: r.ServerID, RaftAddr: addrOf(first), State: kv.StateUnstarted, LastContactMS: -1,
+			ID: cmp.Or(r.ID, r.ServerID), ServerID: r.ServerID, RaftAddr: peer.AddrOf(first), State: kv.StateUnstarted,
+			LastContactMS: -1,
 		})
 	}
 	return out
@@ -44,7 +48,7 @@ func (c *Cluster) Unstarted() []kv.Member {
 
 // ChangeRoster changes the member with a number; leader only. A repeated addition succeeds. The Reason of an error names
 // the rule that refused the change. A leader that removes itself behaves as in RemoveMember.
-func (a Admin) ChangeRoster(ctx context.Context, change kv.RosterChange) error {
+func (a Admin) ChangeRoster(ctx context.Context, change roster.Change) error {
 	c := a.c
 	if err := change.Check(); err != nil {
 		return err
@@ -54,28 +58,28 @@ func (a Admin) ChangeRoster(ctx context.Context, change kv.RosterChange) error {
 		return err
 	}
 	r, found := w.byNumber(change.Member.Number)
-	if found && change.Action == kv.RosterRemove {
+	if found && change.Action == roster.Remove {
 		c.unlockChange() // RemoveMember takes the lock, and waits for the voters without it
 		return a.removeNumber(ctx, w, r)
 	}
 	defer c.unlockChange()
 	switch {
-	case change.Action == kv.RosterAdd && found:
+	case change.Action == roster.Add && found:
 		return nil
-	case change.Action == kv.RosterAdd:
+	case change.Action == roster.Add:
 		return c.addUnstarted(ctx, w, change.Member)
 	case !found:
 		return kv.NotApplied(kv.CodeNotFound, "no member has the id %x", change.Member.Number).Because(kv.ReasonNoMember)
-	case change.Action == kv.RosterUpdate:
+	case change.Action == roster.Update:
 		r.PeerURLs = strings.Join(change.Member.PeerURLs, ",")
 		return c.admitNow(ctx, w, applicant{via: viaRosterUpdate, record: r})
-	case change.Action == kv.RosterPromote:
+	case change.Action == roster.Promote:
 		return c.promoteLearner(ctx, w, r)
 	}
 	return kv.NotApplied(kv.CodeInvalidArgument, "unknown change %+.32q of a member; run the same version of sett on all nodes", change.Action)
 }
 
-func (c *Cluster) addUnstarted(ctx context.Context, w *world, m kv.ListedMember) error {
+func (c *Cluster) addUnstarted(ctx context.Context, w *world, m roster.ListedMember) error {
 	r := unstartedRecord(m)
 	if err := c.admitNow(ctx, w, applicant{via: viaRosterAdd, record: r}); err != nil {
 		return err
@@ -84,7 +88,7 @@ func (c *Cluster) addUnstarted(ctx context.Context, w *world, m kv.ListedMember)
 	return nil
 }
 
-func (c *Cluster) promoteLearner(ctx context.Context, w *world, r kv.MemberRecord) error {
+func (c *Cluster) promoteLearner(ctx context.Context, w *world, r roster.MemberRecord) error {
 	s, started := w.server(r.ServerID)
 	if !isLearner(s, r) && !r.Learner { // a voter whose record says otherwise had an incomplete promotion
 		return kv.NotApplied(kv.CodeConflict, "member %x is not a learner", r.Listed().Number).Because(kv.ReasonNotLearner)
@@ -97,7 +101,7 @@ func (c *Cluster) promoteLearner(ctx context.Context, w *world, r kv.MemberRecor
 	return kv.NotApplied(kv.CodeConflict, "member %x has not caught up yet; try again", r.Listed().Number).Because(kv.ReasonLearnerBehind)
 }
 
-func (a Admin) removeNumber(ctx context.Context, w *world, r kv.MemberRecord) error {
+func (a Admin) removeNumber(ctx context.Context, w *world, r roster.MemberRecord) error {
 	s, _ := w.server(r.ServerID)
 	if others, _ := w.voters(s.ID); s.Voter && others == 0 {
 		return kv.NotApplied(kv.CodeConflict, "%s is the last voter; there would be no cluster left", r.ID).Because(kv.ReasonLastVoter)

@@ -6,10 +6,10 @@ func (c *Cluster) SecureNode() string {
 	if c.cfg.Secure {
 		return c.cfg.Name
 	}
-	if !c.secureSeen.Load() {
+	if !c.gossip.SawSecure() { // spares other clusters the search
 		return ""
 	}
-	for _, p := range c.gossip.alive() {
+	for _, p := range c.gossip.Alive() {
 		if p.Secure && (p.ClusterID == c.ClusterID() || c.inConfiguration(p.ServerID)) {
 			return p.Name
 		}
@@ -21,7 +21,7 @@ func (c *Cluster) SecureNode() string {
 func (c *Cluster) AllSecure() bool {
 	servers, secure := c.cfg.Consensus.Configuration(), 0
 	for _, s := range servers {
-		switch p, runs := c.gossip.peer(s.ID); {
+		switch p, runs := c.gossip.Peer(s.ID); {
 		case s.ID == c.cfg.ServerID, runs && p.Secure:
 			secure++
 		case runs:
@@ -29,4 +29,18 @@ func (c *Cluster) AllSecure() bool {
 		}
 	}
 	return c.cfg.Secure && secure >= quorum(len(servers))
+}
+
+// AnnounceTokens tells other nodes that requests need a token. A new node sees the members before it has their state.
+func (c *Cluster) AnnounceTokens() {
+	if !c.tokens.Swap(true) {
+		c.gossip.Announce()
+	}
+}
+
+// TokensAnnounced reports whether this node has seen another one that has called AnnounceTokens. Nodes of
+// clusters that are certainly not its own don't count.
+func (c *Cluster) TokensAnnounced() bool {
+	own := c.ClusterID()
+	return c.gossip.SawTokens(own) && (own != "" || !c.form.IgnoresClusters(c.gossip.JoinList()))
 }

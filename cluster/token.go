@@ -1,62 +1,13 @@
 package cluster
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"slices"
 
-	"github.com/google/uuid"
-
-	"github.com/settkv/sett/internal/base/etcdadvice"
-	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/cluster/formation"
+	"github.com/settkv/sett/cluster/gossip"
+	"github.com/settkv/sett/cluster/peer"
+	"github.com/settkv/sett/internal/roster"
 )
-
-// A cluster that is formed with a token has a hash of it in its id. So every member knows the token from its data, whatever
-// its flags say later. Such an id is a UUID of version 8 that ends in the hash. Any other id says nothing about a token.
-//
-// Invariant (one formation): a founder forms and joins no cluster of another token.
-const (
-	tokenHashBytes = 4
-
-	otherToken = "it has another " + etcdadvice.Token + " than this node"
-)
-
-// hashToken returns the hash of a token in hexadecimal, or "" for no token.
-func hashToken(token string) string {
-	if token == "" {
-		return ""
-	}
-	sum := sha256.Sum256([]byte(token))
-	return hex.EncodeToString(sum[:tokenHashBytes])
-}
-
-// tokenOf returns the hash of the token in a cluster id, or "" if the id has none.
-func tokenOf(clusterID string) string {
-	id, err := uuid.Parse(clusterID)
-	if err != nil || id.Version() != tokenUUIDVersion {
-		return ""
-	}
-	return hex.EncodeToString(id[len(id)-tokenHashBytes:])
-}
-
-// differ reports whether both values are known and not equal.
-func differ(a, b string) bool { return a != "" && b != "" && a != b }
-
-// founderToken returns the hash of the token with which this node would form a cluster, or "" if it forms none.
-func (cfg *Config) founderToken() string {
-	if cfg.BootstrapExpect == 0 {
-		return ""
-	}
-	return hashToken(cfg.Token)
-}
-
-// boundToken returns the hash of the token that binds a node: that of its cluster, or else the one with which it would form one.
-func boundToken(clusterID, founderToken string) string {
-	if clusterID != "" {
-		return tokenOf(clusterID)
-	}
-	return founderToken
-}
 
 // application is what a node without a cluster says about the cluster that it looks for.
 type application struct {
@@ -69,7 +20,7 @@ func (c *Cluster) application() *application {
 	if c.cfg.Token == "" || c.ClusterID() != "" {
 		return nil
 	}
-	return &application{Token: hashToken(c.cfg.Token), Join: c.cfg.Join}
+	return &application{Token: formation.HashToken(c.cfg.Token), Join: c.cfg.Join}
 }
 
 // whyOtherCluster returns why the new node p looks for another cluster, or "".
@@ -78,24 +29,25 @@ func (c *Cluster) application() *application {
 // is no proof, and the node's addresses decide (see isListedBy). A different token proves nothing if the cluster id has
 // no token, or if the node only joins, because etcd ignores the token then. An equal token proves nothing for a founder
 // with a new name, because many clusters use the default token or a copied one.
-func (w *world) whyOtherCluster(p sighting, id identity) string {
+func (w *world) whyOtherCluster(p gossip.Sighting, id identity) string {
 	switch a := id.Application; {
 	case a == nil || w.isListedBy(id.RaftAddr, a.Join):
 		return ""
-	case tokenOf(w.clusterID) == "" && w.sharesList(id): // a restored or recovered cluster
+	case formation.TokenOf(w.clusterID) == "" && w.sharesList(id): // a restored or recovered cluster
 		return ""
-	case a.Token != tokenOf(w.clusterID) && a.Token != w.own.Token:
-		return etcdadvice.OtherTokenAndList
+	case a.Token != formation.TokenOf(w.clusterID) && a.Token != w.own.Token:
+		return formation.EtcdOtherTokenAndList
 	case p.Expect == 0 || w.hasRecordOf(id.ID):
 		return ""
 	}
-	return etcdadvice.OtherList
+	return formation.EtcdOtherList
 }
 
 // sharesList reports whether a new node has the leader's token, and each of the two lists the other.
 func (w *world) sharesList(id identity) bool {
 	a := id.Application
-	return a.Token == w.own.Token && leadsTo(w.own.Join, id.RaftAddr) && leadsTo(a.Join, w.peers[w.self].RaftAddr)
+	return a.Token == w.own.Token && peer.LeadsTo(w.own.Join, id.RaftAddr) &&
+		peer.LeadsTo(a.Join, w.peers[w.self].RaftAddr)
 }
 
 // hasRecordOf reports whether a member has or had a name. An administrator may have removed the lost server.
@@ -112,13 +64,13 @@ func (w *world) hasRecordOf(name string) bool {
 // member, or if join lists all voters. If only one server is listed, join must contain nothing else, because a single
 // stale address is a common mistake.
 func (w *world) isListedBy(addr string, join []string) bool {
-	awaits := func(r kv.MemberRecord) bool { return leadsTo(r.Listed().PeerURLs, addr) }
+	awaits := func(r roster.MemberRecord) bool { return peer.LeadsTo(r.Listed().PeerURLs, addr) }
 	if _, used := w.usesAddr(addr, ""); used || slices.ContainsFunc(w.unstarted(), awaits) {
 		return true
 	}
 	listed := 0
 	for _, s := range w.servers {
-		if leadsTo(join, s.Addr) || leadsTo(join, w.records[s.ID].GossipAddr) {
+		if peer.LeadsTo(join, s.Addr) || peer.LeadsTo(join, w.records[s.ID].GossipAddr) {
 			listed++
 		} else if s.Voter {
 			return false

@@ -4,8 +4,11 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/settkv/sett/cluster/formation"
 	"github.com/settkv/sett/kv"
 )
+
+const otherToken = "it has another " + formation.EtcdTokenFlag + " than this node"
 
 func withToken(token string) func(*Config) { return func(c *Config) { c.Token = token } }
 
@@ -31,7 +34,7 @@ func TestFounderStaysOutOfClusterWithAnotherToken(t *testing.T) {
 		return detailHas(staging, false, otherToken) || staging.ClusterID() != ""
 	})
 	// A leader of an earlier version knows no tokens.
-	err := staging.form.adopt(adoptRequest{ClusterID: production[0].ClusterID()})
+	err := staging.form.Adopt(formation.Invitation{ClusterID: production[0].ClusterID()})
 	if !errors.Is(err, kv.ErrConflict) || staging.ClusterID() != "" {
 		t.Fatalf("the founder belongs to cluster %q: %v", staging.ClusterID(), err)
 	}

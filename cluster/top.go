@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/settkv/sett/internal/roster"
 	"github.com/settkv/sett/kv"
 )
 
@@ -63,13 +64,13 @@ func (c *Cluster) Tops(ctx context.Context, depth int) (tops []kv.Top, early boo
 	ctx, cancel := context.WithTimeout(ctx, topTimeout)
 	defer cancel()
 	var begun atomic.Bool
-	tops = forEachServer(ctx, c, func(ctx context.Context, s kv.Server) kv.Top {
+	tops = forEachServer(ctx, c, func(ctx context.Context, s roster.Server) kv.Top {
 		var t topResponse
 		var err error
 		if s.ID == c.cfg.ServerID {
 			t, err = c.onTop(ctx, topRequest{depth})
 		} else {
-			err = c.call(ctx, c.Target(s.ID), post(pathTop, topRequest{depth}), &t)
+			err = c.call(ctx, c.Target(s.ID), pathTop, topRequest{depth}, &t)
 		}
 		if err == nil && t.Seconds == 0 {
 			begun.Store(true)

@@ -4,7 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/roster"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 )
 
@@ -31,7 +32,7 @@ func (a Admin) Transfer(ctx context.Context, to string) (leader string, err erro
 		case !w.live(s.ID):
 			return "", kv.NotApplied(kv.CodeConflict, "%s does not respond, so it can't take over", to)
 		}
-		if err := c.checkSuccessor(ctx, s.ID); err != nil {
+		if err := c.checkNextLeader(ctx, s.ID); err != nil {
 			return "", err
 		}
 		serverID = s.ID
@@ -44,16 +45,16 @@ func (a Admin) Transfer(ctx context.Context, to string) (leader string, err erro
 	if err != nil {
 		return "", err
 	}
-	next, err := c.nextLeader(ctx)
+	next, err := c.awaitLeader(ctx)
 	if err == nil && serverID != "" && next.ServerID != serverID {
 		return "", leadershipMoved() // another server has won the election
 	}
 	return next.ID, err
 }
 
-// checkSuccessor returns an error unless the server id has working links with a majority of the voters. It need not be
+// checkNextLeader returns an error unless the server id has working links with a majority of the voters. It need not be
 // ready, because this leader may be the cause. It tries twice, because a busy node may respond late.
-func (c *Cluster) checkSuccessor(ctx context.Context, id string) error {
+func (c *Cluster) checkNextLeader(ctx context.Context, id string) error {
 	var voters voterReports
 	for range 2 {
 		voters = c.askVoters(ctx, c.inContact)
@@ -62,22 +63,23 @@ func (c *Cluster) checkSuccessor(ctx context.Context, id string) error {
 		}
 	}
 	return kv.NotApplied(kv.CodeConflict, "%s has no working links with a majority of the voters (%s): %s",
-		c.nameOf(id), voters.faults(), kv.CutRemedy)
+		c.nameOf(id), voters.faults(), linkRemedy)
 }
 
-// leadershipMoved is the error of a request that this server's successor must execute. The caller retries it there.
+// leadershipMoved is the error of a request that the next leader must execute. The caller retries it there.
 func leadershipMoved() error {
 	return kv.NotApplied(kv.CodeNoLeader, "this node has transferred leadership; retry on the new leader")
 }
 
-// nextLeader returns who leads after a transfer. It waits for an election. The result is this server if it was elected again.
-func (c *Cluster) nextLeader(ctx context.Context) (kv.LeaderInfo, error) {
+// awaitLeader returns who leads after a transfer. It waits for an election. The result is this server if it was elected
+// again.
+func (c *Cluster) awaitLeader(ctx context.Context) (roster.LeaderInfo, error) {
 	for {
 		if v, ok := c.Leader(); ok {
 			return v, nil
 		}
-		if !sleep.For(ctx, 10*time.Millisecond) {
-			return kv.LeaderInfo{}, kv.Unknown(ctx.Err(), "leadership was handed over, and the new leader is not known yet")
+		if !wait.For(ctx, 10*time.Millisecond) {
+			return roster.LeaderInfo{}, kv.Unknown(ctx.Err(), "leadership was handed over, and the new leader is not known yet")
 		}
 	}
 }

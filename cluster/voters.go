@@ -2,16 +2,16 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/settkv/sett/internal/health"
+	"github.com/settkv/sett/internal/roster"
 	"github.com/settkv/sett/kv"
 )
 
-// ChecksWith sets the function that returns this node's readiness. Until then, other nodes take it from the whole
-// report, which is costly.
+// ChecksWith sets the function that returns this node's readiness. Until then the node counts as not responding.
 func (c *Cluster) ChecksWith(ready func() []kv.Check) { c.checks.Store(&ready) }
 
 func (c *Cluster) onChecks(context.Context, empty) ([]kv.Check, error) {
@@ -23,16 +23,13 @@ func (c *Cluster) onChecks(context.Context, empty) ([]kv.Check, error) {
 }
 
 // askChecks is like askReport, but asks only for the server's readiness.
-func (c *Cluster) askChecks(ctx context.Context, s kv.Server) kv.NodeReport {
+func (c *Cluster) askChecks(ctx context.Context, s roster.Server) kv.NodeReport {
 	n := kv.NodeReport{ID: c.nameOf(s.ID), ServerID: s.ID}
 	var err error
 	if s.ID == c.cfg.ServerID {
 		n.Checks, err = c.onChecks(ctx, empty{})
 	} else {
-		err = c.call(ctx, c.Target(s.ID), get(pathChecks), &n.Checks)
-	}
-	if errors.Is(err, kv.ErrNotFound) { // an older version
-		return c.askReport(ctx, s)
+		err = c.call(ctx, c.Target(s.ID), pathChecks, nil, &n.Checks)
 	}
 	n.Responded = err == nil
 	return n
@@ -46,9 +43,9 @@ type voterReports []kv.NodeReport
 func (c *Cluster) askVoters(ctx context.Context, chosen func(serverID string) bool) voterReports {
 	ctx, cancel := context.WithTimeout(ctx, ReportTimeout)
 	defer cancel()
-	var asked []kv.Server
+	var asked []roster.Server
 	var gone []kv.NodeReport
-	for _, s := range c.voters() {
+	for _, s := range c.Voters() {
 		if chosen(s.ID) {
 			asked = append(asked, s)
 		} else {
@@ -79,7 +76,7 @@ func fails(r kv.NodeReport, names ...string) bool {
 // linkedWith returns the server id and the voters whose links with it work in both directions. It returns none if that
 // server has not responded.
 func (v voterReports) linkedWith(id string) voterReports {
-	hub, _ := find(v, func(r kv.NodeReport) bool { return r.ServerID == id })
+	hub, _ := roster.Find(v, func(r kv.NodeReport) bool { return r.ServerID == id })
 	return slices.DeleteFunc(slices.Clone(v), func(r kv.NodeReport) bool {
 		cut := slices.Contains(hub.Unreached, r.ServerID) || slices.Contains(r.Unreached, id)
 		return cut || !hub.Responded || !r.Responded
@@ -98,7 +95,7 @@ func (v voterReports) margin() kv.Margin {
 	return kv.NewMargin(v, func(string) bool { return true })
 }
 
-// faults names the voters that don't serve, and the broken links between the others.
+// faults names the voters that don't serve, and the failed links between the others.
 func (v voterReports) faults() string {
 	var list []string
 	for _, r := range v {
@@ -109,7 +106,7 @@ func (v voterReports) faults() string {
 		}
 	}
 	for _, cut := range v.margin().Cuts {
-		list = append(list, cut.String())
+		list = append(list, health.OfCut(cut).Message)
 	}
 	return strings.Join(list, ", ")
 }

@@ -53,6 +53,8 @@ type Config struct {
 	// Join lists other nodes by URL, host, or host:port of any port. The node retries them until it
 	// reaches them.
 	Join []string
+	// Home, if not empty, names the node's place. With the same Home, a data directory may start at another address.
+	Home string
 	// Nonvoter is true if the node stays a read replica.
 	Nonvoter bool
 	// ClusterName is the gossip label. Gossip rejects nodes with another label.
@@ -60,9 +62,8 @@ type Config struct {
 	// ClusterSecrets and ClusterSecretFile are two ways to give the cluster secrets; see Secrets.
 	ClusterSecrets    [][]byte
 	ClusterSecretFile string
-	// gossipSecrets are the secrets of the deprecated gossip-key. Load copies them to ClusterSecrets.
-	gossipSecrets [][]byte
-	// Insecure allows plain text between nodes on other machines. Without it, they need a cluster secret.
+	// Insecure lets other machines in without protection: clients without tokens, and nodes without a cluster secret.
+	// Tokens and a secret are still enforced if the cluster has them.
 	Insecure bool
 	// Secure makes the node require TLS and a token from every client. It needs a cluster secret.
 	Secure bool
@@ -103,7 +104,8 @@ type Config struct {
 	// MaxInflightBytes bounds the request bodies and proposals that this node holds at the same time.
 	MaxInflightBytes int64
 	MaxConnections   int
-	// AllowedHosts are the host names that the HTTP API serves; none means all names.
+	// AllowedHosts are the host names that the node serves besides its own names and IP addresses, or AllHosts. If it is
+	// empty, the node checks names only while it has neither tokens nor TLS.
 	AllowedHosts []string
 	CORSOrigins  []string
 	// Console makes the node serve the web console.
@@ -119,8 +121,8 @@ type Config struct {
 	AuditLog string
 	// AuditKeys is AuditPlain, or AuditHash to have hashes instead of keys in the audit log.
 	AuditKeys string
-	// ReplaceAfter is how long a server must have had no Raft contact before a new server with
-	// the same name replaces it.
+	// ReplaceAfter is how long a server must have been gone before a new server with the same name replaces it from
+	// another address.
 	ReplaceAfter time.Duration
 	// RemoveDeadAfter is how long a server must have been gone before the leader removes it; 0 means never.
 	RemoveDeadAfter time.Duration
@@ -141,6 +143,8 @@ type Config struct {
 	BackupChangesInterval time.Duration
 	// BackupKeyFile has the public keys of age to which all these files are encrypted. If it is empty, they are not encrypted.
 	BackupKeyFile string
+	// PlainBackups allows an empty BackupKeyFile although the store is encrypted. It stands for backup-key-file: none.
+	PlainBackups bool
 
 	// DebugAddr is the loopback address, as host:port, at which the process serves Go's profiles and
 	// variables. If it is empty, it serves none.
@@ -193,7 +197,7 @@ type Badger struct {
 	NumLevelZeroTablesStall int
 	ValueLogFileBytes       int64
 	ValueLogMaxEntries      uint32
-	// ValueThreshold is at least MinValueThreshold.
+	// ValueThreshold has no effect.
 	ValueThreshold int64
 	// Compression is "auto", "none", "snappy" or "zstd".
 	Compression string
@@ -211,10 +215,3 @@ type Badger struct {
 	GCDiscardRatio float64
 	GCInterval     time.Duration
 }
-
-// MinValueThreshold is the lowest value threshold, in bytes. Load raises a lower setting to it
-// and adds a warning.
-//
-// Invariant (values in the tree): values stay inside the LSM tree. The engine stores values of
-// at most 256 KiB, so they never reach the threshold.
-const MinValueThreshold = 264 << 10

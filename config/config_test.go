@@ -18,7 +18,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/testing/property"
+	"github.com/settkv/sett/test/property"
 )
 
 // input holds the sources of one call of Load.
@@ -104,7 +104,7 @@ func TestDefaults(t *testing.T) {
 		{"cluster-secret", len(c.ClusterSecrets), 0},
 		{"cluster-secret-file", c.ClusterSecretFile, ""},
 		{"insecure", c.Insecure, false},
-		{"tls", c.TLS, config.TLS{MinVersion: tls.VersionTLS13, MaxVersion: tls.VersionTLS13}},
+		{"tls", c.TLS, config.TLS{MinVersion: tls.VersionTLS12, MaxVersion: tls.VersionTLS13}},
 		{"max-key-bytes", c.MaxKeyBytes, uint64(4096)},
 		{"max-value-bytes", c.MaxValueBytes, uint64(8 << 20)},
 		{"max-request-bytes", c.MaxRequestBytes, uint64(32 << 20)},
@@ -142,11 +142,6 @@ func TestDefaults(t *testing.T) {
 	arena := c.Badger.MemTableBytes * 13 / 10 * int64(c.Badger.NumMemTables+2)
 	if arena > 64<<20 {
 		t.Errorf("memtables may take %d bytes, too much for a 512 MiB container", arena)
-	}
-	// Badger refuses to open if the value threshold is more than 15 % of a memtable, its limit
-	// for a transaction.
-	if c.Badger.ValueThreshold > c.Badger.MemTableBytes*15/100 {
-		t.Errorf("value threshold %d does not fit a transaction", c.Badger.ValueThreshold)
 	}
 }
 
@@ -260,8 +255,10 @@ func TestBadSettingsAreRejected(t *testing.T) {
 	}{
 		{"unknown key", input{yaml: "id: a\nraft-adr: 10.0.0.1:1\n"}, `sett.yaml:2: unknown setting "raft-adr"; did you mean raft-addr?`},
 		{"unknown nested key", input{yaml: "badger:\n  value_treshold: 1\n"}, `sett.yaml:2: unknown setting "badger.value_treshold"; did you mean badger.value_threshold?`},
-		{"flag's name in YAML", input{yaml: "badger-value-threshold: 1MiB"}, `sett.yaml:1: unknown setting "badger-value-threshold": write it as "badger: {value_threshold: …}"`},
-		{"underscores in YAML", input{yaml: "raft_addr: a:1"}, `sett.yaml:1: unknown setting "raft_addr": write it as "raft-addr"`},
+		{"flag's name in YAML", input{yaml: "badger-value-threshold: 1MiB"},
+			`sett.yaml:1: unknown setting "badger-value-threshold"; did you mean badger.value_threshold?`},
+		{"underscores in YAML", input{yaml: "raft_addr: a:1"},
+			`sett.yaml:1: unknown setting "raft_addr"; did you mean raft-addr?`},
 		{"tls", input{yaml: "ssl-cert: x"}, `sett.yaml:1: unknown setting "ssl-cert"; did you mean tls-cert?`},
 		{"key twice", input{yaml: "id: a\nid: b\n"}, `sett.yaml:2: setting "id" is there twice`},
 		{"badger twice", input{yaml: "badger: {sync_writes: true}\nbadger: {sync_writes: false}\n"}, `sett.yaml:2: setting "badger.sync_writes" is there twice`},
@@ -292,7 +289,8 @@ func TestBadSettingsAreRejected(t *testing.T) {
 		{"request floor", input{yaml: "max-request-bytes: 1\n"}, `bad value "1" for max-request-bytes (yaml sett.yaml:1): want a size from 1MiB to 64MiB`},
 		{"key floor", input{args: []string{"--max-key-bytes", "63"}}, `bad value "63" for max-key-bytes (flag --max-key-bytes): want a size from 64 to 28KiB`},
 		{"size overflow", input{args: []string{"--max-value-bytes", "99999999999TiB"}}, `bad value "99999999999TiB" for max-value-bytes…`},
-		{"small memtable", input{yaml: "badger: {mem_table_size: 4MiB}"}, `bad value "4MiB" for badger.mem_table_size (yaml sett.yaml:1): want a size from 8MiB to 128MiB`},
+		{"big memtable", input{yaml: "badger: {mem_table_size: 1GiB}"},
+			`bad value "1GiB" for badger.mem_table_size (yaml sett.yaml:1): want a size from 1 to 128MiB`},
 		{"duration", input{args: []string{"--replace-after", "soon"}}, `bad value "soon" for replace-after (flag --replace-after): want a duration such as 30s, 1h30m or 7d, or a number of seconds`},
 		{"negative duration", input{args: []string{"--history-retention", "-1h"}}, `bad value "-1h" for history-retention (flag --history-retention): want a duration that is not negative`},
 		{"duration range", input{args: []string{"--replace-after", "0"}}, `bad value "0" for replace-after (flag --replace-after): want a duration from 1s to 24h`},
@@ -303,7 +301,12 @@ func TestBadSettingsAreRejected(t *testing.T) {
 		{"two secrets", input{args: []string{"--cluster-secret", key(1, 32), "--cluster-secret-file", "x"}}, `cluster-secret-file (flag --cluster-secret-file) cannot go with cluster-secret…`},
 		{"certificate without a key", input{args: []string{"--tls-cert", "x"}}, `tls-cert (flag --tls-cert) and tls-key go together: set both, or neither`},
 		{"client authority alone", input{args: []string{"--tls-client-ca", "x"}}, `tls-client-ca (flag --tls-client-ca) needs tls-cert and tls-key`},
-		{"newest TLS too old", input{args: []string{"--tls-max-version", "1.2"}}, `tls-max-version (flag --tls-max-version) is lower than tls-min-version (default)…`},
+		{"newest TLS too old", input{args: []string{"--tls-max-version=1.2", "--tls-min-version=1.3"}},
+			`tls-max-version (flag --tls-max-version) is lower than tls-min-version (flag --tls-min-version)…`},
+		{"value beyond a request", input{args: []string{"--max-value-bytes=2MiB", "--max-request-bytes=1MiB"}},
+			`max-value-bytes (flag --max-value-bytes) is more than a request can carry…`},
+		{"wildcard host", input{args: []string{"--allowed-hosts=0.0.0.0"}},
+			`allowed-hosts (flag --allowed-hosts) has a wildcard address…`},
 		{"revocation alone", input{args: []string{"--tls-client-crl", "x"}}, `tls-client-crl (flag --tls-client-crl) needs tls-client-ca`},
 		{"client names alone", input{args: []string{"--tls-client-names", "x"}}, `tls-client-names (flag --tls-client-names) needs tls-client-ca`},
 		{"client hosts alone", input{args: []string{"--tls-client-hosts", "x"}}, `tls-client-hosts (flag --tls-client-hosts) needs tls-client-ca`},
@@ -340,12 +343,9 @@ func TestBadSettingsAreRejected(t *testing.T) {
 	}
 }
 
-func TestWarnings(t *testing.T) {
+func TestOddButHarmlessSettingsGiveNoWarning(t *testing.T) {
 	l := mustLoad(t, input{args: []string{"--badger-value-threshold=32", "--max-inflight-bytes=1MiB", "--max-request-bytes=2MiB", "--badger-memory-mode", "--bootstrap-expect=1"}})
-	if l.Config.Badger.ValueThreshold != config.MinValueThreshold {
-		t.Errorf("value threshold %d is not safe", l.Config.Badger.ValueThreshold)
-	}
-	if l.Config.MaxInflightBytes != 1<<20 || len(l.Warnings) != 4 {
+	if l.Config.MaxInflightBytes != 1<<20 || len(l.Warnings) != 0 {
 		t.Errorf("warnings %q", l.Warnings)
 	}
 }
@@ -400,7 +400,7 @@ func TestPrint(t *testing.T) {
 			t.Errorf("no row %q in\n%s", want, out)
 		}
 	}
-	if !strings.Contains(out, "sett.yaml:1") || !strings.Contains(out, "sett.yaml:2, raised from 16") {
+	if !strings.Contains(out, "sett.yaml:1") || !strings.Contains(out, "sett.yaml:2") {
 		t.Errorf("sources of the file are missing in\n%s", out)
 	}
 }
@@ -416,11 +416,12 @@ func TestNames(t *testing.T) {
 	want := strings.Fields(`config
 		id data-dir http-addr http-advertise etcd-addr etcd-advertise etcd-cert-login etcd-progress-interval probe-addr trusted-proxies raft-addr raft-advertise gossip-addr gossip-advertise bootstrap-expect join nonvoter
 		cluster-name cluster-secret cluster-secret-file insecure tls-cert tls-key tls-client-ca tls-min-version
-		secure tls-names demote-dead-after
+		secure tls-names demote-dead-after home
 		tls-max-version tls-cipher-suites tls-client-crl tls-client-names tls-client-hosts probe-tls backup-target backup-interval backup-keep backup-keep-for backup-changes-interval backup-key-file slow-request debug-addr snapshot-interval snapshot-threshold snapshot-threshold-bytes trailing-logs trailing-logs-bytes install-rate max-key-bytes
 		max-value-bytes max-request-bytes max-revision-keys history-retention history-retention-bytes undo-window undo-window-bytes max-inflight-bytes max-connections allowed-hosts cors-origins console limit-requests limit-bytes limit-watches limit-connections audit-log audit-keys replace-after remove-dead-after scrub-interval log-level log-format
 		hold-feature-level
-		gossip-key badger-enabled badger-single-bucket-mode badger-path badger-sync-writes badger-memory-mode badger-mem-table-size badger-num-mem-tables badger-value-log-file-size
+		badger-enabled badger-single-bucket-mode badger-path badger-sync-writes
+		badger-memory-mode badger-mem-table-size badger-num-mem-tables badger-value-log-file-size
 		badger-value-log-max-entries badger-value-threshold badger-num-level0-tables badger-num-level0-tables-stall badger-compression
 		badger-block-cache-size badger-index-cache-size badger-encryption-key-file badger-value-log-gc-enabled
 		ignore-advice

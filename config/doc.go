@@ -12,5 +12,5 @@
 //
 // The package validates a configuration, but it opens no socket and no database. Package
 // node translates a Config into the configurations of the other packages.
-// No other package imports YAML, or flags for settings.
+// Below it, yamlfile reads the YAML of a configuration, also for the flags of etcd.
 package config

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/kv/input"
 )
 
 const (
@@ -40,14 +40,7 @@ func ignoredVariable(variable string) bool {
 type environment []string
 
 // get returns the value of a variable, "" if it is not set.
-func (e environment) get(name string) string {
-	for _, variable := range e {
-		if v, ok := strings.CutPrefix(variable, name+"="); ok {
-			return v
-		}
-	}
-	return ""
-}
+func (e environment) get(name string) string { return input.Variable(e, name) }
 
 // given returns the value of a variable that holds a setting. A blank variable counts as not set.
 func (e environment) given(name string) given {

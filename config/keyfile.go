@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/kv/input"
 )
 
 // ReadKeyFile reads the file of badger.encryption_key_file: one key in base64 per line, the current one first, then

@@ -7,17 +7,16 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/pflag"
 
-	"github.com/settkv/sett/internal/base/files"
-	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/base/signpost"
+	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/network"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
 )
 
 // Sources are the sources that Load reads besides the defaults. The zero value has none.
@@ -33,11 +32,11 @@ type Sources struct {
 // Loaded is a validated configuration together with the source of each value.
 type Loaded struct {
 	Config Config
-	// Warnings are lines for the log. They name settings that are valid but probably a mistake,
-	// and settings that Load raised to a safe minimum.
+	// Warnings are lines for the log. They name paths that are taken literally.
 	Warnings []string
 
 	sources   map[string]string // by name of setting
+	origins   map[string]string // Sources.FlagOrigins
 	file      string            // the path of the YAML file, or ""
 	dirInFile string            // the source of the file's data-dir, or ""
 }
@@ -66,6 +65,8 @@ func Load(src Sources) (*Loaded, error) {
 	if err := l.deriveDefaults(); err != nil {
 		return nil, err
 	}
+	l.origins = src.FlagOrigins
+	l.Config.PlainBackups = l.Config.decryptsBackups() && l.sources["backup-key-file"] != defaultSource
 	stranded := l.checkStranded(environment(src.Environ).get(defaultPrefix + "DATA_DIR"))
 	return l, cmp.Or(l.check(), l.checkTLS(), l.checkStdin(), stranded)
 }
@@ -133,7 +134,7 @@ func badValue(s *setting, g given, err error) error {
 	}
 	text := strings.Join(g.texts, ",")
 	if strings.Contains(text, ":") { // an address may have a password
-		text = signpost.WithoutLogin(text)
+		text = network.WithoutLogin(text)
 	}
 	return fmt.Errorf("bad value %q for %s (%s): %w", text, s.name, g.source, err)
 }
@@ -193,14 +194,7 @@ func (l *Loaded) checkStranded(dir string) error {
 // change and its source.
 func (l *Loaded) check() error {
 	c := &l.Config
-	if len(c.gossipSecrets) > 0 {
-		if len(c.ClusterSecrets) > 0 || c.ClusterSecretFile != "" {
-			return l.conflict("gossip-key", "cannot go with cluster-secret or cluster-secret-file: it is another way to give the same secret")
-		}
-		l.warn("gossip-key", "is deprecated: it serves as the cluster secret; use cluster-secret or cluster-secret-file")
-		c.ClusterSecrets, l.sources["cluster-secret"] = c.gossipSecrets, "from gossip-key"
-	}
-	if err := cmp.Or(l.checkSecure(), l.checkOpenPorts()); err != nil {
+	if err := cmp.Or(l.checkSecure(), l.checkOpenPorts(), l.checkHosts(), l.checkBackupKey()); err != nil {
 		return err
 	}
 	_, dataInStore := files.Within(c.Badger.Path, c.DataDir)
@@ -225,23 +219,13 @@ func (l *Loaded) check() error {
 		return l.conflict("badger.block_cache_size", "must be 0 or at least %s", shortSize(minCacheBytes))
 	case c.Badger.IndexCacheBytes != 0 && c.Badger.IndexCacheBytes < minIndexCacheBytes:
 		return l.conflict("badger.index_cache_size", "must be 0 or at least %s", shortSize(minIndexCacheBytes))
+	case c.MaxValueBytes > c.MaxRequestBytes && l.sources["max-value-bytes"] != defaultSource:
+		return l.conflict("max-value-bytes", "is more than a request can carry: raise max-request-bytes (%s) too",
+			shortSize(c.MaxRequestBytes))
 	}
-	if c.Badger.MemoryMode && (c.BootstrapExpect == 1 || c.BootstrapExpect == 2) {
-		l.warn("badger.memory_mode", "with bootstrap-expect %d: all data is lost when one machine restarts; use three nodes or more", c.BootstrapExpect)
-	}
-	if slices.ContainsFunc(c.AllowedHosts, isWildcard) {
-		l.warn("allowed-hosts", "has a wildcard address, which matches only itself; write all to serve clients under every name")
-	}
-	if c.MaxValueBytes > c.MaxRequestBytes {
-		l.warn("max-value-bytes", "is more than max-request-bytes (%d): no request can carry so big a value", c.MaxRequestBytes)
-	}
-	if uint64(c.MaxInflightBytes) < c.MaxRequestBytes {
-		l.warn("max-inflight-bytes", "is less than max-request-bytes (%d): the biggest requests are admitted only while the node is nearly idle", c.MaxRequestBytes)
-	}
-	if asked := c.Badger.ValueThreshold; asked < MinValueThreshold {
-		l.warn("badger.value_threshold", "%d is raised to %d: values stay inside the LSM tree, where they are safe", asked, MinValueThreshold)
-		l.sources["badger.value_threshold"] += fmt.Sprintf(", raised from %d", asked)
-		c.Badger.ValueThreshold = MinValueThreshold
+	if asked := c.Badger.MemTableBytes; asked < minMemTableBytes {
+		l.sources["badger.mem_table_size"] += fmt.Sprintf(", raised from %d", asked)
+		c.Badger.MemTableBytes = minMemTableBytes
 	}
 	return nil
 }
@@ -276,10 +260,6 @@ func (l *Loaded) checkTLS() error {
 		return l.conflict("tls-client-hosts", "needs tls-client-ca")
 	}
 	return nil
-}
-
-func (l *Loaded) warn(name, format string, args ...any) {
-	l.Warnings = append(l.Warnings, l.conflict(name, format, args...).Error())
 }
 
 // minCacheBytes is the smallest size of a Badger cache. Badger panics if a cache is too small

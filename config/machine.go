@@ -1,6 +1,8 @@
 package config
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -10,7 +12,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/settkv/sett/internal/base/signpost"
+	"github.com/settkv/sett/internal/budget"
+	"github.com/settkv/sett/internal/network"
 	"github.com/settkv/sett/kv"
 )
 
@@ -21,7 +24,7 @@ func isWildcard(host string) bool {
 
 // IsLoopback reports whether only this machine can reach an address. The port is optional.
 func IsLoopback(addr string) bool {
-	return signpost.IsLoopback(addr)
+	return network.IsLoopback(addr)
 }
 
 // KeepID replaces the default id, the host name, by the id that is stored in the data directory, because a container gets
@@ -85,26 +88,29 @@ func (l *Loaded) derive(interfaces func() ([]netip.Addr, error)) error {
 	return nil
 }
 
-// reachableHost returns an address of the machine that is neither loopback nor link-local. It prefers one that leads to
-// join, and then IPv4. If there is none, it returns the host name.
+// usable returns those of a machine's addresses that are neither loopback nor link-local, with IPv4 first.
+func usable(addrs []netip.Addr) []netip.Addr {
+	own := slices.DeleteFunc(addrs, func(a netip.Addr) bool { return a.IsLoopback() || a.IsLinkLocalUnicast() })
+	slices.SortStableFunc(own, func(a, b netip.Addr) int { return a.BitLen() - b.BitLen() })
+	return own
+}
+
+// reachableHost returns a usable address of the machine, if possible one that leads to join, or else the host name.
+// A node confirms it with ChooseHost.
 func reachableHost(interfaces func() ([]netip.Addr, error), join []string) (string, error) {
 	addrs, err := interfaces()
 	if err != nil {
 		return "", err
 	}
-	var own []netip.Addr
-	for _, want4 := range []bool{true, false} {
-		for _, a := range addrs {
-			if !a.IsLoopback() && !a.IsLinkLocalUnicast() && a.Is4() == want4 {
-				own = append(own, a)
-			}
-		}
-	}
+	own := usable(addrs)
 	if len(own) == 1 {
 		return own[0].String(), nil
 	}
 	if len(own) > 1 {
-		return towards(own, resolveJoin(join), routeSource).String(), nil
+		ctx, cancel := context.WithTimeout(context.Background(), resolveJoinWithin)
+		defer cancel()
+		targets, _ := resolveJoin(ctx, join)
+		return cmp.Or(towards(own, targets, routeSource), own[0]).String(), nil
 	}
 	host, err := os.Hostname()
 	if err == nil && host == "" {
@@ -131,12 +137,10 @@ func machineAddrs() ([]netip.Addr, error) {
 }
 
 const (
-	// By default max-inflight-bytes is an eighth of the node's memory up to ampleInflightBytes, and at least 1/32. All
-	// shares and the calls in flight together take about four times as much.
-	ampleInflightBytes = 256 << 20
 	// By default badger.block_cache_size is this share of the node's memory, up to ampleBlockCacheBytes.
 	blockCacheShare, ampleBlockCacheBytes = 64, 256 << 20
 	// ampleBlockBytes bounds the part of that default that blocks take. The kernel caches their files too.
+	// Blocks may take all of a size that is set.
 	ampleBlockBytes = 128 << 20
 	// connectionBytes is the node's memory for each connection of the default of max-connections. An idle connection takes
 	// at least 20 KiB, which the listener counts. So the default rejects no connection that would fit.
@@ -150,8 +154,7 @@ const (
 func (l *Loaded) FitMemory(nodeBytes int64) {
 	c := &l.Config
 	keys := min(nodeBytes/revisionKeyBytes/kv.MaxRevisionKeysFloor*kv.MaxRevisionKeysFloor, kv.MaxRevisionKeysBound)
-	inflight := max(min(nodeBytes/8, ampleInflightBytes), nodeBytes/32)
-	fit(l, "max-inflight-bytes", &c.MaxInflightBytes, max(c.MaxInflightBytes, inflight))
+	fit(l, "max-inflight-bytes", &c.MaxInflightBytes, budget.SharesOf(nodeBytes).Inflight)
 	fit(l, "max-revision-keys", &c.MaxRevisionKeys, max(c.MaxRevisionKeys, uint64(keys)))
 	if cache := min(nodeBytes/blockCacheShare, ampleBlockCacheBytes) &^ (1<<20 - 1); cache > 16<<20 { // 0 means that much
 		fit(l, "badger.block_cache_size", &c.Badger.BlockCacheBytes, cache)

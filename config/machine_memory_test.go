@@ -8,10 +8,10 @@ func TestDefaultOfInflightBytesGrowsWithTheMemory(t *testing.T) {
 		yaml         string
 		memory, want int64
 	}{
-		"a container of 512 MiB": {"", 384 << 20, 64 << 20},
-		"a container of 2 GiB":   {"", 1536 << 20, 192 << 20},
+		"a container of 512 MiB": {"", 384 << 20, 40 << 20},
+		"a container of 2 GiB":   {"", 1536 << 20, 184 << 20},
 		"a machine of 4 GiB":     {"", 4 << 30, 256 << 20},
-		"a machine of 16 GiB":    {"", 16 << 30, 512 << 20},
+		"a machine of 16 GiB":    {"", 16 << 30, 510 << 20},
 		"set to the default":     {"max-inflight-bytes: 64MiB", 16 << 30, 64 << 20},
 	} {
 		l := mustLoad(t, input{yaml: tt.yaml})

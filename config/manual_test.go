@@ -13,7 +13,7 @@ import (
 var update = flag.Bool("update", false, "write the tables of docs/reference/configuration.md")
 
 // settingsTable matches a generated table of the manual. The rest of the page is written by hand.
-var settingsTable = regexp.MustCompile(`(?m)^\| setting \| kind .*\n(\|.*\n)*`)
+var settingsTable = regexp.MustCompile(`(?s)<!-- generated -->.*?<!-- end generated -->`)
 
 func TestManual(t *testing.T) {
 	page := filepath.Join("..", "docs", "reference", "configuration.md")
@@ -41,7 +41,7 @@ func TestManual(t *testing.T) {
 }
 
 func writeTable(b *strings.Builder, rows []setting) {
-	b.WriteString("| setting | kind | default | meaning |\n|---|---|---|---|\n")
+	b.WriteString("<!-- generated -->\n\n| setting | kind | default | meaning |\n|---|---|---|---|\n")
 	for _, s := range rows {
 		def := "`" + s.def + "`"
 		if s.defDoc != "" {
@@ -53,4 +53,5 @@ func writeTable(b *strings.Builder, rows []setting) {
 		}
 		fmt.Fprintf(b, "| `%s` | %s | %s | %s |\n", s.name, strings.ReplaceAll(s.binding.kind, "|", ", "), def, help)
 	}
+	b.WriteString("\n<!-- end generated -->")
 }

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/kv/input"
 )
 
 // apply sets s to the value that one source gives.
@@ -108,11 +108,17 @@ func oddParent(path string) string {
 // reference matches $NAME, ${NAME}, ${NAME:-default}, $(NAME) and an escaped dollar sign.
 var reference = regexp.MustCompile(`\\\$|\$([A-Za-z_]\w*|\{[^}]*\}|\([^)]*\))`)
 
+// template matches a placeholder of another program: $[[env.NAME]], {{ name }}, <%= name %>, %{name} or %NAME%.
+var template = regexp.MustCompile(`\$\[\[.*?\]\]|\{\{.*?\}\}|<%.*?%>|%\{.*?\}|%[A-Z_]{3,}%`)
+
 // path reads a path as a shell does: it removes quotes, and expands ~ and variables. It does not expand a URL.
 func (e environment) path(text string) (string, error) {
 	text = unquote(text)
 	if strings.ContainsFunc(text, unicode.IsControl) {
 		return "", errors.New("want a path without control characters; in YAML, write a path with backslashes in single quotes")
+	}
+	if t := template.FindString(text); t != "" {
+		return "", fmt.Errorf("want a path, but %s is a template that Sett does not expand; write ${NAME} for a variable", t)
 	}
 	if strings.Contains(text, "://") {
 		return text, nil

@@ -64,17 +64,20 @@ func TestDefaultsOfTheManualMeanTheDefault(t *testing.T) {
 	if rows < 60 {
 		t.Errorf("found only %d settings in the manual", rows)
 	}
-	if c := mustLoad(t, input{yaml: "audit-log: a\nallowed-hosts: a", args: []string{"--audit-log=none", "--allowed-hosts=all"}}).Config; !reflect.DeepEqual(c, want) {
+	words := input{yaml: "audit-log: a\nallowed-hosts: a", args: []string{"--audit-log=none", "--allowed-hosts=own"}}
+	if c := mustLoad(t, words).Config; !reflect.DeepEqual(c, want) {
 		t.Errorf("the words do not override the file: %+v", c)
 	}
 }
 
 func TestAmbiguousValuesAreRejected(t *testing.T) {
 	for _, c := range [][3]string{
-		{"backup-keep-for", "6M", "months"}, {"history-retention", "never", "want a duration"}, {"limit-bytes", "1,5G", "comma"},
+		{"backup-keep-for", "6M", "months"}, {"history-retention", "never", "want a duration"},
+		{"limit-bytes", "1,5G", "want a size"},
 		{"allowed-hosts", "all, a", "all alone"}, {"allowed-hosts", "none", "no client"}, {"allowed-hosts", "a:80", "without a scheme, a port"},
 		{"audit-log", "true", "./true"}, {"data-dir", "none", "./none"}, {"data-dir", "/d/$UNSET", "$UNSET is not"}, {"data-dir", "/d/$(POD)", "$(POD) is not"},
-		{"badger.mem_table_size", "8M", "powers of 1000"}, {"trusted-proxies", "all", "network"}, {"allowed-hosts", "false", "no client"},
+		{"trailing-logs-bytes", "1M", "powers of 1000"},
+		{"trusted-proxies", "all", "network"}, {"allowed-hosts", "false", "no client"},
 		{"backup-target", "s3:/bucket", "s3://BUCKET"}, {"data-dir", "file:///d", "on this machine"}, {"data-dir", "-", "./-"},
 		{"data-dir", "${A:-$B}", "is not"}, {"http-addr", "http://a:80", "without a scheme"}, {"http-addr", "*:80", "0.0.0.0"},
 	} {
@@ -111,12 +114,6 @@ func TestNewFileBelowALiteralName(t *testing.T) {
 		if got := mustLoad(t, input{env: []string{"SETT_DATA_DIR=" + path, "HOME=/home/ann"}}).Config.DataDir; got != want {
 			t.Errorf("%s: got %s, want %s", path, got, want)
 		}
-	}
-}
-
-func TestWildcardInAllowedHostsGetsAWarning(t *testing.T) {
-	if got := mustLoad(t, input{yaml: "allowed-hosts: 0.0.0.0"}).Warnings; len(got) != 1 || !strings.Contains(got[0], "write all") {
-		t.Errorf("got %q", got)
 	}
 }
 
@@ -179,6 +176,8 @@ func TestYAMLErrorsNameTheLineAndTheCause(t *testing.T) {
 		"join: [\n a:1,\n b:2]\nnonvoter:true":   "5: want a space after the colon",
 		"nonvoter = true\ninsecure: true":        "2: want \"name: value\", with a colon instead of =",
 		"nonvoter true\ninsecure: true":          "2: want \"name: value\", with a colon after",
+		"badger:\n\u00a0 path: a\n  b: c":        "3: the line has a no-break space",
+		"badger:\n  path:\u00a0a\n  b: c":        "3: the line has a no-break space",
 		"  nonvoter: true":                       "2: the line is indented wrongly",
 		"badger:\n   path: a\n  enabled: true":   "4: the line is indented wrongly",
 		"join:\n  -a:1\n  -b:2":                  "put a space after each",
@@ -192,11 +191,11 @@ func TestYAMLErrorsNameTheLineAndTheCause(t *testing.T) {
 		"# caf\xe9":                              "2: the line is not UTF-8",
 		"data-dir: ~":                            "2: setting \"data-dir\" has no value: ~ is null",
 		"data-dir: !env DIR":                     "2: setting \"data-dir\" has the YAML tag !env",
-		"badger:\nsync_writes: true":             "3: unknown setting \"sync_writes\": indent it",
-		"badger:\n  log-level: info":             "3: unknown setting \"badger.log-level\": log-level is not part",
-		"badger:\n\u00a0\u00a0sync_writes: true": "no-break space",
+		"badger:\nsync_writes: true":             "3: unknown setting \"sync_writes\"; did you mean badger.sync_writes?",
+		"badger:\n  log-level: info":             `3: unknown setting "badger.log-level"; did you mean log-level?`,
+		"badger:\n\u00a0\u00a0sync_writes: true": `"\u00a0\u00a0sync_writes"; did you mean badger.sync_writes?`,
 		"badger.path: a\nbadger: {path: b}":      "3: setting \"badger.path\" is there twice",
-		"Data_Dir: a":                            "write it as \"data-dir\"",
+		"Data_Dir: a":                            "did you mean data-dir?",
 		"jion: a:1":                              "did you mean join?",
 		"tls:\n  cert: a":                        "did you mean tls-cert or tls-key",
 		`data-dir: "C:\temp"`:                    "single quotes",

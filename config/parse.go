@@ -1,7 +1,6 @@
 package config
 
 import (
-	"crypto/sha256"
 	"crypto/tls"
 	"encoding/base64"
 	"errors"
@@ -18,9 +17,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/base/signpost"
+	"github.com/settkv/sett/internal/network"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
 )
 
 // valueType parses and formats one kind of value.
@@ -228,6 +227,14 @@ var host = valueType[string]{"host", func(s string) (string, error) {
 	return s, nil
 }, same}
 
+// homeName is the type of the setting home. It rejects a path, which copies would share.
+var homeName = orZero(valueType[string]{"name", func(s string) (string, error) {
+	if strings.ContainsAny(s, `/\ `) {
+		return "", errors.New("want a name for this node's place, such as db-1.example.com; its directory is data-dir")
+	}
+	return s, nil
+}, same}, func(s string) bool { return s == "" || input.Off(s) })
+
 // origin is the type of a web origin. It parses to the form that browsers send.
 var origin = valueType[string]{"origin", func(s string) (string, error) {
 	s = strings.TrimSuffix(strings.ToLower(s), "/") // as a browser's address bar shows it
@@ -370,8 +377,8 @@ func optional(t valueType[string]) valueType[string] {
 	return orZero(t, func(s string) bool { return s == "" })
 }
 
-// network is the type of an IP network or a single address. It parses IPv4-mapped addresses to IPv4.
-var network = valueType[netip.Prefix]{"network", func(s string) (netip.Prefix, error) {
+// ipNetwork is the type of an IP network or a single address. It parses IPv4-mapped addresses to IPv4.
+var ipNetwork = valueType[netip.Prefix]{"network", func(s string) (netip.Prefix, error) {
 	p, err := netip.ParsePrefix(s)
 	if ip, ipErr := netip.ParseAddr(strings.Trim(s, "[]")); ipErr == nil {
 		p, err = ip.Prefix(ip.BitLen())
@@ -405,7 +412,7 @@ var peer = valueType[string]{"host:port", func(s string) (string, error) {
 
 // nodeAddress is the type of any address of another node.
 var nodeAddress = valueType[string]{"address", func(s string) (string, error) {
-	a, err := signpost.Parse(s)
+	a, err := network.ParseAddress(s)
 	if err == nil && isWildcard(a.Host) {
 		err = errWildcard
 	}
@@ -461,16 +468,3 @@ var secret = valueType[[]byte]{"base64", func(s string) ([]byte, error) {
 	}
 	return b, nil
 }, func([]byte) string { return "(redacted)" }}
-
-// gossipKey is the type of a key in base64 that serves as a cluster secret. A key that is too short for a secret is hashed.
-var gossipKey = valueType[[]byte]{"base64", func(s string) ([]byte, error) {
-	b, err := base64.StdEncoding.DecodeString(s)
-	switch {
-	case err == nil && isSecret(b):
-		return b, nil
-	case err == nil && isKey(b):
-		sum := sha256.Sum256(b)
-		return sum[:], nil
-	}
-	return nil, errors.New("want 16, 24 or 32 bytes in base64; or set cluster-secret to the output of: sett secret new")
-}, secret.format}

@@ -5,7 +5,7 @@ import (
 	"net"
 	"strings"
 
-	"github.com/settkv/sett/internal/base/authority"
+	"github.com/settkv/sett/internal/certs"
 )
 
 // ServesTLS reports whether the ports for clients use TLS.
@@ -23,8 +23,8 @@ func (l *Loaded) listenEverywhere() {
 	}
 }
 
-// checkSecure rejects the setting secure without a secret, or with settings that split the cluster. It warns if
-// tls-names has no effect.
+// checkSecure rejects the setting secure without a secret or with settings that split the cluster, and tls-names
+// without an effect.
 func (l *Loaded) checkSecure() error {
 	c := &l.Config
 	if c.Secure && len(c.ClusterSecrets) == 0 && c.ClusterSecretFile == "" {
@@ -36,7 +36,7 @@ func (l *Loaded) checkSecure() error {
 			"remove it, and form a new cluster with sett init")
 	}
 	if len(c.TLSNames) > 0 && withoutAuthority.holds(c) {
-		l.warn("tls-names", "has no effect: %s", withoutAuthority.reason)
+		return l.conflict("tls-names", "has no effect, because %s: remove it", withoutAuthority.reason)
 	}
 	return nil
 }
@@ -49,7 +49,7 @@ var withoutAuthority = idleness{
 // certifiedHost is the type of a name or an address in a certificate.
 var certifiedHost = valueType[string]{"host", func(s string) (string, error) {
 	s = strings.Trim(s, "[]")
-	if !authority.CanName(s) {
+	if !certs.CanName(s) {
 		return "", errors.New("want an IP address, or a name in ASCII such as db.example.com or *.db.example.com, " +
 			"without a scheme or a port")
 	}

@@ -27,14 +27,9 @@ func TestMistakesWithSecureAreNamed(t *testing.T) {
 		"SETT_TLS_NAMES=db:8080":              "without a scheme or a port",
 		"SETT_TLS_NAMES=db":                   "has no effect",
 	} {
-		var got string
-		if l, err := Load(Sources{Environ: strings.Fields(environ)}); err != nil {
-			got = err.Error()
-		} else {
-			got = strings.Join(l.Warnings, "\n")
-		}
-		if !strings.Contains(got, want) {
-			t.Errorf("%s: got %q, want %q", environ, got, want)
+		_, err := Load(Sources{Environ: strings.Fields(environ)})
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", environ, err, want)
 		}
 	}
 }

@@ -1,14 +1,15 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/base/yamlfile"
+	"github.com/settkv/sett/config/yamlfile"
+	"github.com/settkv/sett/kv/input"
 )
 
 // fromFile returns the values in a YAML file, by name of setting. An unknown or repeated key is
@@ -71,10 +72,16 @@ func (r *yamlReader) mapping(n *yaml.Node, prefix string) error {
 		name := prefix + key.Value
 		s, ok := r.byName[name]
 		if !ok {
-			return r.unknown(key, prefix)
+			// The key alone finds a setting that is indented wrongly. %q shows a no-break space.
+			hint := cmp.Or(suggestion(name, r.names), suggestion(key.Value, r.names))
+			return r.errorf(key, "unknown setting %q%s", name, hint)
 		}
 		if _, ok := r.found[name]; ok {
 			return r.errorf(key, "setting %q is there twice", name)
+		}
+		if s.def == "" && value.Kind == yaml.ScalarNode && value.Value == "" { // as templates leave an optional setting
+			r.found[name] = given{}
+			continue
 		}
 		texts, err := r.texts(value, s)
 		if err != nil {
@@ -83,28 +90,6 @@ func (r *yamlReader) mapping(n *yaml.Node, prefix string) error {
 		r.found[name] = given{texts: texts, source: fmt.Sprintf("yaml %s:%d", r.file, key.Line)}
 	}
 	return nil
-}
-
-// unknown returns the error for a key that names no setting.
-func (r *yamlReader) unknown(key *yaml.Node, prefix string) error {
-	typed := prefix + key.Value
-	if strings.Contains(typed, "\u00a0") {
-		return r.errorf(key, "unknown setting %q: it has a no-break space, as text from a web page often has; replace it with a space", typed)
-	}
-	for _, name := range r.names {
-		rest, nested := strings.CutPrefix(name, badgerPrefix)
-		switch s := spelling(key.Value); {
-		case nested && prefix == "" && s == spelling(rest):
-			return r.errorf(key, "unknown setting %q: indent it below \"badger:\", or write it as %q", typed, name)
-		case !nested && prefix != "" && s == spelling(name):
-			return r.errorf(key, "unknown setting %q: %s is not part of \"badger:\"; remove its indentation", typed, name)
-		case nested && (s == spelling(name) || s == spelling(rest)):
-			return r.errorf(key, "unknown setting %q: write it as \"badger: {%s: …}\"", typed, rest)
-		case s == spelling(name):
-			return r.errorf(key, "unknown setting %q: write it as %q", typed, name)
-		}
-	}
-	return r.errorf(key, "unknown setting %q%s", typed, suggestion(typed, r.names))
 }
 
 // texts returns the texts of a scalar, or of a sequence of scalars.

@@ -5,7 +5,7 @@
 #   etcdctl --endpoints 127.0.0.1:2379,127.0.0.1:2380,127.0.0.1:2381 put greeting hello
 #
 # Some clients replace their endpoints by those of the member list. It names the published ports on
-# ETCD_HOST, so set that if the clients run on another machine.
+# ETCD_HOST, so set that if the clients run on another machine. Those also need deploy/secure.yml and PUBLISH_ON.
 
 services:
   node1:

@@ -2,14 +2,14 @@
 #
 #   echo COMPOSE_FILE=docker-compose.yml:deploy/secure.yml >>.env
 #   docker compose up -d
-#   docker compose exec node1 sett init
+#   docker compose exec node1 sett init       logs that container in
 #
-# Empty nodes wait for that command. docs/run/compose.md shows how clients on the host connect.
+# PUBLISH_ON=0.0.0.0 opens the nodes' ports to the network. docs/run/compose.md shows how clients connect.
 
 x-node: &node
   environment:
     SETT_SECURE: "true"
-    SETT_BOOTSTRAP_EXPECT: "0"
+    SETT_INSECURE: "false"
     # sett init waits for all nodes of this list.
     SETT_JOIN: node1:7946,node2:7946,node3:7946
     # The names under which other machines reach the published ports.
@@ -18,6 +18,13 @@ x-node: &node
     XDG_CONFIG_HOME: /data/config
 
 services:
+  init:
+    environment:
+      SETT_CLUSTER_SECRET_FILE: /secret/cluster
+  # Allows any PUBLISH_ON.
+  checks:
+    volumes: [{type: volume, source: secret, target: /publish}]
+
   node1: *node
   node2: *node
   node3: *node

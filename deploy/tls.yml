@@ -18,7 +18,10 @@ services:
   certificates:
     command: ["cert", "/secret/certs", localhost, 127.0.0.1, node1, node2, node3, node4, node5]
     volumes: ["secret:/secret"]
-    depends_on: [secret] # so that only one container initializes the new volume
+
+  init:
+    environment:
+      SETT_CLUSTER_SECRET_FILE: /secret/cluster
 
   node1: *node
   node2: *node

@@ -1,7 +1,7 @@
 //go:build linux && !race
 
-// Package examples tests what the READMEs of the examples and the manual's page of recipes promise. They run as
-// processes, so the race detector would see nothing.
+// Package examples tests what the READMEs of the examples promise. They run as processes, so the race detector would
+// see nothing.
 package examples
 
 import (
@@ -24,12 +24,12 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/testing/blackbox"
-	"github.com/settkv/sett/internal/testing/check"
-	"github.com/settkv/sett/internal/testing/long"
-	"github.com/settkv/sett/internal/testing/nocloud"
-	"github.com/settkv/sett/internal/testing/procs"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/blackbox"
+	"github.com/settkv/sett/test/check"
+	"github.com/settkv/sett/test/long"
+	"github.com/settkv/sett/test/nocloud"
+	"github.com/settkv/sett/test/procs"
 )
 
 func TestExamples(t *testing.T) {
@@ -37,7 +37,6 @@ func TestExamples(t *testing.T) {
 	c := startCluster(t)
 	t.Run("lock", c.testLock)
 	t.Run("election", c.testElection)
-	t.Run("recipes", c.testRecipes) // last, because it kills the nodes
 }
 
 func (c *cluster) testLock(t *testing.T) {
@@ -56,7 +55,7 @@ func (c *cluster) testLock(t *testing.T) {
 
 	// This script continues with a claim that has ended, as after a long pause.
 	late := c.run(t, "/usr/bin/env", "SETT_LOCK_KEY=examples/invoicing/1", "SETT_LOCK_FENCE=2", "lock/invoice.sh", "--locked")
-	late.stderr.await(t, "the lock was lost", 1)
+	late.stderr.await(t, "a condition does not hold", 1)
 	if it, _, err := c.Get(t.Context(), "examples/invoice", kv.ReadOptions{}); late.Wait() == nil || err != nil || string(it.Value) != "6" {
 		t.Errorf("a script without the lock ended with %v, and left %q (%v); want a failure and 6", late.Wait(), it.Value, err)
 	}

@@ -6,16 +6,16 @@ import (
 	"slices"
 	"time"
 
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/state/accessedit"
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/internal/access"
+	"github.com/settkv/sett/internal/codec"
+	"github.com/settkv/sett/internal/feature"
 	"github.com/settkv/sett/kv"
 )
 
-// access has the policies and tokens. It is replaced, never changed. Policies and tokens are metadata: a restore into
+// accessTable has the policies and tokens. It is replaced, never changed. Policies and tokens are metadata: a restore into
 // a running cluster leaves them as they are, unless its switch has changes for them.
-type access struct {
+type accessTable struct {
 	accessJSON
 	policies map[string]kv.Policy
 	tokens   map[string]kv.Token
@@ -40,8 +40,8 @@ type accessJSON struct {
 	NeverRevoked bool `json:"never_revoked,omitempty"`
 }
 
-func newAccess() *access {
-	return &access{policies: map[string]kv.Policy{}, tokens: map[string]kv.Token{}, names: map[[sha256.Size]byte]string{}, sums: map[string]string{}}
+func newAccess() *accessTable {
+	return &accessTable{policies: map[string]kv.Policy{}, tokens: map[string]kv.Token{}, names: map[[sha256.Size]byte]string{}, sums: map[string]string{}}
 }
 
 // changeAccess applies c. A retried change without an Edit leaves the same tokens and policies.
@@ -70,17 +70,17 @@ func (b *batch) changeAccess(c kv.AccessChange) Result {
 
 func (b *batch) beginAccess() draft {
 	old := b.f.metadata.access
-	next := &access{
+	next := &accessTable{
 		old.accessJSON, maps.Clone(old.policies), maps.Clone(old.tokens), maps.Clone(old.names), maps.Clone(old.sums),
 	}
 	if b.f.state.Level >= feature.Users {
 		next.Changes++
 	}
-	return draft{access: next, writes: map[string][]byte{}, rules: new(old.memory())}
+	return draft{accessTable: next, writes: map[string][]byte{}, rules: new(old.memory())}
 }
 
-func (a *access) locksOut() bool {
-	return a.Enabled && !(accessedit.State{Policies: a.policies, Tokens: a.tokens}).Administered()
+func (a *accessTable) locksOut() bool {
+	return a.Enabled && !(access.State{Policies: a.policies, Tokens: a.tokens}).Administered()
 }
 
 func (b *batch) storeAccess(d draft) {
@@ -92,12 +92,12 @@ func (b *batch) storeAccess(d draft) {
 	for name, v := range d.writes {
 		b.set(name, v)
 	}
-	b.f.metadata.access = d.access
+	b.f.metadata.access = d.accessTable
 }
 
 // draft is an access that no reader has yet, with the entries of the metadata that have changed.
 type draft struct {
-	*access
+	*accessTable
 	writes map[string][]byte
 	since  uint64 // for a new user, if it is not 0
 	rules  *int   // the result of memory, kept up to date
@@ -118,7 +118,7 @@ func (d draft) change(c kv.AccessChange, level uint64) Result {
 }
 
 func (d draft) edit(e *kv.AccessEdit) (r Result) {
-	s := accessedit.State{Enabled: d.Enabled, Policies: d.policies, Tokens: d.tokens}
+	s := access.State{Enabled: d.Enabled, Policies: d.policies, Tokens: d.tokens}
 	changes, err := s.Plan(e)
 	if err != nil {
 		return Result{Err: err}
@@ -200,7 +200,7 @@ func (d draft) setToken(t kv.Token, keepSecret bool) Result {
 		return rejected(kv.CodeConflict, "there are %d tokens already; revoke some", kv.MaxAccessEntries)
 	}
 	if t.Since = was.Since; t.User && (t.Hash != was.Hash || t.Password != was.Password) {
-		t.Since = Access{d.access}.Revision()
+		t.Since = Access{d.accessTable}.Revision()
 	}
 	if exists {
 		delete(d.names, was.Hash)
@@ -214,15 +214,15 @@ func (d draft) setToken(t kv.Token, keepSecret bool) Result {
 }
 
 // policyOf returns what the policies of t allow together.
-func (a *access) policyOf(t kv.Token) kv.Policy {
+func (a *accessTable) policyOf(t kv.Token) kv.Policy {
 	if p, ok := a.policies[t.Policy]; ok && t.MorePolicies == "" {
 		return p
 	}
-	return kv.Union(accessedit.State{Policies: a.policies}.PoliciesOf(t))
+	return kv.Union(access.State{Policies: a.policies}.PoliciesOf(t))
 }
 
 // sumOf returns the hash of the policies of t.
-func (a *access) sumOf(t kv.Token) string {
+func (a *accessTable) sumOf(t kv.Token) string {
 	if t.MorePolicies == "" {
 		return a.sums[t.Policy]
 	}
@@ -234,7 +234,7 @@ func (a *access) sumOf(t kv.Token) string {
 }
 
 // memory estimates the size of the rules of all policies.
-func (a *access) memory() (n int) {
+func (a *accessTable) memory() (n int) {
 	for _, p := range a.policies {
 		n += memoryOf(p)
 	}
@@ -252,10 +252,10 @@ func memoryOf(p kv.Policy) (n int) {
 }
 
 // Access is a view of the policies and tokens at one moment. Views of equal state are equal.
-type Access struct{ a *access }
+type Access struct{ a *accessTable }
 
 // Access returns the policies and tokens that are in force.
-func (f *FSM) Access() Access { return Access{f.pub.Load().access} }
+func (rd *Reader) Access() Access { return Access{rd.pub.Load().access} }
 
 // Enabled reports whether requests need a token.
 func (a Access) Enabled() bool { return a.a.Enabled }
@@ -289,8 +289,8 @@ func sorted[V any](m map[string]V) []V {
 	return out
 }
 
-// Permit names the rules that allowed a command: the hash of a token, followed by that of its policies (ADR 0034).
-type Permit string
+// Permit names the rules that allowed a command: the hash of a token, followed by that of its policies (docs/design/gate.md).
+type Permit = command.Permit
 
 const (
 	// PermitOpen holds while requests need no token.
@@ -313,7 +313,7 @@ func (a Access) Permit(t kv.Token) Permit { return Permit(string(t.Hash[:]) + a.
 // CheckPermit returns an error if p doesn't hold at the cluster time now. The node that allowed the command must then
 // decide again.
 func (a Access) CheckPermit(p Permit, now time.Time) *kv.Error {
-	if p == PermitAlways || p == permitTakeover || !a.Enabled() {
+	if p == PermitAlways || p == PermitTakeover || !a.Enabled() {
 		return nil
 	}
 	var hash [sha256.Size]byte

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/internal/codec"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/long"
 )
 
 func TestAccess(t *testing.T) {
@@ -62,7 +62,8 @@ func TestAccess(t *testing.T) {
 	}
 	change(kv.AccessChange{DropPolicy: strings.Repeat("n", 70_000)}, nil)
 	change(kv.AccessChange{DropToken: strings.Repeat("n", 70_000)}, nil)
-	if _, err := Check(EncodeAccess(kv.AccessChange{SetPolicy: &kv.Policy{Name: "no\nname"}})); !errors.Is(err, kv.ErrInvalidArgument) {
+	badName := EncodeAccess(kv.AccessChange{SetPolicy: &kv.Policy{Name: "no\nname"}})
+	if _, err := command.Check(badName); !errors.Is(err, kv.ErrInvalidArgument) {
 		t.Errorf("a malformed policy would enter the log: %v", err)
 	}
 }
@@ -103,7 +104,8 @@ func TestPolicyFitsTheStore(t *testing.T) {
 	for i := range kv.MaxPolicyRules {
 		rules = append(rules, kv.Rule{Prefix: fmt.Sprintf("%0300d", i)})
 	}
-	if _, err := Check(EncodeAccess(kv.AccessChange{SetPolicy: &kv.Policy{Name: "p", Rules: rules}})); !errors.Is(err, kv.ErrInvalidArgument) {
+	badRules := EncodeAccess(kv.AccessChange{SetPolicy: &kv.Policy{Name: "p", Rules: rules}})
+	if _, err := command.Check(badRules); !errors.Is(err, kv.ErrInvalidArgument) {
 		t.Errorf("a policy with %d bytes of prefixes would enter the log: %v", 300*len(rules), err)
 	}
 }
@@ -156,7 +158,7 @@ func TestFullTableOfOutcomesTakesRevocations(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	m.results.Limits.Records = 1
-	once := func(key string, cmd []byte) []byte { return EncodeOnce(kv.Idempotency{Key: key}, 0, cmd) }
+	once := func(key string, cmd []byte) []byte { return command.EncodeOnce(kv.Idempotency{Key: key}, 0, cmd) }
 	r := m.apply(once("a", EncodeUnpin("p")), once("b", EncodeUnpin("p")), once("c", EncodeAccess(kv.AccessChange{DropToken: "t"})))
 	if !errors.Is(r[1].Err, kv.ErrOverloaded) || r[2].Err != nil {
 		t.Errorf("another command: %v; a revocation: %v", r[1].Err, r[2].Err)
@@ -165,7 +167,8 @@ func TestFullTableOfOutcomesTakesRevocations(t *testing.T) {
 
 func TestEndThatCannotBeStoredIsRejected(t *testing.T) {
 	t.Parallel()
-	if _, err := Check(append([]byte{command.KindAccess}, `{"set_token":{"Name":"t","Policy":"p","ExpiresAt":"2030-01-01T00:00:00+24:00"}}`...)); err == nil {
+	badTime := `{"set_token":{"Name":"t","Policy":"p","ExpiresAt":"2030-01-01T00:00:00+24:00"}}`
+	if _, err := command.Check(append([]byte{command.KindAccess}, badTime...)); err == nil {
 		t.Error("the command may enter the log")
 	}
 }

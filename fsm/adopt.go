@@ -1,13 +1,13 @@
 package fsm
 
 import (
-	"github.com/settkv/sett/internal/base/pair"
-	"github.com/settkv/sett/internal/state/results"
+	"github.com/settkv/sett/fsm/results"
+	"github.com/settkv/sett/fsm/role"
 	"github.com/settkv/sett/kv"
 )
 
 // adoptResults stores results of a standby's source, so that a retry after the switch is not applied again.
-func (b *batch) adoptResults(list []pair.Result) (kv.TxnResult, error) {
+func (b *batch) adoptResults(list []role.Result) (kv.TxnResult, error) {
 	for _, r := range list {
 		if results.CheckExported(r) != nil {
 			return kv.TxnResult{}, kv.NotApplied(kv.CodeInvalidArgument,

@@ -6,9 +6,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/codec"
 	"github.com/settkv/sett/kv"
 )
 
@@ -43,6 +43,8 @@ type hashed struct {
 // lookahead prepares the commands of one entry on other goroutines, while the batch applies those before them.
 //
 // Invariant (pure apply): it only saves time. Whatever fails here is repeated when the command is applied.
+// It does not begin when the entry is appended, because the records would have to stay valid across deliveries, trims
+// and snapshots.
 type lookahead struct {
 	cmds     [][]byte
 	prepared []prepared

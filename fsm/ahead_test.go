@@ -8,9 +8,9 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/settkv/sett/internal/state/mvcc"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/fsm/mvcc"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/long"
 )
 
 // contendedCommand returns a random command for a few hundred keys, whose result depends on the commands before it.

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/cost"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/cost"
+	"github.com/settkv/sett/internal/codec"
 	"github.com/settkv/sett/kv"
 )
 
@@ -30,6 +30,7 @@ type Log struct {
 // ApplyBatch applies committed entries in order. For an entry of commands it returns one Result per command. A chunk
 // returns none until its command is complete. Results are empty unless this process proposed the entry. When ApplyBatch
 // returns, readers see the changes, and the changes survive the death of the process.
+// If it returned before the commit, every result, read and snapshot would have to wait for that separately.
 func (f *FSM) ApplyBatch(logs []Log) [][]Result {
 	out := make([][]Result, len(logs))
 	f.mu.Lock()
@@ -161,8 +162,8 @@ func (b *batch) respond(cmd []byte, wanted bool) (Result, error) {
 	case err != nil || !wanted:
 		return Result{}, err
 	case fits:
-		f.responseBytes += min(b.returned+r.heldBytes(), maxResponseBytes/4*3) // one result can't use up the limit
-	case b.returned > 0 || r.heldBytes() > fewOps*cost.ResultBytes:
+		f.responseBytes += min(b.returned+heldBytes(&r), maxResponseBytes/4*3) // one result can't use up the limit
+	case b.returned > 0 || heldBytes(&r) > fewOps*cost.ResultBytes:
 		r = Result{Txn: kv.TxnResult{Revision: f.state.Rev}, Err: kv.Unknown(nil,
 			"the write was decided, but its response was dropped because too many big responses were pending; read the keys, or retry the write with its idempotency key")}
 	}
@@ -170,7 +171,7 @@ func (b *batch) respond(cmd []byte, wanted bool) (Result, error) {
 }
 
 // heldBytes estimates the memory that the result takes, without its keys and values.
-func (r *Result) heldBytes() uint64 {
+func heldBytes(r *Result) uint64 {
 	n := 0
 	for o := range r.Txn.Results {
 		n += 1 + cap(o.Items)

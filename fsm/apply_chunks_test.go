@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/internal/codec"
 	"github.com/settkv/sett/kv"
 )
 

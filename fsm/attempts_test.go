@@ -6,17 +6,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/base/author"
-	"github.com/settkv/sett/internal/base/jobkey"
-	"github.com/settkv/sett/internal/state/backupstream"
-	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/fsm/backupstream"
+	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/jobkey"
+	"github.com/settkv/sett/test/check"
 )
 
 // attempt lets the author worker take the first job of q and release it. It returns the number of the attempt.
 func (m *machine) attempt(t *testing.T) uint64 {
 	t.Helper()
-	r := m.apply(EncodeBy(author.Author{Name: "worker"}, mustTxnCommand(t, take("q"))))[0]
+	r := m.apply(EncodeBy(request.Author{Name: "worker"}, mustTxnCommand(t, take("q"))))[0]
 	if r.Err != nil {
 		t.Fatal(r.Err)
 	}
@@ -49,7 +49,7 @@ func TestTakesDoNotStandInTheWayOfAnUndo(t *testing.T) {
 	t.Parallel()
 	m := atMorning(t)
 	write := func(name, value string) kv.Revision {
-		return m.apply(EncodeBy(author.Author{Name: name}, mustTxnCommand(t, put("q/_jobs/a", value))))[0].Txn.Revision
+		return m.apply(EncodeBy(request.Author{Name: name}, mustTxnCommand(t, put("q/_jobs/a", value))))[0].Txn.Revision
 	}
 	undo := func(q kv.Undo, wantValue string, wantSkipped int) {
 		t.Helper()

@@ -4,10 +4,10 @@ import (
 	"context"
 	"time"
 
-	"github.com/settkv/sett/internal/base/budget"
-	"github.com/settkv/sett/internal/state/backupstream"
-	"github.com/settkv/sett/internal/state/integrity"
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/backupstream"
+	"github.com/settkv/sett/fsm/integrity"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
 )
 
@@ -16,6 +16,12 @@ const maxBackup = kv.MaxPinTTL
 
 // Backups returns the opener of all kinds of backup, for this module.
 func (f *FSM) Backups() *backupstream.Opener { return f.backups }
+
+// Sizes returns the size of the current keys, and that of all changes so far as the undo window counts them.
+func (rd *Reader) Sizes() (dataBytes, changedBytes uint64) {
+	p := rd.pub.Load()
+	return p.Live, p.Written + uint64(p.Rev)*windowRevisionBytes
+}
 
 // backupReader implements backupstream.Reader.
 type backupReader struct{ f *FSM }
@@ -72,10 +78,5 @@ func (r backupReader) Attributions(im *mvcc.Image) mvcc.Attributions {
 func (r backupReader) Scan(im *mvcc.Image, start string, memory *budget.Hold) backupstream.Scanner {
 	s := r.f.scanHeld(im, kv.Scan{Range: kv.Range{Start: start}})
 	s.Admit(memory)
-	return backupScanner{s}
+	return s
 }
-
-// backupScanner implements backupstream.Scanner.
-type backupScanner struct{ *Scanner }
-
-func (s backupScanner) Image() *mvcc.Image { return s.im }

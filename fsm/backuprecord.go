@@ -1,9 +1,9 @@
 package fsm
 
 import (
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/internal/codec"
+	"github.com/settkv/sett/internal/feature"
 	"github.com/settkv/sett/kv"
 )
 
@@ -18,8 +18,8 @@ type (
 )
 
 // BackupRecord returns the record. kept is false if the feature level has none.
-func (f *FSM) BackupRecord() (r BackupRecord, kept bool) {
-	p := f.pub.Load()
+func (rd *Reader) BackupRecord() (r BackupRecord, kept bool) {
+	p := rd.pub.Load()
 	return p.backups, p.Level >= feature.BackupRecord
 }
 

@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/base/author"
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/codec"
+	"github.com/settkv/sett/internal/feature"
+	"github.com/settkv/sett/internal/request"
+	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/kv"
 )
 
@@ -40,11 +40,11 @@ type batch struct {
 	metadata map[string][]byte
 	records  mvcc.RecordWriter
 	blocks   mvcc.BlockWriter
-	changed  bool          // commit the state even if nothing else has changed
-	switched bool          // a restore has replaced the data set, so the view is out of date
-	once     bool          // the current command has an idempotency key
-	owner    string        // of its result
-	author   author.Author // of the current command
+	changed  bool           // commit the state even if nothing else has changed
+	switched bool           // a restore has replaced the data set, so the view is out of date
+	once     bool           // the current command has an idempotency key
+	owner    string         // of its result
+	author   request.Author // of the current command
 
 	provisional  bool // the result of the current command must not be stored
 	newQueueKeys []newQueueKey

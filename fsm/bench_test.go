@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/long"
 )
 
 // usage returns the resources that this process has used so far: CPU time, and bytes written to files.

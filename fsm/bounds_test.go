@@ -15,10 +15,11 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/mvcc"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/long"
 )
 
 // TestFollowerReplaysBundledEntries delivers a big value, a touch of it and an append to it at once, as to a follower
@@ -566,7 +567,7 @@ func TestLongDirectoriesTakeLittle(t *testing.T) {
 	if live := m.Info().LiveBytes; live > uint64(keys)*5/4 {
 		t.Errorf("%d bytes of keys take %d bytes", keys, live)
 	}
-	list, _, _, err := m.Usage(kv.UsageQuery{Depth: kv.MaxDirectoryLevels, Limit: 10})
+	list, _, _, err := m.Usage(request.UsageQuery{Depth: kv.MaxDirectoryLevels, Limit: 10})
 	if err != nil || len(list) != 1 || list[0].Keys != uint64(len(ops)) || list[0].Bytes != uint64(keys) {
 		t.Errorf("%d bytes in %d keys are counted as %+v: %v", keys, len(ops), list, err)
 	}
@@ -590,7 +591,7 @@ func TestOneBigResponseTakesNoOtherResponseAway(t *testing.T) {
 func TestBigResultIsEncodedInOneBuffer(t *testing.T) {
 	items := slices.Repeat([]kv.Item{{Key: "k", Value: make([]byte, 1<<10), ModRevision: 1 << 40}}, 1000)
 	r := Result{Txn: kv.TxnResult{Ops: []kv.OpResult{{Kind: kv.OpRange, Items: items}}}}
-	if n := testing.AllocsPerRun(10, func() { EncodeResult(&r) }); n > 5 {
+	if n := testing.AllocsPerRun(10, func() { command.EncodeResult(&r) }); n > 5 {
 		t.Errorf("%v allocations", n)
 	}
 }

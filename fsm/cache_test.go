@@ -10,16 +10,17 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/state/mvcc"
-	"github.com/settkv/sett/internal/testing/crash"
-	"github.com/settkv/sett/internal/testing/long"
-	"github.com/settkv/sett/internal/testing/property"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/request"
+	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/crash"
+	"github.com/settkv/sett/test/long"
+	"github.com/settkv/sett/test/property"
 )
 
 // drained returns copies of a scan's items, and then overwrites the values as a careless caller would.
-func drained(t testing.TB, s kv.Scanner, err error) (items []kv.Item) {
+func drained(t testing.TB, s request.Scanner, err error) (items []kv.Item) {
 	t.Helper()
 	for err == nil && s.Next() {
 		it := s.Entry().Item

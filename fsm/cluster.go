@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"maps"
 
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/base/pair"
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/integrity"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/integrity"
+	"github.com/settkv/sett/internal/codec"
+	"github.com/settkv/sett/internal/feature"
+	"github.com/settkv/sett/internal/roster"
 	"github.com/settkv/sett/kv"
 )
 
@@ -39,7 +39,7 @@ func (b *batch) storeCluster() {
 	b.set(metaCluster, codec.EncodeJSON(clusterJSON{m.clusterID, m.clusterName, m.etcdID, m.etcdEnd}))
 }
 
-const lostRevisions = pair.LostRevisions
+const lostRevisions = kv.LostRevisions
 
 // recoverCluster applies command.KindRecover. Clients may have seen changes that only the lost nodes had, so it also skips
 // lostRevisions and compacts all history. Such a client must then read everything again, and no key can get a revision
@@ -53,8 +53,8 @@ func (b *batch) recoverCluster(id string) Result {
 	for id := range m.records {
 		b.set(metaMembers+id, nil)
 	}
-	m.records = map[string]kv.MemberRecord{} // readers hold the old map
-	if next := *m.role; next.IsStandby() {   // its revisions are the source's, which supplies the lost ones again
+	m.records = map[string]roster.MemberRecord{} // readers hold the old map
+	if next := *m.role; next.IsStandby() {       // its revisions are the source's, which supplies the lost ones again
 		next.Recovered = true
 		b.enterRole(next)
 		b.skipAccessRevisions(lostAccessChanges)
@@ -120,7 +120,7 @@ func (b *batch) setSettings(s kv.ClusterSettings) Result {
 	return Result{Settings: m.settings}
 }
 
-func (b *batch) setMember(r kv.MemberRecord) Result {
+func (b *batch) setMember(r roster.MemberRecord) Result {
 	m := b.f.metadata
 	m.records = maps.Clone(m.records) // readers hold the old map
 	for _, old := range sorted(m.records) {
@@ -154,6 +154,7 @@ func (b *batch) raiseLevel(d *codec.Decoder) (Result, error) {
 	if err == nil && level > b.f.state.Level {
 		if err = b.f.enter(level); err == nil {
 			b.markUnlisted(level)
+			b.keepActive(level)
 			b.f.state.Level, b.changed = level, true
 		}
 	}

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/settkv/sett/internal/base/expect"
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/internal/feature"
+	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/kv"
 )
 
@@ -25,9 +25,9 @@ func TestConditionalChangesAreAtomicAndGolden(t *testing.T) {
 	quota := func(keys uint64) kv.DirectoryQuota {
 		return kv.DirectoryQuota{Directory: "q/", Quota: kv.Quota{Keys: keys, Bytes: 1000}}
 	}
-	absent, present := expect.Condition{Kind: expect.Absent}, expect.Condition{Kind: expect.Present}
-	firstPolicy := expect.Condition{Kind: expect.Tagged, Tag: expect.PolicyTag(policy("b").SetPolicy)}
-	firstQuota := expect.Condition{Kind: expect.Tagged, Tag: expect.QuotaTag(quota(1))}
+	absent, present := request.Condition{Kind: request.Absent}, request.Condition{Kind: request.Present}
+	firstPolicy := request.Condition{Kind: request.Tagged, Tag: request.PolicyTag(policy("b").SetPolicy)}
+	firstQuota := request.Condition{Kind: request.Tagged, Tag: request.QuotaTag(quota(1))}
 	var cmds [][]byte
 	steps := []struct {
 		cmd     []byte
@@ -41,8 +41,8 @@ func TestConditionalChangesAreAtomicAndGolden(t *testing.T) {
 		{EncodePolicyIf(firstPolicy, kv.AccessChange{DropPolicy: "p"}), false},
 	}
 	for _, s := range steps {
-		if _, err := Check(s.cmd); err != nil || CommandLevel(s.cmd) != feature.Level4 {
-			t.Errorf("%s has the level %d: %v", command.Describe(s.cmd), CommandLevel(s.cmd), err)
+		if _, err := command.Check(s.cmd); err != nil || command.Level(s.cmd) != feature.Level4 {
+			t.Errorf("%s has the level %d: %v", command.Describe(s.cmd), command.Level(s.cmd), err)
 		}
 		cmds = append(cmds, s.cmd)
 	}
@@ -51,15 +51,15 @@ func TestConditionalChangesAreAtomicAndGolden(t *testing.T) {
 		if (r.Err == nil) != steps[i].applied {
 			t.Errorf("%s: %v", command.Describe(cmds[i]), r.Err)
 		}
-		out = fmt.Appendf(out, "%s\n%x\n%q\n", command.Describe(cmds[i]), cmds[i], EncodeResult(&r))
+		out = fmt.Appendf(out, "%s\n%x\n%q\n", command.Describe(cmds[i]), cmds[i], command.EncodeResult(&r))
 	}
 	checkGolden(t, "conditional.golden", out)
 	m.restart()
 	p, q := m.Access().Policies()[0], m.Quotas()[0]
-	if expect.PolicyTag(&p) != expect.PolicyTag(policy("c").SetPolicy) || q != quota(2) {
+	if request.PolicyTag(&p) != request.PolicyTag(policy("c").SetPolicy) || q != quota(2) {
 		t.Errorf("after a restart: %+v and %+v", p, q)
 	}
-	if _, err := Check(EncodeQuotaIf(expect.Condition{Kind: expect.Tagged + 1}, quota(1))); err == nil {
+	if _, err := command.Check(EncodeQuotaIf(request.Condition{Kind: request.Tagged + 1}, quota(1))); err == nil {
 		t.Error("an unknown condition is accepted")
 	}
 }

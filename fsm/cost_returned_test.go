@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
 )
 
@@ -76,7 +76,7 @@ func TestReturnedBytesEqualTheResult(t *testing.T) {
 	} {
 		ops := []kv.Op{op, put("z", "")}
 		want, err := m.ReturnedBytes(&kv.Txn{Else: ops})
-		if got := (&Result{Txn: m.mustTxn(ops...)}).ItemBytes(); err != nil || got != want {
+		if got := ItemBytes(&Result{Txn: m.mustTxn(ops...)}); err != nil || got != want {
 			t.Errorf("operation %d returns %d bytes, estimated %d: %v", i, got, want, err)
 		}
 	}

@@ -6,11 +6,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/mvcc"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/codec"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/long"
 )
 
 func mustCost(t *testing.T, m *machine, tx kv.Txn, enough int64) Cost {

@@ -7,12 +7,12 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/settkv/sett/internal/base/budget"
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
 )
 
-// Listing implements kv.Listing.
+// Listing implements request.Listing.
 type Listing struct {
 	*Scanner
 	whole  kv.Range
@@ -21,12 +21,12 @@ type Listing struct {
 
 // List is like Scan without a delimiter. The range may be empty. It rejects a revision below that of the last
 // EncodeCompactOnce, even if a pin keeps its history.
-func (f *FSM) List(q kv.Scan, rev kv.Revision) (*Listing, error) {
-	s, err := f.Scan(q, rev)
+func (rd *Reader) List(q kv.Scan, rev kv.Revision) (*Listing, error) {
+	s, err := rd.Scan(q, rev)
 	if err != nil {
 		return nil, err
 	}
-	if floor := f.pub.Load().floor; rev != 0 && rev < floor {
+	if floor := rd.pub.Load().floor; rev != 0 && rev < floor {
 		defer s.Close()
 		return nil, s.im.Readable(rev, floor)
 	}
@@ -37,10 +37,10 @@ func (f *FSM) List(q kv.Scan, rev kv.Revision) (*Listing, error) {
 // have a hold. They modify no value, so they get those of the cache without a copy.
 func (l *Listing) Admit(h *budget.Hold) { l.hold, l.im.Uncopied = h, h != nil }
 
-// Newest implements kv.Listing.
+// Newest implements request.Listing.
 func (l *Listing) Newest() kv.Revision { return l.newest }
 
-// Next implements kv.Listing.
+// Next implements request.Listing.
 func (l *Listing) Next() bool {
 	if !l.Scanner.Next() {
 		return false
@@ -58,18 +58,18 @@ const (
 	fewKeys = 32
 )
 
-// Count implements kv.Listing. It needs a mark at or before the start of the range: that of an earlier count, or the counter
+// Count implements request.Listing. It needs a mark at or before the start of the range: that of an earlier count, or the counter
 // of a directory. It then counts the keys between the mark and the range, and those in the range, until either is done.
 // So a directory costs no scan, and counting for every page of a list costs about one scan in all.
 func (l *Listing) Count(ctx context.Context) (n uint64, err error) {
 	if l.whole.Empty() {
 		return 0, nil
 	}
-	from := l.f.marks.before(mark{set: l.im.State.Set, rev: l.im.Rev, keys: l.whole})
+	from := l.rd.marks.before(mark{set: l.im.State.Set, rev: l.im.Rev, keys: l.whole})
 	if directory, ok := directoryAround(l.whole); ok && (from == nil || from.keys.Start < directory) {
 		whole, err := l.countDirectory(ctx, directory)
 		if err != nil {
-			return 0, l.f.failIfCorrupt(err)
+			return 0, l.rd.failIfCorrupt(err)
 		}
 		from = cmp.Or(whole, from)
 	}
@@ -77,7 +77,7 @@ func (l *Listing) Count(ctx context.Context) (n uint64, err error) {
 		return from.n, nil
 	}
 	if n, err = l.countFrom(ctx, from); err == nil && n > fewKeys {
-		l.f.marks.add(&mark{set: l.im.State.Set, rev: l.im.Rev, keys: l.whole, n: n})
+		l.rd.marks.add(&mark{set: l.im.State.Set, rev: l.im.Rev, keys: l.whole, n: n})
 	}
 	return n, err
 }
@@ -151,12 +151,12 @@ type counter struct {
 // pass counts up to n more keys, and reports whether the count has ended.
 func (c *counter) pass(n int) (ended bool) {
 	if c.scan == nil {
-		im, err := c.l.f.reopen(c.l.im.Rev, c.l.im.Rev)
+		im, err := c.l.rd.reopen(c.l.im.Rev, c.l.im.Rev)
 		if c.err = err; err != nil {
 			return true
 		}
 		im.Cached = true
-		c.scan = c.l.f.scanHeld(im, kv.Scan{Range: c.keys, KeysOnly: true})
+		c.scan = c.l.rd.scanHeld(im, kv.Scan{Range: c.keys, KeysOnly: true})
 	}
 	for ; n > 0 && c.scan.Next(); n-- {
 		c.n++

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/long"
 )
 
 // count returns the count of a listing, after it has compared it with the number of its keys.

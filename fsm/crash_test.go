@@ -8,12 +8,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/results"
-	"github.com/settkv/sett/internal/testing/crash"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/results"
+	"github.com/settkv/sett/internal/codec"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/crash"
+	"github.com/settkv/sett/test/long"
 )
 
 // crash kills the machine and starts it. It must have its revision again before Raft delivers anything.
@@ -79,7 +79,7 @@ func TestCrashAtAnyCommand(t *testing.T) {
 				case 2:
 					cmds = append(cmds, EncodeCompact(kv.Revision(rng.IntN(100))))
 				case 3:
-					cmds = append(cmds, EncodePin(kv.Revision(rng.IntN(80)), time.Duration(rng.IntN(5))*time.Second))
+					cmds = append(cmds, command.EncodePin(kv.Revision(rng.IntN(80)), time.Duration(rng.IntN(5))*time.Second))
 				default:
 					tx := kv.Txn{Then: randomOps(rng)}
 					if rng.IntN(2) == 0 {

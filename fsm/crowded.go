@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/base/jobkey"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/feature"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/jobkey"
 )
 
 const (
@@ -46,7 +46,7 @@ func (b *batch) noteCrowded(v *view, queue, directory string) error {
 		return err
 	}
 	m.crowded = appendLast(m.crowded, strings.Clone(queue), jobkey.MaxCrowded)
-	b.set(metaCrowded, command.AppendQueues(nil, m.crowded))
+	b.set(metaCrowded, command.AppendNames(nil, m.crowded))
 	return nil
 }
 

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/settkv/sett/internal/base/daytime"
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/clock"
+	"github.com/settkv/sett/internal/codec"
+	"github.com/settkv/sett/internal/feature"
 	"github.com/settkv/sett/kv"
 )
 
@@ -31,7 +31,7 @@ func EncodeRestart(cluster, timeOfDay time.Time) []byte {
 // Invariant (clock forwards): a correction of a running cluster leaves the cluster clock alone, so nothing ends early.
 func (b *batch) correct(c command.Clock) Result {
 	s, m := &b.f.state, b.f.metadata
-	next := daytime.Correction{Offset: int64(c.TimeOfDay) - int64(c.Cluster)}
+	next := clock.Correction{Offset: int64(c.TimeOfDay) - int64(c.Cluster)}
 	if c.Restart {
 		next.Stopped = int64(s.Clock)
 		b.lead(c.Cluster)
@@ -45,22 +45,22 @@ func (b *batch) correct(c command.Clock) Result {
 }
 
 // KeepsTimeOfDay reports whether the feature level allows corrections.
-func (f *FSM) KeepsTimeOfDay() bool { return f.pub.Load().Level >= feature.TimeOfDay }
+func (rd *Reader) KeepsTimeOfDay() bool { return rd.pub.Load().Level >= feature.TimeOfDay }
 
 // Corrections returns the corrections of the time of day, for this module.
-func (f *FSM) Corrections() daytime.Corrections { return f.pub.Load().corrections }
+func (rd *Reader) Corrections() clock.Corrections { return rd.pub.Load().corrections }
 
 // TimeOfDay returns the time of the majority of the wall clocks. If ClusterTime is not ok, TimeOfDay isn't either, and
 // returns the time of the last entry.
-func (f *FSM) TimeOfDay() (now time.Time, ok bool) {
-	p := f.pub.Load()
-	ms, ok := f.clock.Now()
-	return daytime.Shift(codec.TimeOf(max(ms, p.Clock)), p.corrections.Offset()), ok
+func (rd *Reader) TimeOfDay() (now time.Time, ok bool) {
+	p := rd.pub.Load()
+	ms, ok := rd.clock.Now()
+	return clock.Shift(codec.TimeOf(max(ms, p.Clock)), p.corrections.Offset()), ok
 }
 
 // tokenTime converts a cluster time for the comparison with the expiry of a token, which is a time of day.
 func (m *metadata) tokenTime(ms uint64) time.Time {
-	return daytime.Shift(codec.TimeOf(ms), m.corrections.Skew())
+	return clock.Shift(codec.TimeOf(ms), m.corrections.Skew())
 }
 
 // Of returns the attribution of a revision with its time of day.
@@ -72,19 +72,19 @@ func (t *timeline) Of(rev kv.Revision) (kv.Attribution, error) {
 
 // now returns the cluster time, or that of the commit if this node knows none.
 func (t *timeline) now() (now time.Time, ok bool) {
-	ms, ok := t.f.clock.Now()
+	ms, ok := t.rd.clock.Now()
 	return codec.TimeOf(max(ms, t.Image.State.Clock)), ok
 }
 
 // history returns the cluster times from the oldest revision that has a time up to the present.
-func (t *timeline) history() (daytime.Span, error) {
+func (t *timeline) history() (clock.Span, error) {
 	if n := len(t.replaced); n > 0 {
-		return t.f.timelineOf(t.replaced[n-1]).history()
+		return t.rd.timelineOf(t.replaced[n-1]).history()
 	}
 	s := &t.Image.State
 	oldest, err := t.Attributions.Of(min(max(s.Compact, mvcc.FirstRevision+1), s.Rev))
 	now, _ := t.now()
-	return daytime.Span{First: oldest.Time, Last: now}, err
+	return clock.Span{First: oldest.Time, Last: now}, err
 }
 
 // clusterTime converts a time of day. It fails if the readings of that time have different revisions.
@@ -97,13 +97,13 @@ func (t *timeline) clusterTime(at time.Time) (time.Time, error) {
 		return at, err
 	}
 	times := t.corrections.Readings(at, history.First, history.Last)
-	readings := make([]daytime.Reading, len(times))
+	readings := make([]clock.Reading, len(times))
 	for i, cluster := range times {
 		rev, err := t.RevisionAt(codec.Millis(cluster))
 		if err != nil {
 			return at, err
 		}
-		readings[i] = daytime.Reading{Cluster: cluster, Result: fmt.Sprintf("revision %d", rev)}
+		readings[i] = clock.Reading{Cluster: cluster, Result: fmt.Sprintf("revision %d", rev)}
 	}
 	if err := t.corrections.CheckAlike(at, readings); err != nil {
 		return at, kv.Errorf(kv.CodeInvalidArgument, "%v", err)
@@ -123,9 +123,9 @@ func (t *timeline) past(at time.Time) (time.Time, error) {
 }
 
 // span converts the times of q. A missing one stays zero.
-func (t *timeline) span(q *kv.Selection) (daytime.Span, error) {
+func (t *timeline) span(q *kv.Selection) (clock.Span, error) {
 	history, err := t.history()
-	s, ok := t.corrections.Unit(daytime.Span{First: q.Since, Last: q.Until}, history)
+	s, ok := t.corrections.Unit(clock.Span{First: q.Since, Last: q.Until}, history)
 	if ok || err != nil {
 		return s, err
 	}

@@ -10,12 +10,12 @@ import (
 	"maps"
 	"strings"
 
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/base/jobkey"
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/codec"
+	"github.com/settkv/sett/internal/feature"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/jobkey"
 )
 
 const (
@@ -26,9 +26,13 @@ const (
 	metaUnlisted = "queues-unlisted"
 )
 
+// holdsJobs reports whether the parts of a key are those of a job or a dead job.
+func holdsJobs(queue, directory string) bool {
+	return (directory == jobkey.Jobs || directory == jobkey.Dead) && kv.CheckQueue(queue) == nil
+}
+
 func isDeepQueue(queue, directory string) bool {
-	hasJobs := directory == jobkey.Jobs || directory == jobkey.Dead
-	return hasJobs && !mvcc.CountsQueue(queue) && kv.CheckQueue(queue) == nil
+	return !mvcc.CountsQueue(queue) && holdsJobs(queue, directory)
 }
 
 // noteDeepQueue is called with the parts of a key that is written. If the list is full, its oldest queue leaves it
@@ -77,13 +81,13 @@ func (b *batch) listDeepQueues(queues []string) Result {
 
 // FindDeepQueues returns the command that lists the deep queues of an upgraded cluster, or nil if none is needed. It
 // reads all keys, in pages, so that it holds no old version of the store. It is for this module.
-func (f *FSM) FindDeepQueues(ctx context.Context) (cmd []byte, err error) {
-	if !f.pub.Load().unlisted {
+func (rd *Reader) FindDeepQueues(ctx context.Context) (cmd []byte, err error) {
+	if !rd.pub.Load().unlisted {
 		return nil, nil
 	}
 	var queues []string
 	for from, more := "", true; more && len(queues) < maxDeepQueues; {
-		err := f.reading(func(im *mvcc.Image) (err error) {
+		err := rd.reading(func(im *mvcc.Image) (err error) {
 			from, more, err = im.EachKey(from, 10_000, func(key string) {
 				queue, directory, _ := jobkey.Split(key)
 				known := len(queues) > 0 && queues[len(queues)-1] == queue

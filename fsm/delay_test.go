@@ -7,12 +7,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/base/jobkey"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/testing/check"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/internal/feature"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/jobkey"
+	"github.com/settkv/sett/test/check"
+	"github.com/settkv/sett/test/long"
 )
 
 // aMorning is a cluster time in 2027.
@@ -74,8 +74,7 @@ func TestCommandsOfFailingJobsAreGolden(t *testing.T) {
 		{take("q")}, {{Kind: kv.OpTake, Key: "q", TTL: time.Hour, MaxAttempts: 1}}, {take("q")}, {enqueue("a/b/c", "")},
 	} {
 		cmd := mustTxnCommand(t, ops...)
-		out = fmt.Appendf(out, "%s, level %d\n%x\n%q\n",
-			command.Describe(cmd), CommandLevel(cmd), cmd, EncodeResult(&m.apply(cmd)[0]))
+		out = fmt.Appendf(out, "%s\n%x\n%q\n", command.Describe(cmd), cmd, command.EncodeResult(&m.apply(cmd)[0]))
 	}
 	load := NewRestoreLoad(1, 0, 0)
 	for _, e := range m.backupEntries(t, 0, 0) {
@@ -85,7 +84,7 @@ func TestCommandsOfFailingJobsAreGolden(t *testing.T) {
 		check.Must(t, load.Add(load.AddTake(&e)))
 		out = fmt.Appendf(out, "%s version %d, put as %d\n", e.Item.Key, e.Item.Version, e.Item.PutVersion)
 	}
-	out = fmt.Appendf(out, "level %d\n%x\n%v\n", CommandLevel(load.Command()), load.Command(), m.metadata.deepQueues)
+	out = fmt.Appendf(out, "%x\n%v\n", load.Command(), m.metadata.deepQueues)
 	checkGolden(t, "delays.golden", out)
 }
 

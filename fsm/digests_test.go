@@ -5,8 +5,8 @@ import (
 	"maps"
 	"testing"
 
-	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/long"
 )
 
 // TestMilestonesDontDependOnDelivery: nodes that get the log in different bundles, and are at different revisions, can still

@@ -4,8 +4,9 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/internal/codec"
+	"github.com/settkv/sett/internal/roster"
 	"github.com/settkv/sett/kv"
 )
 
@@ -17,9 +18,10 @@ var appliers = [...]func(*batch, *codec.Decoder) (Result, error){
 	command.KindClock:       applying(command.DecodeClock, (*batch).correct),
 	command.KindInit:        applying(codec.FromJSON[command.Init], (*batch).initCluster),
 	command.KindSettings:    applying(codec.FromJSON[kv.SettingsChange], (*batch).changeSettings),
-	command.KindMember:      applying(codec.FromJSON[kv.MemberRecord], (*batch).setMember),
+	command.KindMember:      applying(codec.FromJSON[roster.MemberRecord], (*batch).setMember),
 	command.KindCompact:     applying((*codec.Decoder).Revision, (*batch).compact),
 	command.KindExpire:      (*batch).expire,
+	command.KindExpireKeys:  (*batch).expireKeys,
 	command.KindPin:         applying(command.DecodePin, (*batch).pin),
 	command.KindUnpin:       applying((*codec.Decoder).Rest, (*batch).unpin),
 	command.KindLevel:       (*batch).raiseLevel,
@@ -39,7 +41,7 @@ var appliers = [...]func(*batch, *codec.Decoder) (Result, error){
 	command.KindErase:       applying(command.NoBody, (*batch).erase),
 	command.KindStandby:     (*batch).applyStandby,
 	command.KindRolling:     applying(codec.FromJSON[kv.RollingRecord], (*batch).recordRolling),
-	command.KindDeepQueues:  applying(command.DecodeQueues, (*batch).listDeepQueues),
+	command.KindDeepQueues:  applying(command.DecodeNames, (*batch).listDeepQueues),
 }
 
 // applying returns an applier that calls apply only if the whole body can be decoded.
@@ -74,20 +76,22 @@ func deciding[T any](decode func(*codec.Decoder) T, apply func(*batch, T) (kv.Tx
 // applyCommand applies one command. Unless wanted is set, the result lacks the items that the command read.
 //
 // Invariant (same rules everywhere): no command of a token takes effect after the token's revocation in the log.
+// The earlier commands are committed before the idempotency key of a KindPastTxn is handled, so a crash can't repeat a
+// part of that command.
 func (b *batch) applyCommand(cmd []byte, wanted bool) (Result, error) {
 	c, err := command.Parse(cmd)
 	if err != nil {
 		return Result{}, err
 	}
-	if Permit(c.Permit) == permitTakeover {
+	if c.Permit == PermitTakeover {
 		if b.f.metadata.etcdID != 0 {
 			return rejected(kv.CodeConflict, "another member has completed the takeover"), nil
 		}
-		c.Permit = string(PermitAlways)
+		c.Permit = PermitAlways
 	}
 	if c.Permitted {
 		now := b.f.metadata.tokenTime(b.f.state.Clock)
-		if e := (Access{b.f.metadata.access}).CheckPermit(Permit(c.Permit), now); e != nil {
+		if e := (Access{b.f.metadata.access}).CheckPermit(c.Permit, now); e != nil {
 			return Result{Err: e}, nil //nolint:nilerr // a rejection is a result
 		}
 	}
@@ -111,7 +115,7 @@ func (b *batch) run(c *command.Parsed, wanted bool) (Result, error) {
 	b.body.Buf, b.wanted, b.once, b.author = c.Body, wanted, c.Keyed, c.Author
 	b.view.caller = caller{Access{b.f.metadata.access}, PermitAlways, b.f.state.Level}
 	if c.Permitted {
-		b.view.caller.permit = Permit(c.Permit)
+		b.view.caller.permit = c.Permit
 	}
 	if c.Kind != command.KindTxn { // it may use the digest
 		b.hashing.Wait()

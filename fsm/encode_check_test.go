@@ -6,7 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/internal/roster"
 	"github.com/settkv/sett/kv"
 )
 
@@ -21,10 +22,11 @@ func TestCheckAcceptsClientCommands(t *testing.T) {
 	}
 	limit := uint64(1 << 20)
 	for name, cmd := range map[string][]byte{
-		"txn": txn, "compact": EncodeCompact(300), "pin": EncodePin(300, time.Hour), "settings": EncodeSettings(kv.SettingsChange{MaxValueBytes: &limit}),
+		"txn": txn, "compact": EncodeCompact(300), "pin": command.EncodePin(300, time.Hour),
+		"settings": EncodeSettings(kv.SettingsChange{MaxValueBytes: &limit}),
 	} {
-		for _, cmd := range [][]byte{cmd, EncodeOnce(kv.Idempotency{Key: "k"}, 1<<40, cmd)} {
-			got, err := Check(cmd)
+		for _, cmd := range [][]byte{cmd, command.EncodeOnce(kv.Idempotency{Key: "k"}, 1<<40, cmd)} {
+			got, err := command.Check(cmd)
 			if err != nil {
 				t.Errorf("%s: %v", name, err)
 			}
@@ -32,16 +34,16 @@ func TestCheckAcceptsClientCommands(t *testing.T) {
 				t.Errorf("%+v, want %+v", got, tx)
 			}
 			for n := range cmd {
-				if _, err := Check(cmd[:n]); !errors.Is(err, kv.ErrInvalidArgument) {
+				if _, err := command.Check(cmd[:n]); !errors.Is(err, kv.ErrInvalidArgument) {
 					t.Fatalf("%s: the first %d bytes of %d: %v", name, n, len(cmd), err)
 				}
 			}
-			if _, err := Check(append(cmd, 0)); !errors.Is(err, kv.ErrInvalidArgument) {
+			if _, err := command.Check(append(cmd, 0)); !errors.Is(err, kv.ErrInvalidArgument) {
 				t.Errorf("%s: a byte too many: %v", name, err)
 			}
 		}
 	}
-	if _, err := Check(EncodeUnpin("id")); err != nil {
+	if _, err := command.Check(EncodeUnpin("id")); err != nil {
 		t.Error(err)
 	}
 }
@@ -50,11 +52,14 @@ func TestCheckAcceptsClientCommands(t *testing.T) {
 func TestCheckRejectsNodeCommands(t *testing.T) {
 	t.Parallel()
 	for _, cmd := range [][]byte{
-		EncodeExpire(MaxExpire), EncodeLead(time.Now()), EncodeLevel(9), EncodeMember(kv.MemberRecord{}),
-		EncodeInit("c", "n", kv.ClusterSettings{}), EncodeRecover("c"), EncodeOnce(kv.Idempotency{Key: "k"}, 0, EncodeExpire(1)), {0xff}, {},
-		EncodePermitted(PermitAlways, EncodeCompact(1)), EncodeOnce(kv.Idempotency{Key: "k"}, 0, EncodeRestoreAbort(1)), EncodeQuota(kv.DirectoryQuota{Directory: "a"}),
+		EncodeExpire(MaxExpire), EncodeLead(time.Now()), EncodeLevel(9), EncodeMember(roster.MemberRecord{}),
+		EncodeInit("c", "n", kv.ClusterSettings{}), EncodeRecover("c"),
+		command.EncodeOnce(kv.Idempotency{Key: "k"}, 0, EncodeExpire(1)), {0xff}, {},
+		EncodePermitted(PermitAlways, EncodeCompact(1)),
+		command.EncodeOnce(kv.Idempotency{Key: "k"}, 0, EncodeRestoreAbort(1)),
+		command.EncodeQuota(kv.DirectoryQuota{Directory: "a"}),
 	} {
-		if _, err := Check(cmd); !errors.Is(err, kv.ErrInvalidArgument) {
+		if _, err := command.Check(cmd); !errors.Is(err, kv.ErrInvalidArgument) {
 			t.Errorf("%x: %v", cmd, err)
 		}
 	}
@@ -63,13 +68,16 @@ func TestCheckRejectsNodeCommands(t *testing.T) {
 func TestDescribeCommand(t *testing.T) {
 	t.Parallel()
 	for want, cmd := range map[string][]byte{
-		`txn put "a" "1" delete "b"`:                            mustTxnCommand(t, put("a", "1"), del("b")),
-		"permit(2a) pin 3 1000":                                 EncodePermitted(PermitAlways, EncodePin(3, time.Second)),
-		"unpin pin-7-1":                                         EncodeUnpin("pin-7-1"),
-		`quota of "a/": 1 keys, 2 bytes`:                        EncodeQuota(kv.DirectoryQuota{Directory: "a/", Quota: kv.Quota{Keys: 1, Bytes: 2}}),
-		"restore step 4 of 7, 0 bytes":                          EncodeRestoreAbort(7),
-		`access drop token "t"`:                                 EncodeAccess(kv.AccessChange{DropToken: "t"}),
-		fmt.Sprintf("once %x compact 5", command.HashOnce("k")): EncodeOnce(kv.Idempotency{Key: "k"}, 0, EncodeCompact(5)),
+		`txn put "a" "1" delete "b"`: mustTxnCommand(t, put("a", "1"), del("b")),
+		"permit(2a) pin 3 1000": EncodePermitted(PermitAlways,
+			command.EncodePin(3, time.Second)),
+		"unpin pin-7-1": EncodeUnpin("pin-7-1"),
+		`quota of "a/": 1 keys, 2 bytes`: command.EncodeQuota(kv.DirectoryQuota{Directory: "a/",
+			Quota: kv.Quota{Keys: 1, Bytes: 2}}),
+		"restore step 4 of 7, 0 bytes": EncodeRestoreAbort(7),
+		`access drop token "t"`:        EncodeAccess(kv.AccessChange{DropToken: "t"}),
+		fmt.Sprintf("once %x compact 5", command.HashOnce("k")): command.EncodeOnce(kv.Idempotency{Key: "k"}, 0,
+			EncodeCompact(5)),
 	} {
 		if got := command.Describe(cmd); got != want {
 			t.Errorf("%q, want %q", got, want)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/settkv/sett/fsm/command"
 	"github.com/settkv/sett/kv"
 )
 
@@ -12,7 +13,7 @@ import (
 func TestForwardedResultOfAFailedStoreHasAnUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	sent := Result{Err: kv.Unknown(errors.New("a corrupt block"), "the leader's data store failed")}
-	got, err := DecodeResult(EncodeResult(&sent))
+	got, err := command.DecodeResult(command.EncodeResult(&sent))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,8 +1,8 @@
 package fsm
 
 import (
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/internal/codec"
 	"github.com/settkv/sett/kv"
 )
 
@@ -32,11 +32,11 @@ func (b *batch) eraseTo(rev kv.Revision) Result {
 func (f *FSM) forgetValues() { f.hot.Reset(f.store.Engine(), f.state.Rev) }
 
 // isErased reports whether the values that the oldest revision has replaced are discarded.
-func (f *FSM) isErased(oldest kv.Revision) bool { return f.pub.Load().erased == oldest }
+func (rd *Reader) isErased(oldest kv.Revision) bool { return rd.pub.Load().erased == oldest }
 
 // Erased returns the revision of the last erasure, and the first revision of the current data set. It is for this
 // module.
-func (f *FSM) Erased() (rev, base kv.Revision) {
-	p := f.pub.Load()
+func (rd *Reader) Erased() (rev, base kv.Revision) {
+	p := rd.pub.Load()
 	return p.erased, p.Base
 }

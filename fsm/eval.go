@@ -4,9 +4,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/codec"
+	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/kv"
 )
 
@@ -24,7 +25,7 @@ type txn struct {
 	abandoned func() error
 	// wanted reports whether a client waits for the items that are read. Without it they are counted but not loaded.
 	wanted bool
-	admit  kv.Admit // called before each item is read; nil if the transaction is not a read
+	admit  request.Admit // called before each item is read; nil if the transaction is not a read
 
 	slots       []*slot // changed slots, in the order of their first change
 	lone        bool    // the chosen branch only deletes a range

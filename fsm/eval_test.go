@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/state/mvcc"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/fsm/mvcc"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/long"
 )
 
 func TestRevisionsAndAttributes(t *testing.T) {

@@ -1,19 +1,21 @@
 package fsm
 
 import (
-	"fmt"
+	"errors"
 
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/mvcc"
-	"github.com/settkv/sett/internal/state/results"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/expiry"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/fsm/results"
+	"github.com/settkv/sett/internal/codec"
+	"github.com/settkv/sett/internal/feature"
 	"github.com/settkv/sett/kv"
 )
 
 // MaxExpire is the largest number of keys that one expiry command deletes.
 const MaxExpire = 1000
 
-// expire deletes expired keys, oldest first, and removes expired results, at most limit of each. A key whose time
-// equals the clock is not expired yet: stamps are whole milliseconds, so it may have a fraction of one left. The expiry
+// expire deletes expired keys, oldest first, and removes expired results, at most limit of each. The expiry
 // index lacks the changes of this batch, so expire commits them first.
 func (b *batch) expire(d *codec.Decoder) (Result, error) {
 	limit := int(min(d.Uvarint(), MaxExpire+1))
@@ -23,41 +25,63 @@ func (b *batch) expire(d *codec.Decoder) (Result, error) {
 	if err := b.flush(); err != nil {
 		return Result{}, err
 	}
+	keys, err := b.view.image.Expired(b.f.metadata.role.expiryTime(b.f.state.Clock), limit)
+	if err != nil {
+		return Result{}, err
+	}
+	r, err := b.removeExpired(keys, limit)
+	if err == nil && r.Txn.Ops[0].Deleted != uint64(len(keys)) {
+		err = errors.New("the expiry index names a key that has not expired")
+	}
+	return r, err
+}
+
+// expireKeys is like expire, for keys that the leader has chosen. A client may have written them since.
+func (b *batch) expireKeys(d *codec.Decoder) (Result, error) {
+	keys := command.DecodeNames(d)
+	if d.End() != nil || len(keys) < 1 || len(keys) > MaxExpire {
+		return Result{}, codec.ErrMalformed
+	}
+	if err := b.flush(); err != nil {
+		return Result{}, err
+	}
+	return b.removeExpired(keys, len(keys))
+}
+
+// removeExpired deletes those of keys that have expired, and at most limit expired results. A key whose time equals the
+// clock is not expired yet: stamps are whole milliseconds, so it may have a fraction of one left.
+func (b *batch) removeExpired(keys []string, limit int) (Result, error) {
 	if err := b.settleResults(); err != nil {
 		return Result{}, err
 	}
 	s := &b.f.state
 	t := beginTxn(s, b.view, &kv.Txn{}, &b.f.metadata.settings)
-	n := 0
-	err := b.view.image.EachExpired(b.f.metadata.role.expiryTime(s.Clock), limit, func(key string, ms uint64) error {
+	deleted := kv.OpResult{Kind: kv.OpDelete}
+	for _, key := range keys {
 		o, err := t.at(key)
+		if err == nil && o.next != nil && o.next.Expires != 0 && o.next.Expires < b.f.metadata.role.expiryTime(s.Clock) {
+			deleted.Deleted++
+			o.expired = true
+			err = t.remove(o)
+		}
 		if err != nil {
-			return err
+			return Result{}, err
 		}
-		if o.next == nil || o.next.Expires != ms {
-			return fmt.Errorf("the expiry index names a key that does not expire at %d", ms)
-		}
-		n++
-		o.expired = true
-		return t.remove(o)
-	})
-	if err != nil {
-		return Result{}, err
 	}
 	b.author.Cause = kv.CauseExpiry
 	if _, err := b.settle(t); err != nil {
 		return Result{}, err
 	}
-	return Result{Txn: kv.TxnResult{Succeeded: true, Ops: []kv.OpResult{{Kind: kv.OpDelete, Deleted: uint64(n)}}}}, b.f.results.Forget(limit)
+	return Result{Txn: kv.TxnResult{Succeeded: true, Ops: []kv.OpResult{deleted}}}, b.f.results.Forget(limit)
 }
 
 // NextExpiry returns the cluster time after which the next expiry command has something to remove: an expired key or
 // pin, an abandoned restore, or an expired stored result that later writes have not removed. ok is
 // false if there is nothing.
-func (f *FSM) NextExpiry() (ms uint64, ok bool, err error) {
-	ms, err = readOne(f, func(im *mvcc.Image) (uint64, error) {
+func (rd *Reader) NextExpiry() (ms uint64, ok bool, err error) {
+	ms, err = readOne(rd, func(im *mvcc.Image) (uint64, error) {
 		key, result, err := im.FirstTimes()
-		if !f.pub.Load().role.takesWrites() {
+		if !rd.pub.Load().role.takesWrites() {
 			key = codec.Never
 		}
 		return min(key, result+results.Keep+forgetLate), err
@@ -65,7 +89,7 @@ func (f *FSM) NextExpiry() (ms uint64, ok bool, err error) {
 	if err != nil {
 		return 0, false, err
 	}
-	p := f.pub.Load()
+	p := rd.pub.Load()
 	for _, pin := range p.pins {
 		ms = min(ms, pin.Expires)
 	}
@@ -78,14 +102,25 @@ func (f *FSM) NextExpiry() (ms uint64, ok bool, err error) {
 	return ms, true, nil
 }
 
-// Expiring returns a transaction that deletes the same keys as an expiry command with that limit at cluster time ms.
-// The caller uses it to estimate the cost of that command.
-func (f *FSM) Expiring(ms uint64, limit int) (tx kv.Txn, err error) {
-	err = f.reading(func(im *mvcc.Image) error {
-		return im.EachExpired(f.pub.Load().role.expiryTime(ms), limit, func(key string, _ uint64) error {
-			tx.Then = append(tx.Then, kv.Op{Kind: kv.OpDelete, Key: key})
-			return nil
-		})
+// Expiring returns the next expiry command at cluster time ms, for at most limit keys, and a transaction that deletes
+// the same keys. The caller uses that to estimate the cost. During a backlog, it passes the same lanes to each call.
+// Otherwise lanes is nil, and the oldest keys go first.
+func (rd *Reader) Expiring(ms uint64, limit int, lanes *expiry.Lanes) (cmd []byte, tx kv.Txn, err error) {
+	var keys []string
+	role := rd.pub.Load().role
+	err = rd.reading(func(im *mvcc.Image) (err error) {
+		if lanes != nil && im.State.Level >= feature.ExpiryLanes && role.takesWrites() {
+			keys, err = lanes.Next(im, limit)
+			cmd = command.EncodeExpireKeys(keys)
+		}
+		if len(keys) == 0 && err == nil {
+			keys, err = im.Expired(role.expiryTime(ms), limit)
+			cmd = EncodeExpire(limit)
+		}
+		return err
 	})
-	return tx, err
+	for _, key := range keys {
+		tx.Then = append(tx.Then, kv.Op{Kind: kv.OpDelete, Key: key})
+	}
+	return cmd, tx, err
 }

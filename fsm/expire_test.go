@@ -5,7 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/internal/codec"
 	"github.com/settkv/sett/kv"
 )
 
@@ -55,6 +56,27 @@ func TestExpiry(t *testing.T) {
 	}
 }
 
+// The leader names the keys before the command is applied, and clients may write them in between.
+func TestExpiryOfNamedKeysSparesThoseThatAreNotDue(t *testing.T) {
+	t.Parallel()
+	m := atMorning(t)
+	keys := []string{"due", "due", "renewed", "kept", "deleted"}
+	ending := func(key string) kv.Op { return kv.Op{Kind: kv.OpPut, Key: key, TTL: time.Second} }
+	m.mustTxn(ending("due"), ending("renewed"), ending("kept"), ending("deleted"), ending("other"))
+	writes := mustTxnCommand(t, ending("renewed"), put("kept", ""), del("deleted"))
+	cmd := command.EncodeExpireKeys(keys)
+	rs := m.ApplyBatch([]Log{m.entry(aMorning+1001, writes, cmd), m.entry(aMorning+2001, cmd)})
+	if first, second := rs[0][1].Txn.Ops[0].Deleted, rs[1][0].Txn.Ops[0].Deleted; first != 1 || second != 0 {
+		t.Errorf("%d and %d keys were deleted, want 1 and 0", first, second)
+	}
+	m.restart()
+	m.checkDigest()
+	if n := m.Info().Keys; n != 3 {
+		t.Errorf("%d keys are left, want 3", n)
+	}
+	checkGolden(t, "expirekeys.golden", fmt.Appendf(nil, "%s\n%x\n", command.Describe(cmd), cmd))
+}
+
 // Stamps are whole milliseconds. A key that is written at the end of one millisecond and expires at the beginning of
 // another must have lived for its whole ttl.
 func TestExpiryIsNeverEarly(t *testing.T) {
@@ -66,7 +88,7 @@ func TestExpiryIsNeverEarly(t *testing.T) {
 		t.Fatal(err)
 	}
 	at(1000, cmd)
-	pin := at(1000, EncodePin(1, 100*time.Millisecond)).Pin
+	pin := at(1000, command.EncodePin(1, 100*time.Millisecond)).Pin
 	for _, s := range []struct {
 		stamp   uint64
 		deleted uint64

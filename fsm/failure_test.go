@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/testing/crash"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/fsm/command"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/crash"
+	"github.com/settkv/sett/test/long"
 )
 
 // A node must not skip an unknown command, and must leave the disk as it is.
@@ -97,7 +97,7 @@ func TestCrashWithinAnEntry(t *testing.T) {
 		for i := range 9 {
 			m.mustTxn(put("k", fmt.Sprint(i)))
 		}
-		m.ApplyBatch([]Log{m.entry(1000, EncodePin(4, time.Second))})
+		m.ApplyBatch([]Log{m.entry(1000, command.EncodePin(4, time.Second))})
 		last = m.entry(1500, EncodeLead(time.UnixMilli(5000)), mustTxnCommand(t, put("x", "")), EncodeCompact(8))
 	}
 	whole.ApplyBatch([]Log{last})

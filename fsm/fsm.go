@@ -1,24 +1,20 @@
 package fsm
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/state/backupstream"
-	"github.com/settkv/sett/internal/state/clock"
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/integrity"
-	"github.com/settkv/sett/internal/state/leasetimer"
-	"github.com/settkv/sett/internal/state/mvcc"
-	"github.com/settkv/sett/internal/state/results"
-	"github.com/settkv/sett/internal/state/watch"
+	"github.com/settkv/sett/fsm/backupstream"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/expiry"
+	"github.com/settkv/sett/fsm/integrity"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/fsm/results"
+	"github.com/settkv/sett/internal/codec"
+	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/snapshot"
 )
@@ -62,20 +58,13 @@ type RaftLog interface {
 var ErrLostData = integrity.ErrLostData
 
 // FSM is the state machine. Raft calls Apply, Snapshot and Restore from one goroutine. All other methods are safe for
-// concurrent use.
+// concurrent use. Its reads are those of Reader.
 type FSM struct {
-	cfg     Config
-	store   *snapshot.Store // of cfg
-	values  mvcc.SharedValues
-	hot     mvcc.HotValues
-	changes mvcc.ChangeIndex
+	*Reader
 
-	failed atomic.Pointer[error]
-	pub    atomic.Pointer[published]
-	hub    *watch.Hub
-	clock  clock.Clock
-	holds  holds
-	timer  *leasetimer.Timer
+	cfg   Config
+	store *snapshot.Store // of cfg
+	timer *expiry.LeaseTimer
 	// expiredLeases counts the expiries that this process has applied.
 	expiredLeases atomic.Uint64
 	puts, deletes atomic.Uint64 // of keys, by this process
@@ -84,7 +73,6 @@ type FSM struct {
 	// scrubbed is nil before the first step of scrubbing.
 	scrubbed atomic.Pointer[scrubProgress]
 	backups  *backupstream.Opener
-	marks    marks
 
 	// mu is held while entries are applied, while a trim commits, and while other code needs an unchanged state.
 	mu       sync.Mutex
@@ -126,21 +114,6 @@ type FSM struct {
 	switching  bool
 }
 
-// published is the state that readers see without reading the data store. It is immutable, and replaced at the end of
-// each delivery.
-type published struct {
-	mvcc.State
-	metadata
-	digest     integrity.Digest
-	passed     []kv.Digest
-	generation uint64
-	switching  bool
-	hidden     hidden
-	changed    chan struct{}
-	// roleChanged is closed when a state with another role is published.
-	roleChanged chan struct{}
-}
-
 // Close ends all watches. It does not close the store, which the caller owns.
 func (f *FSM) Close() { f.hub.Close() }
 
@@ -155,9 +128,9 @@ func Open(cfg Config) (*FSM, error) {
 		cfg.OnLevel = func(uint64) error { return nil }
 	}
 	f := &FSM{cfg: cfg, store: cfg.Store, stepBytes: stepBytes, groupCommands: groupCommands}
-	f.hub = watch.NewHub(history{f})
+	f.Reader = newReader(func() (*engine.Reader, error) { return f.store.Engine().Read() }, f.reportFatal)
 	f.backups = backupstream.NewOpener(backupReader{f})
-	f.timer = &leasetimer.Timer{Now: f.Stamp, Read: f.reading, MaxOwned: mvcc.MaxLeases / 2}
+	f.timer = &expiry.LeaseTimer{Now: f.Stamp, Read: f.reading, MaxOwned: mvcc.MaxLeases / 2}
 	f.batchBytes = f.store.Engine().BatchBytes() * 9 / 10
 	f.mayFree = func(bytes int) bool { return f.store.Engine().MayFree(bytes) }
 	if err := f.load(); err != nil {
@@ -255,122 +228,16 @@ func (f *FSM) publish() {
 	}
 }
 
-// fatal records the first failure and ends all reads and watches. Invariant (errors destroy nothing): an error in Apply
-// ends the process and leaves the disk as it is.
-func (f *FSM) fatal(err error) {
-	if f.failed.CompareAndSwap(nil, &err) {
-		f.cfg.Logger.Error("the state machine has failed; this node stops", "error", err)
-		if f.cfg.OnFatal != nil {
-			f.cfg.OnFatal(err)
-		}
-		if p := f.pub.Load(); p != nil {
-			next := *p
-			next.changed = make(chan struct{})
-			if f.pub.CompareAndSwap(p, &next) {
-				close(p.changed)
-			}
-		}
-		f.hub.Stop(f.err())
-	}
-}
-
-// failIfCorrupt returns the error of a read. If it reports corruption, failIfCorrupt also stops the process, because other
-// data may be corrupt too.
-func (f *FSM) failIfCorrupt(err error) error {
-	if !errors.Is(err, engine.ErrCorrupt) && !errors.Is(err, kv.ErrCorruption) {
-		return err
-	}
-	f.fatal(err)
-	return &kv.Error{Code: kv.CodeCorruption, Msg: "this node's data is corrupt and the node is stopping; retry on another node", Err: err}
-}
-
-func (f *FSM) err() error {
-	if e := f.failed.Load(); e != nil {
-		return &kv.Error{Code: kv.CodeInternal, Msg: "this node's data store failed and the node is stopping; retry on another node", Err: *e}
-	}
-	return nil
-}
-
-// wait blocks until ok holds for the published state.
-func (f *FSM) wait(ctx context.Context, ok func(*published) bool) error {
-	for {
-		p := f.pub.Load()
-		if err := f.err(); err != nil || ok(p) {
-			return err
-		}
-		select {
-		case <-p.changed:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-}
-
-// WaitApplied blocks until the state machine has applied every entry up to index that it receives. Raft's own applied
-// index runs ahead of that. It returns ctx's error, or the failure of the state machine.
-func (f *FSM) WaitApplied(ctx context.Context, index uint64) error {
-	return f.wait(ctx, func(p *published) bool { return p.Whole() >= index })
-}
-
-// WaitRevision blocks until the state machine has reached rev.
-func (f *FSM) WaitRevision(ctx context.Context, rev kv.Revision) error {
-	return f.wait(ctx, func(p *published) bool { return p.Rev >= rev })
-}
-
-// Info is a consistent view of the published state.
-type Info struct {
-	Revision, Oldest kv.Revision
-	// Applied is the newest log index whose commands are all applied, and Term the term of that entry.
-	Applied, Term uint64
-	Keys          uint64
-	// LiveBytes is the size of the current keys with their values, HistoryBytes that of the old revisions on this node.
-	// The engine's own overhead is not included.
-	LiveBytes, HistoryBytes uint64
-	Clock                   time.Time
-	Level                   uint64
-	Settings                kv.ClusterSettings
-	ClusterID, ClusterName  string
-	// EtcdID is the id of the cluster of etcd that this cluster continues, or 0.
-	EtcdID uint64
-	// Floor is the oldest revision that etcd's clients can read, and UndoBytes the part of HistoryBytes up to it.
-	Floor     kv.Revision
-	UndoBytes uint64
-	// ReplacedBytes is the size of the data that restores have replaced, and that is kept for their undo.
-	ReplacedBytes uint64
-}
-
-// Info returns the published state.
-func (f *FSM) Info() Info {
-	p := f.pub.Load()
-	return Info{
-		Revision: p.Rev, Oldest: p.Compact, Applied: p.Whole(), Term: p.Term, Keys: p.Keys,
-		LiveBytes: p.Live, HistoryBytes: p.History, Clock: codec.TimeOf(p.State.Clock),
-		Level: p.Level, Settings: p.settings, ClusterID: p.clusterID, ClusterName: p.clusterName, EtcdID: p.etcdID,
-		Floor: max(p.floor, p.Compact), UndoBytes: min(p.hidden.bytes, p.History), ReplacedBytes: p.replacedBytes(),
+// reportFatal logs the first failure, and asks the process to end.
+func (f *FSM) reportFatal(err error) {
+	f.cfg.Logger.Error("the state machine has failed; this node stops", "error", err)
+	if f.cfg.OnFatal != nil {
+		f.cfg.OnFatal(err)
 	}
 }
 
 // KeyChanges returns how many puts and deletions of keys this process has applied.
 func (f *FSM) KeyChanges() (puts, deletes uint64) { return f.puts.Load(), f.deletes.Load() }
-
-// Applied returns the index and term of the newest entry that the state machine has applied, at least in part.
-func (f *FSM) Applied() (index, term uint64) {
-	p := f.pub.Load()
-	return p.Index, p.Term
-}
-
-// Changed returns a channel that is closed when the next state is published. Call it before Info, so that no change is
-// missed.
-func (f *FSM) Changed() <-chan struct{} { return f.pub.Load().changed }
-
-// Record returns the member record of a server.
-func (f *FSM) Record(serverID string) (kv.MemberRecord, bool) {
-	r, ok := f.pub.Load().records[serverID]
-	return r, ok
-}
-
-// Records returns all member records in the order of their server ids.
-func (f *FSM) Records() []kv.MemberRecord { return sorted(f.pub.Load().records) }
 
 // Lead starts the leader's clock: Stamp advances from the cluster time that this node knows.
 func (f *FSM) Lead() { f.clock.Lead(f.pub.Load().Clock) }
@@ -384,13 +251,6 @@ func (f *FSM) Stamp() uint64 { return f.clock.Stamp() }
 // ObserveLeaderTime sets this node's clock to a Stamp that the leader took after asked. The stamps in the log can't be used
 // for that, because a node that was down receives them late.
 func (f *FSM) ObserveLeaderTime(stamp uint64, asked time.Time) { f.clock.Observe(stamp, asked) }
-
-// ClusterTime returns the cluster time. It lags behind the leader by the time that the last stamp took to reach this node. ok
-// is false until this process has observed a leader's time or has led.
-func (f *FSM) ClusterTime() (now time.Time, ok bool) {
-	ms, ok := f.clock.Now()
-	return codec.TimeOf(ms), ok
-}
 
 // Batch implements the consensus package's envelope. It encodes several commands as one entry.
 func (f *FSM) Batch(cmds [][]byte) []byte { return command.EncodeBatch(f.Stamp(), f.cfg.Origin, cmds) }

@@ -18,12 +18,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/testing/crash"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/internal/request"
+	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/snapshot"
+	"github.com/settkv/sett/test/crash"
+	"github.com/settkv/sett/test/long"
 )
 
 // machine is an FSM under test with its log.
@@ -50,6 +51,11 @@ type machine struct {
 func setHook(c *engine.Config, name string, hook any) {
 	field := reflect.ValueOf(c).Elem().FieldByName(name)
 	reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Elem().Set(reflect.ValueOf(hook))
+}
+
+// View is ViewContext without a deadline.
+func (rd *Reader) View(tx kv.Txn, rev kv.Revision, admit request.Admit) (kv.TxnResult, error) {
+	return rd.ViewContext(context.Background(), tx, rev, admit)
 }
 
 // Get reads a key without a limit on memory.

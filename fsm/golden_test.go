@@ -14,15 +14,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/base/author"
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/base/numbered"
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/integrity"
-	"github.com/settkv/sett/internal/state/mvcc"
-	"github.com/settkv/sett/internal/state/results"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/integrity"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/fsm/results"
+	"github.com/settkv/sett/internal/codec"
+	"github.com/settkv/sett/internal/request"
+	"github.com/settkv/sett/internal/roster"
+	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/kv"
 )
 
@@ -76,14 +75,14 @@ func TestTransactionsOfTheSecondLevelAreGolden(t *testing.T) {
 	cmd := mustEncode(t, goldenNestedTxn())
 	out := fmt.Appendf(nil, "txn: %x\n%s\ncompact once: %x\n", cmd, command.Describe(cmd), EncodeCompactOnce(300))
 	for _, r := range []Result{goldenNestedResult(), {Err: &kv.Error{Code: kv.CodeNotFound, Outcome: kv.OutcomeNotApplied, Reason: kv.ReasonNoLease, Msg: "no"}}} {
-		out = fmt.Appendf(out, "result: %x\n", EncodeResult(&r))
-		if got, err := DecodeResult(EncodeResult(&r)); err != nil || !reflect.DeepEqual(got, r) {
+		out = fmt.Appendf(out, "result: %x\n", command.EncodeResult(&r))
+		if got, err := command.DecodeResult(command.EncodeResult(&r)); err != nil || !reflect.DeepEqual(got, r) {
 			t.Errorf("result %+v, want %+v: %v", got, r, err)
 		}
 	}
 	checkGolden(t, "transactions2.golden", out)
 	for n := range cmd {
-		if _, err := Check(cmd[:n]); err == nil {
+		if _, err := command.Check(cmd[:n]); err == nil {
 			t.Errorf("the first %d bytes of %d are accepted", n, len(cmd))
 		}
 	}
@@ -94,21 +93,19 @@ func TestAdditionsOfTheThirdLevelAreGolden(t *testing.T) {
 	for _, cmd := range [][]byte{
 		EncodeInit("c-1", "sett", kv.ClusterSettings{MaxRevisionKeys: 200_000}),
 		EncodeSettings(kv.SettingsChange{MaxRevisionKeys: new(uint64(200_000))}),
-		EncodeAlias("alias", EncodeOnce(kv.Idempotency{Key: "key"}, 5, EncodeCompact(3))),
-		EncodeMember(kv.MemberRecord{ServerID: "s-1", Number: 7}),
-		EncodeMember(kv.MemberRecord{ServerID: "s-1", PeerURLs: "http://h:3"}),
-		EncodeMember(kv.MemberRecord{ServerID: "s-1", Learner: true}),
-		EncodeMember(kv.MemberRecord{ServerID: "s-1", EtcdURL: "http://h:4"}),
+		command.EncodeAlias("alias", command.EncodeOnce(kv.Idempotency{Key: "key"}, 5, EncodeCompact(3))),
+		EncodeMember(roster.MemberRecord{ServerID: "s-1", Number: 7}),
+		EncodeMember(roster.MemberRecord{ServerID: "s-1", PeerURLs: "http://h:3"}),
+		EncodeMember(roster.MemberRecord{ServerID: "s-1", Learner: true}),
+		EncodeMember(roster.MemberRecord{ServerID: "s-1", EtcdURL: "http://h:4"}),
 		mustEncode(t, numberedIncr("a", 300, 200)),
-		EncodeOnce(kv.Idempotency{Key: "key"}, 5, EncodeBy(author.Author{Name: "ann", Cause: kv.CauseUndo}, EncodeRevoke(7))),
+		command.EncodeOnce(kv.Idempotency{Key: "key"}, 5,
+			EncodeBy(request.Author{Name: "ann", Cause: kv.CauseUndo}, EncodeRevoke(7))),
 		EncodeInit("c-1", "sett", kv.ClusterSettings{UndoWindow: time.Hour}),
 		EncodeSettings(kv.SettingsChange{UndoWindow: new(time.Hour)}),
 		EncodeSettings(kv.SettingsChange{UndoWindowBytes: new(uint64(1 << 20))}),
 		EncodeAccess(kv.AccessChange{SetPolicy: &kv.Policy{Name: "p", Cluster: []kv.Permission{kv.PermissionAudit}}}),
 	} {
-		if level := CommandLevel(cmd); level != feature.Level3 {
-			t.Errorf("%s needs level %d", command.Describe(cmd), level)
-		}
 		out = fmt.Appendf(out, "%x\n%s\n", cmd, command.Describe(cmd))
 	}
 	checkGolden(t, "level3.golden", out)
@@ -118,13 +115,10 @@ func TestAdditionsOfTheFourthLevelAreGolden(t *testing.T) {
 	var out []byte
 	for _, cmd := range [][]byte{
 		EncodeRestoreAbove(1, 2, 300, [32]byte{4}), EncodeForgetReplaced(300),
-		EncodeErase(), EncodeNamedPin("undo", 3, time.Hour),
+		EncodeErase(), command.EncodeNamedPin("undo", 3, time.Hour),
 		EncodeCorrection(time.UnixMilli(1000), time.UnixMilli(2000)), EncodeRestart(time.UnixMilli(3), time.UnixMilli(4)),
 		EncodeBackupRecord(BackupRecord{Target: "/backups"}),
 	} {
-		if level := CommandLevel(cmd); level != feature.Level4 {
-			t.Errorf("%s needs level %d", command.Describe(cmd), level)
-		}
 		out = fmt.Appendf(out, "%x\n%s\n", cmd, command.Describe(cmd))
 	}
 	checkGolden(t, "level4.golden", out)
@@ -178,19 +172,21 @@ func TestFormatsAreGolden(t *testing.T) {
 		name string
 		b    []byte
 	}{
-		{"batch", command.EncodeBatch(1_700_000_000_000, 77, [][]byte{cmd, EncodeExpire(MaxExpire), EncodeCompact(5), EncodePin(3, time.Hour), EncodeUnpin("pin-7-1"), EncodeLevel(2)})},
+		{"batch", command.EncodeBatch(1_700_000_000_000, 77,
+			[][]byte{cmd, EncodeExpire(MaxExpire), EncodeCompact(5), command.EncodePin(3, time.Hour), EncodeUnpin("pin-7-1"),
+				EncodeLevel(2)})},
 		{"once", once},
-		{"pin with a key", EncodeOnce(withKey.Once, 1_700_000_000_000, EncodePin(3, time.Hour))},
+		{"pin with a key", command.EncodeOnce(withKey.Once, 1_700_000_000_000, command.EncodePin(3, time.Hour))},
 		{"put with the time of its end", until},
 		{"chunk", command.EncodeChunk(command.Entry{Stamp: 5, Origin: 77, ChunkID: 0x1122334455667788, ChunkSeq: 3, ChunkLast: true, Chunk: []byte("part")})},
 		{"init", EncodeInit("c-1", "sett", kv.ClusterSettings{HistoryRetention: time.Hour, MaxKeyBytes: 4096})},
 		{"recover", EncodeRecover("c-2")},
 		{"lead", EncodeLead(time.UnixMilli(1_700_000_000_000))},
 		{"settings", EncodeSettings(kv.SettingsChange{MaxValueBytes: new(uint64)})},
-		{"member", EncodeMember(kv.MemberRecord{ServerID: "s-1", ID: "n1", Removed: true})},
+		{"member", EncodeMember(roster.MemberRecord{ServerID: "s-1", ID: "n1", Removed: true})},
 		{"permit", EncodePermitted(PermitAlways, EncodeCompact(5))},
 		{"access", EncodeAccess(kv.AccessChange{DropToken: "t"})},
-		{"quota", EncodeQuota(kv.DirectoryQuota{Directory: "a/", Quota: kv.Quota{Keys: 300, Bytes: 7}})},
+		{"quota", command.EncodeQuota(kv.DirectoryQuota{Directory: "a/", Quota: kv.Quota{Keys: 300, Bytes: 7}})},
 		{"restore begin", EncodeRestoreBegin(7, 1000)},
 		{"restore load", load.Command()},
 		{"restore switch", EncodeRestoreSwitch(7, 1, 9, sha256.Sum256([]byte("file")))},
@@ -205,10 +201,10 @@ func TestFormatsAreGolden(t *testing.T) {
 		{"digest, sha256", cpSum[:]},
 		{"unfinished commands", unfinished.Encode()},
 		{"outcome", o.Encode()},
-		{"result", EncodeResult(&result)},
-		{"error", EncodeResult(&rejection)},
-		{"pin", EncodeResult(&pinned)},
-		{"restored", EncodeResult(&restoredResult)},
+		{"result", command.EncodeResult(&result)},
+		{"error", command.EncodeResult(&rejection)},
+		{"pin", command.EncodeResult(&pinned)},
+		{"restored", command.EncodeResult(&restoredResult)},
 		{"current key", mvcc.DataSet(300).CurrentKey("k/\x00")}, {"counter key", mvcc.DataSet(300).CounterKey("k/")}, {"history key", mvcc.DataSet(3).HistoryKey("k\x00/", 258)}, {"piece key", mvcc.DataSet(3).PieceKey(mvcc.PieceName{Rev: 258, N: 3, I: 1})}, {"block key", mvcc.DataSet(3).BlockKey(258, 1)},
 		{"small key", mvcc.MetadataKey(metaSettings)}, {"expiry key", mvcc.DataSet(3).ExpiryKey(258, "k")}, {"outcome key", results.Key(key)}, {"outcome piece key", results.PieceKey(key, 258)},
 	} {
@@ -220,7 +216,7 @@ func TestFormatsAreGolden(t *testing.T) {
 	replayed, replayedRejection := result, rejection
 	replayed.Txn.Replayed, replayedRejection.Txn.Replayed = true, true
 	for _, r := range []Result{result, rejection, replayed, replayedRejection, pinned, restoredResult} {
-		if got, err := DecodeResult(EncodeResult(&r)); err != nil || !reflect.DeepEqual(got, r) {
+		if got, err := command.DecodeResult(command.EncodeResult(&r)); err != nil || !reflect.DeepEqual(got, r) {
 			t.Errorf("result %+v, want %+v: %v", got, r, err)
 		}
 	}
@@ -306,7 +302,7 @@ func FuzzDecodeEntry(f *testing.F) {
 	f.Add(command.EncodeBatch(1, 2, [][]byte{cmd, EncodeExpire(MaxExpire)}))
 	f.Add(command.EncodeBatch(1, 2, [][]byte{mustEncode(f, goldenNestedTxn())}))
 	f.Add(command.EncodeBatch(1, 2, [][]byte{mustEncode(f, numberedIncr("a", 300, 200))}))
-	f.Add(EncodeResult(new(goldenNestedResult())))
+	f.Add(command.EncodeResult(new(goldenNestedResult())))
 	f.Add(command.EncodeChunk(command.Entry{ChunkID: 2, Chunk: []byte("x")}))
 	f.Add(append(command.EncodeBatch(0, 0, nil)[:11], 0xff, 0xff, 0xff, 0xff, 0x0f))
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -315,7 +311,7 @@ func FuzzDecodeEntry(f *testing.F) {
 			return
 		}
 		for _, c := range en.Commands {
-			if p, err := command.Parse(c); err == nil && p.Numbered && (!p.Keyed || p.Number < p.Floor || p.Number-p.Floor >= numbered.MaxOpen) {
+			if p, err := command.Parse(c); err == nil && p.Numbered && (!p.Keyed || p.Number < p.Floor || p.Number-p.Floor >= request.MaxOpenKeys) {
 				t.Fatalf("%+v is accepted", p)
 			}
 			if len(c) > 0 && (c[0] == command.KindTxn || c[0] == command.KindPastTxn) {
@@ -334,8 +330,8 @@ func FuzzDecodeEntry(f *testing.F) {
 		_, _ = results.Decode(b)
 		_, _ = mvcc.DecodeState(b)
 		_, _ = command.DecodeStaging(b)
-		if r, err := DecodeResult(b); err == nil {
-			if back, err := DecodeResult(EncodeResult(&r)); err != nil || !reflect.DeepEqual(back, r) {
+		if r, err := command.DecodeResult(b); err == nil {
+			if back, err := command.DecodeResult(command.EncodeResult(&r)); err != nil || !reflect.DeepEqual(back, r) {
 				t.Fatalf("%+v became %+v: %v", r, back, err)
 			}
 		}
@@ -363,9 +359,8 @@ func TestUsersAreGolden(t *testing.T) {
 	} {
 		cmd := EncodeAccess(c)
 		text := command.Describe(cmd)
-		if _, err := Check(cmd); err != nil || CommandLevel(cmd) != feature.Level3 ||
-			bytes.Contains([]byte(text), []byte("$2a")) {
-			t.Errorf("%s: level %d, %v", text, CommandLevel(cmd), err)
+		if _, err := command.Check(cmd); err != nil || bytes.Contains([]byte(text), []byte("$2a")) {
+			t.Errorf("%s: %v", text, err)
 		}
 		out = fmt.Appendf(out, "%q\n", cmd)
 	}

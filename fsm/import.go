@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/integrity"
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/integrity"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/codec"
 	"github.com/settkv/sett/kv"
 )
 

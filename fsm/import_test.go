@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/internal/codec"
 	"github.com/settkv/sett/kv"
 )
 

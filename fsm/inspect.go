@@ -5,12 +5,12 @@ import (
 	"io"
 	"time"
 
-	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/integrity"
-	"github.com/settkv/sett/internal/state/mvcc"
-	"github.com/settkv/sett/internal/state/results"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/integrity"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/fsm/results"
+	"github.com/settkv/sett/internal/codec"
+	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/snapshot"
 )
 

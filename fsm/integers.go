@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/mvcc"
 	"github.com/settkv/sett/kv"
 )
 

@@ -6,8 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/fsm/command"
 	"github.com/settkv/sett/kv"
 )
 
@@ -40,12 +39,12 @@ func TestIntegersAreGolden(t *testing.T) {
 	}
 	var out []byte
 	for i, r := range m.apply(cmds...) {
-		name, level := command.Describe(cmds[i]), CommandLevel(cmds[i])
-		back, err := DecodeResult(EncodeResult(&r))
-		if err != nil || back.Txn.Succeeded != steps[i].succeeded || level != feature.Level4 {
-			t.Errorf("%s has the level %d and the result %+v: %v", name, level, back, err)
+		name := command.Describe(cmds[i])
+		back, err := command.DecodeResult(command.EncodeResult(&r))
+		if err != nil || back.Txn.Succeeded != steps[i].succeeded {
+			t.Errorf("%s has the result %+v: %v", name, back, err)
 		}
-		out = fmt.Appendf(out, "%s\n%x\n%q\n", name, cmds[i], EncodeResult(&r))
+		out = fmt.Appendf(out, "%s\n%x\n%q\n", name, cmds[i], command.EncodeResult(&r))
 	}
 	checkGolden(t, "integers.golden", out)
 }

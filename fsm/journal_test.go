@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/base/feature"
+	"github.com/settkv/sett/internal/feature"
 	"github.com/settkv/sett/kv"
 )
 

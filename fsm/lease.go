@@ -4,9 +4,9 @@ import (
 	"crypto/sha256"
 	"slices"
 
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/feature"
 	"github.com/settkv/sett/kv"
 )
 

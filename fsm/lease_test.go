@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/feature"
 	"github.com/settkv/sett/kv"
 )
 
@@ -67,7 +67,7 @@ func attach(key string, id kv.LeaseID) kv.Op {
 	return kv.Op{Kind: kv.OpPut, Key: key, Value: []byte("1"), Lease: id}
 }
 
-func grantOf(id kv.LeaseID, ttl time.Duration) []byte { return EncodeGrant(id, 0, ttl, "") }
+func grantOf(id kv.LeaseID, ttl time.Duration) []byte { return command.EncodeGrant(id, 0, ttl, "") }
 
 func (l *leader) ask(q LeaseQuestion) LeaseAnswer {
 	l.t.Helper()
@@ -212,16 +212,16 @@ func TestOneTokenLeavesLeasesForOthers(t *testing.T) {
 	t.Parallel()
 	l := newLeader(t)
 	l.timer.MaxOwned = 2
-	l.must(EncodeGrant(4, 0, time.Hour, ""))
-	l.must(EncodeGrant(5, 0, time.Hour, ""))
-	l.must(EncodeGrant(6, 0, time.Hour, "a"))
+	l.must(command.EncodeGrant(4, 0, time.Hour, ""))
+	l.must(command.EncodeGrant(5, 0, time.Hour, ""))
+	l.must(command.EncodeGrant(6, 0, time.Hour, "a"))
 	admits := func(owner string, want error) {
 		t.Helper()
-		if _, err := l.LeaseCommand(EncodeGrant(0, 1, time.Hour, owner)); !errors.Is(err, want) {
+		if _, err := l.LeaseCommand(command.EncodeGrant(0, 1, time.Hour, owner)); !errors.Is(err, want) {
 			t.Errorf("grant to %q: %v, want %v", owner, err, want)
 		}
 	}
-	l.must(EncodeGrant(7, 0, time.Hour, "a"))
+	l.must(command.EncodeGrant(7, 0, time.Hour, "a"))
 	l.must(EncodeRenew(7))
 	admits("a", kv.ErrQuotaExceeded)
 	admits("b", nil)
@@ -261,21 +261,23 @@ func TestGrant(t *testing.T) {
 	t.Parallel()
 	l := newLeader(t)
 	id := func(cmd []byte) kv.LeaseID { return kv.LeaseID(l.must(cmd)[0].Txn.Ops[0].Number) }
-	first := id(EncodeGrant(0, 5, time.Second, "a"))
-	if retried, other := id(EncodeGrant(0, 5, time.Second, "a")), id(EncodeGrant(0, 5, time.Second, "b")); first < 1<<62 || retried != first || other != first+1 {
+	first := id(command.EncodeGrant(0, 5, time.Second, "a"))
+	retried := id(command.EncodeGrant(0, 5, time.Second, "a"))
+	other := id(command.EncodeGrant(0, 5, time.Second, "b"))
+	if first < 1<<62 || retried != first || other != first+1 {
 		t.Errorf("ids %s, %s, %s", first, retried, other)
 	}
 	if r := l.propose(grantOf(first, time.Second))[0]; r.Err == nil || r.Err.Reason != kv.ReasonLeaseExists || r.Txn.Revision != mvcc.FirstRevision {
 		t.Errorf("%+v", r)
 	}
 	for _, cmd := range [][]byte{grantOf(7, time.Second), EncodeRevoke(7)} {
-		cmd = EncodeOnce(kv.Idempotency{Key: string(cmd)}, 0, cmd)
-		if r := l.must(cmd, cmd); r[0].Txn.Replayed || !r[1].Txn.Replayed || CommandLevel(cmd) != feature.Level2 {
+		cmd = command.EncodeOnce(kv.Idempotency{Key: string(cmd)}, 0, cmd)
+		if r := l.must(cmd, cmd); r[0].Txn.Replayed || !r[1].Txn.Replayed || command.Level(cmd) != feature.Level2 {
 			t.Errorf("%+v", r)
 		}
 	}
 	for _, cmd := range [][]byte{grantOf(7, time.Second-time.Millisecond), grantOf(7, kv.MaxLeaseTTL+1), EncodeRevoke(7)[:5], command.EndLeases{}.Encode()} {
-		if _, err := Check(cmd); err == nil {
+		if _, err := command.Check(cmd); err == nil {
 			t.Errorf("another node may forward %s", command.Describe(cmd))
 		}
 	}

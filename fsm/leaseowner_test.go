@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/internal/feature"
 	"github.com/settkv/sett/kv"
 )
 
@@ -16,7 +16,7 @@ func TestUsersShareTheLeasesOfDeletedOwnersFromTheFourthLevel(t *testing.T) {
 	m.apply(command.OfNumbers(command.KindLevel, feature.Level3))
 	root, user := kv.NewUser(kv.Root, "").WithPolicies(kv.Root), kv.NewUser("u", "")
 	m.apply(EncodeAccess(kv.AccessChange{SetPolicy: new(kv.RootPolicy()), SetToken: &root, Enable: true}))
-	m.apply(EncodeAccess(kv.AccessChange{SetToken: &user}), EncodeGrant(7, 0, time.Hour, "deleted"))
+	m.apply(EncodeAccess(kv.AccessChange{SetToken: &user}), command.EncodeGrant(7, 0, time.Hour, "deleted"))
 	renew := EncodePermitted(m.Access().Permit(user), EncodeRenew(7))
 	if err := m.apply(renew)[0].Err; err == nil || err.Code != kv.CodeForbidden {
 		t.Errorf("at the third level: %v", err)

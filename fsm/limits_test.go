@@ -8,14 +8,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/base/undo"
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/testing/check"
-	"github.com/settkv/sett/internal/testing/crash"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/codec"
+	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/check"
+	"github.com/settkv/sett/test/crash"
+	"github.com/settkv/sett/test/long"
 )
 
 // limit is a command of the largest size that the highest cluster settings permit.
@@ -80,7 +80,7 @@ var limits = []limit{
 		plan, err := m.PlanUndo(onlyRevision(m.mustTxn(deleteAll).Revision), PermitAlways, anyKey)
 		check.Must(m.t, err)
 		var ops []kv.Op
-		check.Must(m.t, plan.Each(m.t.Context(), func(s *undo.Step) error {
+		check.Must(m.t, plan.Each(m.t.Context(), func(s *mvcc.UndoStep) error {
 			op, err := s.Op(false)
 			ops = append(ops, op)
 			return err
@@ -100,7 +100,7 @@ var limits = []limit{
 		return m.encode(deleteAll, put("other", "v"))
 	}, 1},
 	{"lease", true, func(m *machine) []byte {
-		m.mustApply(EncodeGrant(1, 0, time.Hour, ""))
+		m.mustApply(command.EncodeGrant(1, 0, time.Hour, ""))
 		m.fillWith(kv.Op{Kind: kv.OpPut, Lease: 1}, mostHeld, mostBytes/mostHeld)
 		return EncodeRevoke(1)
 	}, 0},
@@ -139,7 +139,7 @@ func killAtLimit(t *testing.T, l limit, synced bool) {
 	m.mustApply(EncodeLevel(Level))
 	m.mustApply(EncodeInit("c", "sett", kv.ClusterSettings{MaxKeyBytes: longestKey, MaxRevisionKeys: mostKeys}))
 	cmd := l.prepare(m)
-	if _, err := Check(cmd); err != nil && cmd[0] != command.KindExpire { // only the leader proposes an expiry
+	if _, err := command.Check(cmd); err != nil && cmd[0] != command.KindExpire { // only the leader proposes an expiry
 		t.Fatal(err)
 	}
 	m.snapshot()

@@ -1,8 +1,8 @@
 package fsm
 
 import (
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/internal/codec"
+	"github.com/settkv/sett/internal/feature"
 	"github.com/settkv/sett/kv"
 )
 
@@ -30,7 +30,7 @@ func (b *batch) skipAccessRevisions(n uint64) {
 }
 
 // bringSince returns the Since that c brings for a user of another cluster, or 0, and raises the revision above it.
-func (a *access) bringSince(c kv.AccessChange) uint64 {
+func (a *accessTable) bringSince(c kv.AccessChange) uint64 {
 	if c.SetToken == nil || !c.SetToken.User {
 		return 0
 	}

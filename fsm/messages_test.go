@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/fsm/command"
 	"github.com/settkv/sett/kv"
 )
 
@@ -21,7 +21,8 @@ func TestStoredMessagesAreGolden(t *testing.T) {
 		Enable: true, SetPolicy: &kv.Policy{Name: "admin", Cluster: []kv.Permission{kv.PermissionAuth}},
 		SetToken: &kv.Token{Name: "admin", Policy: "admin", Hash: kv.HashToken("admin")},
 	}
-	m.apply(EncodeInit("c", "sett", kv.ClusterSettings{MaxValueBytes: 100}), EncodeAccess(admin), EncodeQuota(kv.DirectoryQuota{Directory: "q/", Quota: kv.Quota{Keys: 1}}))
+	m.apply(EncodeInit("c", "sett", kv.ClusterSettings{MaxValueBytes: 100}), EncodeAccess(admin),
+		command.EncodeQuota(kv.DirectoryQuota{Directory: "q/", Quota: kv.Quota{Keys: 1}}))
 	m.mustTxn(put("line", "5\n"), put("max", "9223372036854775807"), put("full", strings.Repeat("v", 100)))
 	m.apply(EncodeCompact(2))
 	gets := make([]kv.Op, 1000)
@@ -34,14 +35,14 @@ func TestStoredMessagesAreGolden(t *testing.T) {
 		mustTxnCommand(t, kv.Op{Kind: kv.OpIncr, Key: "line"}), mustTxnCommand(t, kv.Op{Kind: kv.OpIncr, Key: "max", By: 1}),
 		mustTxnCommand(t, kv.Op{Kind: kv.OpTouch, Key: "absent", TTL: time.Hour}), mustTxnCommand(t, kv.Op{Kind: kv.OpAppend, Key: "full", Value: []byte("v")}),
 		mustTxnCommand(t, slices.Concat(gets, []kv.Op{del("a")})...), mustTxnCommand(t, put("q/1", ""), put("q/2", "")),
-		EncodePin(1, time.Hour), EncodeCompact(9), EncodeUnpin("pin"),
+		command.EncodePin(1, time.Hour), EncodeCompact(9), EncodeUnpin("pin"),
 		EncodeAccess(kv.AccessChange{Enable: true}), EncodeAccess(kv.AccessChange{DropToken: "admin"}), EncodeAccess(kv.AccessChange{DropPolicy: "admin"}),
 		EncodeAccess(kv.AccessChange{SetToken: &kv.Token{Name: "t", Policy: "p"}}), EncodeAccess(kv.AccessChange{SetToken: &kv.Token{Name: "t", Policy: "admin", Hash: admin.SetToken.Hash}}),
 	)...)
 	var out bytes.Buffer
 	for i, r := range results {
-		stored := EncodeResult(&r)
-		back, err := DecodeResult(stored)
+		stored := command.EncodeResult(&r)
+		back, err := command.DecodeResult(stored)
 		if err != nil || r.Err == nil || back.Err.Msg != r.Err.Msg || strings.Contains(r.Err.Msg, "atomic=") {
 			t.Fatalf("result %d: %v was decoded as %v: %v", i, r.Err, back.Err, err)
 		}

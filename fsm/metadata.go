@@ -4,12 +4,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/base/daytime"
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/integrity"
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/integrity"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/clock"
+	"github.com/settkv/sett/internal/codec"
+	"github.com/settkv/sett/internal/roster"
+	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/kv"
 )
 
@@ -40,15 +41,15 @@ type metadata struct {
 	etcdID      uint64
 	etcdEnd     command.EtcdEntry
 	crowded     []string // see metaCrowded; replaced, never changed
-	corrections daytime.Corrections
+	corrections clock.Corrections
 	settings    kv.ClusterSettings
 	backups     BackupRecord
-	records     map[string]kv.MemberRecord // by server id; the map is replaced, never changed
-	pins        []pin                      // in the order in which they were made
-	restore     *restoring                 // in progress, or nil; replaced, never changed
-	restored    []restored                 // the last complete ones, in their order
-	replaced    []replaced                 // the oldest first; the slice is never changed
-	access      *access
+	records     map[string]roster.MemberRecord // by server id; the map is replaced, never changed
+	pins        []pin                          // in the order in which they were made
+	restore     *restoring                     // in progress, or nil; replaced, never changed
+	restored    []restored                     // the last complete ones, in their order
+	replaced    []replaced                     // the oldest first; the slice is never changed
+	access      *accessTable
 	quotas      map[string]kv.Quota   // by directory; replaced, never changed
 	floor       kv.Revision           // revision of the last command.KindCompactOnce
 	hasFloor    bool                  // there was one; its revision can be 0
@@ -61,7 +62,7 @@ type metadata struct {
 	deepQueues map[string]uint64 // see metaDeepQueues; replaced, never changed
 	unlisted   bool              // see metaUnlisted
 
-	role     *role
+	role     *roleState
 	own      map[string]bool // see metaOwn; replaced, never changed
 	replayed uint64          // see metaReplayed
 }
@@ -81,8 +82,8 @@ type clusterJSON struct {
 
 // loadMetadata reads the metadata, and the digest's newest checkpoint if there is one.
 func loadMetadata(r *engine.Reader) (*metadata, *integrity.Checkpoint, error) {
-	s, cp := &metadata{records: map[string]kv.MemberRecord{}, access: newAccess(), quotas: map[string]kv.Quota{}}, &integrity.Checkpoint{Rev: mvcc.FirstRevision}
-	s.role, s.own = &role{}, map[string]bool{}
+	s, cp := &metadata{records: map[string]roster.MemberRecord{}, access: newAccess(), quotas: map[string]kv.Quota{}}, &integrity.Checkpoint{Rev: mvcc.FirstRevision}
+	s.role, s.own = &roleState{}, map[string]bool{}
 	s.deepQueues = map[string]uint64{}
 	it := r.Scan(engine.ScanOptions{Start: mvcc.MetadataKey(""), End: []byte{mvcc.SpaceMetadata + 1}})
 	defer it.Close()
@@ -100,19 +101,19 @@ func loadMetadata(r *engine.Reader) (*metadata, *integrity.Checkpoint, error) {
 			s.clusterID, s.clusterName, s.etcdID = c.ID, c.Name, c.EtcdID
 			s.etcdEnd = c.EtcdEnd
 		case name == metaCrowded:
-			s.crowded = command.DecodeQueues(d)
+			s.crowded = command.DecodeNames(d)
 		case strings.HasPrefix(name, metaDeepQueues):
 			s.deepQueues[strings.TrimPrefix(name, metaDeepQueues)] = codec.FromJSON[uint64](d)
 		case name == metaUnlisted:
 			s.unlisted = true
 		case name == metaCorrections:
-			s.corrections = codec.FromJSON[daytime.Corrections](d)
+			s.corrections = codec.FromJSON[clock.Corrections](d)
 		case name == metaSettings:
 			s.settings = codec.FromJSON[kv.ClusterSettings](d)
 		case name == metaBackups:
 			s.backups = codec.FromJSON[BackupRecord](d)
 		case strings.HasPrefix(name, metaMembers):
-			m := codec.FromJSON[kv.MemberRecord](d)
+			m := codec.FromJSON[roster.MemberRecord](d)
 			s.records[m.ServerID] = m
 		case strings.HasPrefix(name, metaPins):
 			s.pins = append(s.pins, codec.FromJSON[pin](d))
@@ -143,7 +144,7 @@ func loadMetadata(r *engine.Reader) (*metadata, *integrity.Checkpoint, error) {
 		case name == metaTerms:
 			s.terms = codec.FromJSON[[]integrity.TermStart](d)
 		case name == metaStandby:
-			s.role = new(codec.FromJSON[role](d))
+			s.role = new(codec.FromJSON[roleState](d))
 		case strings.HasPrefix(name, metaOwn):
 			s.own[strings.TrimPrefix(name, metaOwn)] = true
 		case name == metaReplayed:

@@ -11,10 +11,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/state/backupstream"
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/backupstream"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/codec"
+	"github.com/settkv/sett/internal/request"
+	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/kv"
 )
 
@@ -72,7 +73,7 @@ func (r *modelRun) compareView() {
 // compareUsage compares what random directories hold with the model.
 func (r *modelRun) compareUsage() {
 	r.t.Helper()
-	q := kv.UsageQuery{Directory: modelDirectories[r.rng.IntN(len(modelDirectories))], Depth: r.rng.IntN(4), Limit: 1 + r.rng.IntN(3)}
+	q := request.UsageQuery{Directory: modelDirectories[r.rng.IntN(len(modelDirectories))], Depth: r.rng.IntN(4), Limit: 1 + r.rng.IntN(3)}
 	var got, want []kv.Usage
 	for more := true; more; more = q.From != "" {
 		list, next, rev, err := r.m.Usage(q)

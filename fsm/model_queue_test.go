@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/settkv/sett/internal/base/jobkey"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/mvcc"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/jobkey"
 )
 
 var queueDirectories = []string{"b/_jobs/", "b/_held/", "b/1/", "b/1/_jobs/", "b/1/_held/", "b/_idle/", "b/1/_idle/"}

@@ -14,16 +14,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/base/author"
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/mvcc"
-	"github.com/settkv/sett/internal/state/results"
-	"github.com/settkv/sett/internal/testing/badgertest"
-	"github.com/settkv/sett/internal/testing/check"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/fsm/results"
+	"github.com/settkv/sett/internal/codec"
+	"github.com/settkv/sett/internal/request"
+	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/badgertest"
+	"github.com/settkv/sett/test/check"
+	"github.com/settkv/sett/test/long"
 )
 
 func randomRange(rng *rand.Rand) kv.Range {
@@ -360,7 +360,7 @@ func (r *modelRun) entry() {
 			}
 			_, had := o.quotas[c.Directory]
 			if o.restore != nil && had == (c.Quota == kv.Quota{}) && strings.Count(c.Directory, "/") > kv.MaxDirectoryLevels {
-				cmd, res = EncodeQuota(c), o.reject(kv.ErrConflict)
+				cmd, res = command.EncodeQuota(c), o.reject(kv.ErrConflict)
 				break
 			}
 			if c.Quota == (kv.Quota{}) {
@@ -368,7 +368,7 @@ func (r *modelRun) entry() {
 			} else {
 				o.quotas[c.Directory] = c.Quota
 			}
-			cmd, res = EncodeQuota(c), Result{Txn: kv.TxnResult{Succeeded: true, Revision: o.rev}}
+			cmd, res = command.EncodeQuota(c), Result{Txn: kv.TxnResult{Succeeded: true, Revision: o.rev}}
 		case 25, 26, 27, 28, 29:
 			cmd, res = r.restore()
 		case 24:
@@ -400,7 +400,7 @@ func (r *modelRun) entry() {
 			tx := randomTxn(r.rng, o, r.before)
 			r.before = append(r.before, tx)
 			var err error
-			if cmd, err = EncodeTxnBy(tx, o.clock, r.author()); err != nil {
+			if cmd, err = command.EncodeTxn(tx, o.clock, r.author()); err != nil {
 				r.t.Fatal(err)
 			}
 			res = o.txn(tx)
@@ -417,9 +417,9 @@ func (r *modelRun) entry() {
 }
 
 // author chooses the author of the next command.
-func (r *modelRun) author() author.Author {
+func (r *modelRun) author() request.Author {
 	r.o.author = modelAuthors[r.rng.IntN(len(modelAuthors))]
-	return author.Author{Name: r.o.author}
+	return request.Author{Name: r.o.author}
 }
 
 func (r *modelRun) log(data []byte, want []Result) {
@@ -474,7 +474,7 @@ func (r *modelRun) lease(at codec.Position) ([]byte, Result) {
 		cmd, once := EncodeBy(r.author(), EncodeRevoke(id)), kv.Idempotency{}
 		if r.rng.IntN(2) == 0 {
 			once = kv.Idempotency{Key: "revoke " + strconv.Itoa(r.rng.IntN(30))}
-			cmd = EncodeOnce(once, o.clock, cmd)
+			cmd = command.EncodeOnce(once, o.clock, cmd)
 		}
 		return cmd, o.do(once, func() Result {
 			if !exists {
@@ -494,9 +494,10 @@ func (r *modelRun) lease(at codec.Position) ([]byte, Result) {
 	case n == 3:
 		return EncodeRenew(id), o.reject(kv.NoLease(id))
 	case exists:
-		return EncodeGrant(id, 0, time.Hour, ""), o.reject(&kv.Error{Code: kv.CodeConflict, Reason: kv.ReasonLeaseExists})
+		return command.EncodeGrant(id, 0, time.Hour, ""),
+			o.reject(&kv.Error{Code: kv.CodeConflict, Reason: kv.ReasonLeaseExists})
 	}
-	return EncodeGrant(id, 0, time.Duration(1+r.rng.IntN(600))*time.Second, ""), start()
+	return command.EncodeGrant(id, 0, time.Duration(1+r.rng.IntN(600))*time.Second, ""), start()
 }
 
 // restore returns a step of a restore, and the expected result.
@@ -600,10 +601,10 @@ func (r *modelRun) pin(id string) ([]byte, Result) {
 	o := r.o
 	rev := o.oldest + kv.Revision(r.rng.Uint64N(uint64(o.rev-o.oldest)+1))
 	ttl := time.Duration(1+r.rng.IntN(20)) * time.Second
-	cmd, once := EncodePin(rev, ttl), kv.Idempotency{}
+	cmd, once := command.EncodePin(rev, ttl), kv.Idempotency{}
 	if r.rng.IntN(2) == 0 {
 		once = kv.Idempotency{Key: "key " + strconv.Itoa(r.rng.IntN(30)), Request: [32]byte{byte(r.rng.IntN(2))}}
-		cmd = EncodeOnce(once, o.clock, cmd)
+		cmd = command.EncodeOnce(once, o.clock, cmd)
 	}
 	return cmd, o.do(once, func() Result {
 		p := kv.Pin{ID: id, Revision: rev, ExpiresAt: codec.TimeOf(o.clock + uint64(ttl/time.Millisecond))}
@@ -648,7 +649,7 @@ func (r *modelRun) compare(l Log, results []Result) {
 }
 
 func showResult(r Result) string {
-	s := fmt.Sprintf("%+v, error %v, encoded %q", r, r.Err, EncodeResult(&r))
+	s := fmt.Sprintf("%+v, error %v, encoded %q", r, r.Err, command.EncodeResult(&r))
 	return s[:min(len(s), 2000)]
 }
 

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/settkv/sett/internal/base/jobkey"
-	"github.com/settkv/sett/internal/base/undo"
-	"github.com/settkv/sett/internal/state/codec"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/codec"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/jobkey"
 )
 
 var modelAuthors = []string{"", "ann", "10.0.0.7"}
@@ -163,7 +163,7 @@ func (r *modelRun) compareUndo(q kv.Undo) {
 	}
 	plan, err := r.m.PlanUndo(q, PermitAlways, anyKey)
 	if err == nil {
-		err = plan.Each(r.t.Context(), func(s *undo.Step) error {
+		err = plan.Each(r.t.Context(), func(s *mvcc.UndoStep) error {
 			got[s.Key] += string(s.Action) + " " + string(s.Reason)
 			if s.Action == kv.UndoRemove {
 				got[s.Key] += fmt.Sprint(s.Seen)

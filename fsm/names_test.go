@@ -9,10 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/base/daytime"
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/integrity"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/integrity"
+	"github.com/settkv/sett/internal/clock"
+	"github.com/settkv/sett/internal/codec"
+	"github.com/settkv/sett/internal/roster"
 	"github.com/settkv/sett/kv"
 )
 
@@ -44,7 +45,7 @@ func loggedAsJSON() []any {
 			PreferredLeaders: &settings.PreferredLeaders,
 		},
 		kv.AccessChange{SetPolicy: &policy, DropPolicy: "p", SetToken: &token, DropToken: "t", Enable: true, KeepSecret: true, Edit: &edit},
-		kv.MemberRecord{
+		roster.MemberRecord{
 			ServerID: "s-1", ID: "n1", HTTPAddr: "h:1", GossipAddr: "h:2", Nonvoter: true, Removed: true,
 			Number: 7, PeerURLs: "http://h:3", Learner: true, EtcdURL: "http://h:4",
 		},
@@ -62,7 +63,7 @@ func loggedAsJSON() []any {
 			Until: 1, Set: 2, Base: 3, Compact: 4, Rev: 5, Clock: 6, Keys: 7, Live: 8, History: 9, Digest: "hash",
 			BaseClock: 10, BaseAuthor: "ann", ByCopy: true,
 		},
-		daytime.Correction{From: 1, Offset: -2, Stopped: 3},
+		clock.Correction{From: 1, Offset: -2, Stopped: 3},
 		checked, BackupRecord{Version: 1, Target: "/backups", Keys: "age1", Weakened: checked.Time, Checked: checked},
 		rolling.Left[0], rolling, kv.RollingRecord{Version: 1, Rolling: &rolling},
 	}, standbyJSON()...)
@@ -94,7 +95,7 @@ func TestLoggedFieldsAreTaggedAndSet(t *testing.T) {
 	t.Parallel()
 	for _, value := range loggedAsJSON() {
 		for field, v := range reflect.ValueOf(value).Fields() {
-			if field.IsExported() && (field.Tag.Get("json") == "" || v.IsZero()) {
+			if tag := field.Tag.Get("json"); field.IsExported() && tag != "-" && (tag == "" || v.IsZero()) {
 				t.Errorf("the field %s of %T has no JSON name, or is not set in loggedAsJSON", field.Name, value)
 			}
 		}

@@ -5,13 +5,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/base/pair"
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/mvcc"
-	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/fsm/role"
+	"github.com/settkv/sett/internal/codec"
+	"github.com/settkv/sett/internal/feature"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/check"
 )
 
 func TestOnlyTheSecretMakesTokensAtAFencedSource(t *testing.T) {
@@ -46,8 +46,8 @@ func TestSwitchOfARestoreMarksTheBackupOfAStandby(t *testing.T) {
 		return r.Restored
 	}
 	mark := command.Restore{Step: command.RestoreOfStandby, ID: 7}.Encode()
-	if _, err := Check(mark); err != nil || CommandLevel(mark) != feature.Level5 {
-		t.Errorf("the command has the level %d: %v", CommandLevel(mark), err)
+	if _, err := command.Check(mark); err != nil {
+		t.Error(err)
 	}
 	l.must(EncodeRestoreBegin(7, 0), mark)
 	l.rejects(kv.CodeConflict, EncodeRestoreExact(7, 0, 1, [32]byte{}))
@@ -73,8 +73,8 @@ func TestStandbyOfTheFifthLevelIsGolden(t *testing.T) {
 	var out []byte
 	apply := func(step byte, body []byte) {
 		cmd := l.stepOf(step, body)
-		if _, err := Check(cmd); err != nil || CommandLevel(cmd) != feature.Level5 {
-			t.Errorf("%s has the level %d: %v", command.Describe(cmd), CommandLevel(cmd), err)
+		if _, err := command.Check(cmd); err != nil {
+			t.Errorf("%s: %v", command.Describe(cmd), err)
 		}
 		out = fmt.Appendf(out, "%s\n%q\n", command.Describe(cmd), cmd)
 		l.must(cmd)
@@ -87,7 +87,7 @@ func TestStandbyOfTheFifthLevelIsGolden(t *testing.T) {
 		}))
 	}
 	r, _, _ := l.Standby()
-	r.Members, r.Traits = []string{"http://b:1"}, &pair.Traits{Closed: true}
+	r.Members, r.Traits = []string{"http://b:1"}, &role.Traits{Closed: true}
 	apply(command.StandbyChange, codec.EncodeJSON(r))
 	stored(metaStandby)
 	apply(command.StandbyErase, []byte{11})

@@ -4,10 +4,10 @@ import (
 	"crypto/sha256"
 	"time"
 
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/results"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/results"
+	"github.com/settkv/sett/internal/codec"
+	"github.com/settkv/sett/internal/feature"
 )
 
 const (
@@ -32,8 +32,8 @@ func (b *batch) settleResults() error {
 
 // WantsAlias reports whether a command with a token should get an alias at the cluster time now. That is the case from
 // the third feature level on, while authentication is off and for results.Keep after it was turned on.
-func (f *FSM) WantsAlias(now time.Time) bool {
-	p := f.pub.Load()
+func (rd *Reader) WantsAlias(now time.Time) bool {
+	p := rd.pub.Load()
 	return p.Level >= feature.KeyAliases && (!p.access.Enabled || codec.Millis(now) < p.access.EnabledAt+results.Keep)
 }
 
@@ -49,12 +49,12 @@ func (b *batch) applyOnce(c *command.Parsed, wanted bool) (Result, error) {
 		b.owner = a.names[[sha256.Size]byte([]byte(c.Permit[:sha256.Size]))]
 	}
 	keyed := &results.Command{Parsed: *c, Owner: b.owner, Open: !a.Enabled, Wanted: wanted}
-	res, replayed, err := b.f.results.Apply(keyed, func() (command.Result, error) {
+	res, replayed, err := b.f.results.Apply(keyed, func() (Result, error) {
 		b.provisional = false
 		res, err := b.run(c, true)
 		keyed.Provisional = b.provisional
-		return command.Result(res), err
+		return res, err
 	})
 	b.returned += replayed
-	return Result(res), err
+	return res, err
 }

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/settkv/sett/internal/base/numbered"
-	"github.com/settkv/sett/internal/state/results"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/fsm/results"
+	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/long"
 )
 
 // A retry that arrives while the stored result is promised may reach the log much later.
@@ -158,7 +158,7 @@ func TestOnceIsBounded(t *testing.T) {
 
 // sequenceKey returns a numbered idempotency key. name is one byte.
 func sequenceKey(name string, number, floor uint32) string {
-	return numbered.Key{Sequence: strings.Repeat(name, 26), Number: number, Floor: floor}.String()
+	return request.NumberedKey{Sequence: strings.Repeat(name, 26), Number: number, Floor: floor}.String()
 }
 
 func numberedIncr(name string, number, floor uint32) kv.Txn {
@@ -217,7 +217,7 @@ func TestSequenceIsBounded(t *testing.T) {
 	m := newMachine(t)
 	const clock = 1_000_000
 	var cmds [][]byte
-	for n := range uint32(numbered.MaxOpen) {
+	for n := range uint32(request.MaxOpenKeys) {
 		tx := numberedIncr("a", n, 0)
 		tx.Then = slices.Repeat(tx.Then, 4)
 		cmds = append(cmds, mustEncode(t, tx))
@@ -230,11 +230,11 @@ func TestSequenceIsBounded(t *testing.T) {
 		}
 		m.restart()
 	}
-	if n := m.state.Results; n == 1 || n > numbered.MaxOpen/2 {
+	if n := m.state.Results; n == 1 || n > request.MaxOpenKeys/2 {
 		t.Errorf("%d records", n)
 	}
 	for n := range uint32(3) {
-		m.ApplyBatch([]Log{m.entry(clock+uint64(n)*results.Window*3/2, mustEncode(t, numberedIncr("a", numbered.MaxOpen+n, numbered.MaxOpen+n)))})
+		m.ApplyBatch([]Log{m.entry(clock+uint64(n)*results.Window*3/2, mustEncode(t, numberedIncr("a", request.MaxOpenKeys+n, request.MaxOpenKeys+n)))})
 	}
 	m.ApplyBatch([]Log{m.entry(clock+3*results.Window, EncodeExpire(MaxExpire), EncodeExpire(MaxExpire))})
 	if m.state.Results != 1 || m.state.ResultBytes > 200 {

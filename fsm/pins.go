@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/codec"
+	"github.com/settkv/sett/internal/feature"
 	"github.com/settkv/sett/kv"
 )
 
@@ -128,8 +128,8 @@ func (b *batch) rejectFuture(rev kv.Revision) Result {
 }
 
 // Pins returns the pins that hold history, in the order in which they were made.
-func (f *FSM) Pins() []kv.Pin {
-	p := f.pub.Load()
+func (rd *Reader) Pins() []kv.Pin {
+	p := rd.pub.Load()
 	out := make([]kv.Pin, len(p.pins))
 	for i := range p.pins {
 		out[i] = p.pins[i].report()

@@ -3,20 +3,17 @@ package fsm
 import (
 	"testing"
 
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/state/backupstream"
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/fsm/backupstream"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/internal/codec"
+	"github.com/settkv/sett/internal/feature"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/check"
 )
 
 func TestPreferredLeadersStayInTheirCluster(t *testing.T) {
 	t.Parallel()
 	l, prefer := newStandby(t), EncodeSettings(kv.SettingsChange{PreferredLeaders: new("own")})
-	if level := CommandLevel(prefer); level != feature.Level5 {
-		t.Errorf("the setting needs level %d", level)
-	}
 	l.must(EncodeLevel(feature.Level5), prefer)
 	l.rejects(kv.CodeStandby, EncodeSettings(kv.SettingsChange{}),
 		EncodeSettings(kv.SettingsChange{PreferredLeaders: new("other"), MaxKeyBytes: new(uint64(99))}))

@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/base/jobkey"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/cost"
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/cost"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/feature"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/jobkey"
 )
 
 // each calls f with the keys of a range in v, until it returns false. own is nil if the key has no slot.
@@ -154,7 +154,8 @@ func (t *txn) readRange(op *kv.Op) (kv.OpResult, error) {
 }
 
 // viewAt returns the data at a past revision, or with 0 the data that the transaction sees. The image lacks the history
-// of uncommitted commands, so command.KindPastTxn commits them first.
+// of uncommitted commands, so command.KindPastTxn commits them first. To keep that history in memory would make every
+// put pay for a rare request.
 func (t *txn) viewAt(rev kv.Revision) (*view, error) {
 	if rev == 0 {
 		return t.v, nil

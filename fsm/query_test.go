@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/mvcc"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/codec"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/long"
 )
 
 func nested(t kv.Txn) kv.Op { return kv.Op{Kind: kv.OpTxn, Txn: &t} }
@@ -36,7 +36,7 @@ func TestNestingIsBounded(t *testing.T) {
 		tx = kv.Txn{Then: []kv.Op{nested(tx)}}
 	}
 	r := newMachine(t).apply(mustEncode(t, tx))[0]
-	if _, err := DecodeResult(EncodeResult(&r)); err != nil || r.Txn.Revision != 2 {
+	if _, err := command.DecodeResult(command.EncodeResult(&r)); err != nil || r.Txn.Revision != 2 {
 		t.Fatalf("%+v: %v", r, err)
 	}
 	tx = kv.Txn{Else: []kv.Op{nested(tx)}}
@@ -49,7 +49,7 @@ func TestNestingIsBounded(t *testing.T) {
 		t.Errorf("decoding one level too many: %v", err)
 	}
 	deeper := Result{Txn: kv.TxnResult{Ops: []kv.OpResult{{Txn: &r.Txn}}}}
-	if _, err := DecodeResult(EncodeResult(&deeper)); !errors.Is(err, codec.ErrMalformed) {
+	if _, err := command.DecodeResult(command.EncodeResult(&deeper)); !errors.Is(err, codec.ErrMalformed) {
 		t.Errorf("decoding a result of one level too many: %v", err)
 	}
 }
@@ -80,7 +80,7 @@ func TestResultsAtTheFirstLevelAreUnchanged(t *testing.T) {
 	for level, want := range []kv.Reason{"", kv.ReasonFutureRevision} {
 		m.apply(EncodeLevel(uint64(level) + 1))
 		r := m.mustTxn(put("a", "1"), kv.Op{Kind: kv.OpDeleteRange, Previous: true})
-		if e := m.apply(EncodePin(99, time.Hour))[0].Err; e.Reason != want || len(r.Ops[1].Items) != level {
+		if e := m.apply(command.EncodePin(99, time.Hour))[0].Err; e.Reason != want || len(r.Ops[1].Items) != level {
 			t.Errorf("level %d: reason %q, %+v", level+1, e.Reason, r)
 		}
 		if _, _, err := m.Get("a", 99); kv.AsError(err).Reason != kv.ReasonFutureRevision {

@@ -12,12 +12,12 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/base/jobkey"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/testing/check"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/internal/feature"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/jobkey"
+	"github.com/settkv/sett/test/check"
+	"github.com/settkv/sett/test/long"
 )
 
 func enqueue(queue, value string) kv.Op {
@@ -52,7 +52,7 @@ func (m *machine) takeJobs(t *testing.T, n int) (jobs []kv.Job) {
 func TestQueueCommandsAreGolden(t *testing.T) {
 	m := newMachine(t)
 	m.apply(EncodeLevel(feature.Level4))
-	m.apply(EncodeGrant(7, 0, time.Hour, ""))
+	m.apply(command.EncodeGrant(7, 0, time.Hour, ""))
 	m.mustTxn(put("q/_jobs/0000000000000003", "imported"), put("long/_jobs/"+strings.Repeat("i", 129), ""))
 	var out []byte
 	for _, ops := range [][]kv.Op{
@@ -62,10 +62,10 @@ func TestQueueCommandsAreGolden(t *testing.T) {
 		{del("q/_held/0000000000000003"), enqueue("long", "")}, {{Kind: kv.OpTake, Key: "q", Lease: 7, By: 1}},
 	} {
 		cmd := mustTxnCommand(t, ops...)
-		if _, err := Check(cmd); err != nil || CommandLevel(cmd) != feature.Level4 {
-			t.Errorf("%s has the level %d: %v", command.Describe(cmd), CommandLevel(cmd), err)
+		if _, err := command.Check(cmd); err != nil {
+			t.Errorf("%s: %v", command.Describe(cmd), err)
 		}
-		out = fmt.Appendf(out, "%s\n%x\n%q\n", command.Describe(cmd), cmd, EncodeResult(&m.apply(cmd)[0]))
+		out = fmt.Appendf(out, "%s\n%x\n%q\n", command.Describe(cmd), cmd, command.EncodeResult(&m.apply(cmd)[0]))
 	}
 	for it := range m.mustTxn(kv.Op{Kind: kv.OpRange, Range: kv.Range{Start: "q"}, Limit: 10}).Items {
 		out = fmt.Appendf(out, "%s %q %q version %d lease %d\n", it.Key, it.Value, it.ContentType, it.Version, it.Lease)

@@ -3,11 +3,12 @@ package fsm
 import (
 	"slices"
 
-	"github.com/settkv/sett/internal/base/jobkey"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/kv/jobkey"
 )
 
 // The keys of a queue are ordinary ones, so any command can write them. This file keeps the cache of taken jobs, and
-// the lists of crowded and of deep queues, in step with them.
+// the lists of known, of crowded and of deep queues, in step with them.
 
 // maxShed bounds the ranges that one command examines in takenRanges.shed.
 const maxShed = 2 * MaxExpire
@@ -23,6 +24,9 @@ func (b *batch) queueKeyChanged(o *slot) {
 	}
 	if o.next != nil {
 		b.noteDeepQueue(queue, directory)
+	}
+	if o.cur == nil && holdsJobs(queue, directory) && mvcc.CountsQueue(queue) {
+		b.f.queues.add(queue)
 	}
 	if o.cur == nil && (directory == jobkey.Jobs || directory == jobkey.Idle) {
 		b.newQueueKeys = append(b.newQueueKeys, newQueueKey{queue, directory, id})

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"reflect"
@@ -9,12 +10,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/base/jobkey"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/testing/check"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/internal/feature"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/jobkey"
+	"github.com/settkv/sett/test/check"
+	"github.com/settkv/sett/test/long"
 )
 
 // listedQueues returns the names of all pages of two queues.
@@ -134,7 +135,7 @@ func TestDeepQueuesOfAnUpgradedClusterAreListed(t *testing.T) {
 	cmd, err := m.FindDeepQueues(t.Context())
 	check.Must(t, err)
 	checkGolden(t, "deepqueues.golden",
-		fmt.Appendf(nil, "%s, level %d\n%x\n", command.Describe(cmd), CommandLevel(cmd), cmd))
+		fmt.Appendf(nil, "%s, level %d\n%x\n", command.Describe(cmd), command.Level(cmd), cmd))
 	m.apply(cmd)
 	m.restart()
 	if got := m.listedQueues("", func(string) bool { return true }); !slices.Equal(got, []string{"a/b/c", "x/y/\xff"}) {
@@ -144,5 +145,76 @@ func TestDeepQueuesOfAnUpgradedClusterAreListed(t *testing.T) {
 		if cmd, err := m.FindDeepQueues(t.Context()); cmd != nil || err != nil {
 			t.Errorf("a needless search has found %q: %v", cmd, err)
 		}
+	}
+}
+
+// checkedContext counts the checks of a context. A list makes one for each counter that it reads.
+type checkedContext struct {
+	context.Context
+	checks int
+}
+
+func (c *checkedContext) Err() error {
+	c.checks++
+	return c.Context.Err()
+}
+
+func TestOnlyTheFirstListOfQueuesReadsAllCounters(t *testing.T) {
+	t.Parallel()
+	const directories = 1000
+	m, all := atMorning(t), func(string) bool { return true }
+	m.inThousands(directories, func(i int) []kv.Op { return []kv.Op{put(fmt.Sprint("users/", i, "/name"), "")} })
+	list := func(searches bool, want ...string) {
+		t.Helper()
+		ctx := &checkedContext{Context: t.Context()}
+		page, _, err := m.Queues(ctx, kv.QueuesQuery{Limit: 10}, all)
+		check.Must(t, err)
+		var got []string
+		for _, s := range page.Queues {
+			got = append(got, s.Name)
+		}
+		if !slices.Equal(got, want) || (ctx.checks > directories/10) != searches {
+			t.Errorf("the queues are %q after %d steps, want %q and a search: %v", got, ctx.checks, want, searches)
+		}
+	}
+	list(true)
+	list(false)
+	m.mustTxn(enqueue("a", ""), put("b/_dead/1", ""), enqueue("emptied", ""))
+	m.mustTxn(kv.Op{Kind: kv.OpDeleteRange, Range: kv.PrefixRange("emptied")})
+	list(false, "a", "b")
+
+	m.restart()
+	m.listedQueues("b", all) // a part of the queues is not all of them
+	_, _, err := m.Queues(t.Context(), kv.QueuesQuery{Limit: 1}, all)
+	check.Must(t, err)
+	list(true, "a", "b")
+	list(false, "a", "b")
+}
+
+func TestQueuesOfReplacedDataAreListed(t *testing.T) {
+	t.Parallel()
+	source, all := atMorning(t), func(string) bool { return true }
+	source.mustTxn(enqueue("q", ""))
+	source.snapshot()
+	for name, replace := range map[string]func(*machine){
+		"restore":  func(m *machine) { m.restoreFrom(source.backupEntries(t, 0, 0)) },
+		"snapshot": func(m *machine) { check.Must(t, m.receive(source)) },
+	} {
+		m := atMorning(t)
+		m.listedQueues("", all)
+		replace(m)
+		if got := m.listedQueues("", all); !slices.Equal(got, []string{"q"}) {
+			t.Errorf("after a %s the queues are %q", name, got)
+		}
+	}
+}
+
+func TestMoreQueuesThanAreRememberedAreListed(t *testing.T) {
+	t.Parallel()
+	m, all := atMorning(t), func(string) bool { return true }
+	m.listedQueues("", all)
+	m.inThousands(maxKnownQueues+2, func(i int) []kv.Op { return []kv.Op{enqueue(fmt.Sprint("q", i), "")} })
+	if got := m.listedQueues("", all); len(got) != maxKnownQueues+2 || len(m.queues.names) > maxKnownQueues+1 {
+		t.Errorf("%d queues are listed, and %d remembered", len(got), len(m.queues.names))
 	}
 }

@@ -4,8 +4,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/codec"
+	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/kv"
 )
 
@@ -84,7 +85,7 @@ func (b *batch) countDeep(directory string, wanted bool) error {
 			return err
 		}
 		im := mvcc.Image{Reader: b.view.image.Reader, State: b.f.state}
-		list, _, err := im.ReadUsage(kv.UsageQuery{Directory: directory, Limit: 1}, nil, b.f.metadata.settings.RevisionKeys())
+		list, _, err := im.ReadUsage(request.UsageQuery{Directory: directory, Limit: 1}, nil, b.f.metadata.settings.RevisionKeys())
 		if err != nil {
 			return err
 		}
@@ -94,7 +95,7 @@ func (b *batch) countDeep(directory string, wanted bool) error {
 }
 
 // Quotas returns all quotas in the order of the directories.
-func (f *FSM) Quotas() []kv.DirectoryQuota { return f.pub.Load().sortedQuotas() }
+func (rd *Reader) Quotas() []kv.DirectoryQuota { return rd.pub.Load().sortedQuotas() }
 
 func (m *metadata) sortedQuotas() []kv.DirectoryQuota {
 	quotas := m.quotas

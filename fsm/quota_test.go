@@ -5,7 +5,8 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/settkv/sett/internal/base/feature"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/internal/feature"
 	"github.com/settkv/sett/kv"
 )
 
@@ -13,10 +14,7 @@ func TestQuotaOfANamespace(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	quota := func(keys uint64) []byte {
-		return EncodeQuota(kv.DirectoryQuota{Directory: "/r/p/a/", Quota: kv.Quota{Keys: keys}})
-	}
-	if level := CommandLevel(quota(1)); level != feature.Level3 {
-		t.Errorf("the command needs level %d", level)
+		return command.EncodeQuota(kv.DirectoryQuota{Directory: "/r/p/a/", Quota: kv.Quota{Keys: keys}})
 	}
 	written := 0
 	next := func() kv.Txn {

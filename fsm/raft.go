@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/snapshot"
 )
 

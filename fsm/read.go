@@ -6,18 +6,19 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/request"
+	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/kv"
 )
 
 // read opens the newest commit.
-func (f *FSM) read() (*mvcc.Image, error) {
-	if err := f.err(); err != nil {
+func (rd *Reader) read() (*mvcc.Image, error) {
+	if err := rd.err(); err != nil {
 		return nil, err
 	}
-	r, err := f.store.Engine().Read()
+	r, err := rd.open()
 	if errors.Is(err, engine.ErrClosed) {
 		return nil, errSwitching()
 	}
@@ -29,40 +30,49 @@ func (f *FSM) read() (*mvcc.Image, error) {
 		r.Close()
 		return nil, err
 	}
-	im.Hot = &f.hot
+	im.Hot = &rd.hot
 	return im, nil
 }
 
 // reading calls fn with the newest commit. If that finds corruption, the node stops.
-func (f *FSM) reading(fn func(*mvcc.Image) error) error {
-	im, err := f.read()
+func (rd *Reader) reading(fn func(*mvcc.Image) error) error {
+	im, err := rd.read()
 	if err != nil {
 		return err
 	}
 	defer im.Close()
-	return f.failIfCorrupt(fn(im))
+	return rd.failIfCorrupt(fn(im))
 }
 
 // readOne is like reading, for a function with a result.
-func readOne[T any](f *FSM, fn func(*mvcc.Image) (T, error)) (v T, err error) {
-	err = f.reading(func(im *mvcc.Image) (err error) {
+func readOne[T any](rd *Reader, fn func(*mvcc.Image) (T, error)) (v T, err error) {
+	err = rd.reading(func(im *mvcc.Image) (err error) {
 		v, err = fn(im)
 		return err
 	})
 	return v, err
 }
 
+// readingCopied is reading for a client, which a standby without its first copy rejects. It returns the revision that
+// fn has read.
+func (rd *Reader) readingCopied(fn func(*mvcc.Image) error) (kv.Revision, error) {
+	if err := rd.checkCopied(); err != nil {
+		return 0, err
+	}
+	return readOne(rd, func(im *mvcc.Image) (kv.Revision, error) { return im.Rev, fn(im) })
+}
+
 // imageAt opens the data at rev; 0 means the newest revision. It returns compacted if the history of rev is gone, and
 // invalid-argument if rev is in the future.
-func (f *FSM) imageAt(rev kv.Revision) (*mvcc.Image, error) {
-	if err := f.checkCopied(); err != nil {
+func (rd *Reader) imageAt(rev kv.Revision) (*mvcc.Image, error) {
+	if err := rd.checkCopied(); err != nil {
 		return nil, err
 	}
-	im, err := f.read()
+	im, err := rd.read()
 	if err != nil {
 		return nil, err
 	}
-	im.Shared, im.Index = &f.values, &f.changes
+	im.Shared, im.Index = &rd.values, &rd.changes
 	if rev == 0 {
 		return im, nil
 	}
@@ -75,12 +85,12 @@ func (f *FSM) imageAt(rev kv.Revision) (*mvcc.Image, error) {
 }
 
 // reopen opens the newest commit at revision to, for a reader that holds the history after revision from.
-func (f *FSM) reopen(from, to kv.Revision) (*mvcc.Image, error) {
-	im, err := f.imageAt(0)
+func (rd *Reader) reopen(from, to kv.Revision) (*mvcc.Image, error) {
+	im, err := rd.imageAt(0)
 	if err != nil {
 		return nil, err
 	}
-	if from < im.State.Trimmed || to > im.State.Rev || !f.holds.keeps(from) {
+	if from < im.State.Trimmed || to > im.State.Rev || !rd.holds.keeps(from) {
 		// The hold has expired, or an installed snapshot has replaced the history.
 		im.Close()
 		return nil, im.State.Compacted(from)
@@ -96,8 +106,8 @@ func errSwitching() error {
 
 // Get returns the key at revision rev (0: the newest), and the revision at which it was read. A not-found error comes
 // with that revision too. Get calls admit before it reads the value. The value must not be modified.
-func (f *FSM) Get(key string, rev kv.Revision, admit kv.Admit) (kv.Item, kv.Revision, error) {
-	im, err := f.imageAt(rev)
+func (rd *Reader) Get(key string, rev kv.Revision, admit request.Admit) (kv.Item, kv.Revision, error) {
+	im, err := rd.imageAt(rev)
 	if err != nil {
 		return kv.Item{}, 0, err
 	}
@@ -105,7 +115,7 @@ func (f *FSM) Get(key string, rev kv.Revision, admit kv.Admit) (kv.Item, kv.Revi
 	im.Cached = true
 	rec, err := im.Record(key)
 	if err != nil {
-		return kv.Item{}, im.Rev, f.failIfCorrupt(err)
+		return kv.Item{}, im.Rev, rd.failIfCorrupt(err)
 	}
 	if rec == nil {
 		return kv.Item{}, im.Rev, kv.Errorf(kv.CodeNotFound, "there is no such key at revision %d", im.Rev)
@@ -114,35 +124,30 @@ func (f *FSM) Get(key string, rev kv.Revision, admit kv.Admit) (kv.Item, kv.Revi
 		return kv.Item{}, im.Rev, err
 	}
 	it, err := im.Item(key, rec)
-	return *it, im.Rev, f.failIfCorrupt(err)
-}
-
-// View is ViewContext without a deadline.
-func (f *FSM) View(tx kv.Txn, rev kv.Revision, admit kv.Admit) (kv.TxnResult, error) {
-	return f.ViewContext(context.Background(), tx, rev, admit)
+	return *it, im.Rev, rd.failIfCorrupt(err)
 }
 
 // ViewContext evaluates a read-only transaction at revision rev; 0 means the newest. admit is called before each item is read.
 // A range stops when ctx ends.
-func (f *FSM) ViewContext(ctx context.Context, tx kv.Txn, rev kv.Revision, admit kv.Admit) (kv.TxnResult, error) {
+func (rd *Reader) ViewContext(ctx context.Context, tx kv.Txn, rev kv.Revision, admit request.Admit) (kv.TxnResult, error) {
 	if !tx.ReadOnly() {
 		return kv.TxnResult{}, kv.Errorf(kv.CodeInternal, "a transaction that writes was evaluated as a read")
 	}
 	if err := command.ValidateTxn(tx); err != nil {
 		return kv.TxnResult{}, asRead(err)
 	}
-	im, err := f.imageAt(rev)
+	im, err := rd.imageAt(rev)
 	if err != nil {
 		return kv.TxnResult{}, err
 	}
 	defer im.Close()
-	t := beginTxn(&im.State, newView(im), &tx, &f.pub.Load().settings)
-	t.wanted, t.abandoned, t.admit, t.floor = true, ctx.Err, admit, f.pub.Load().floor
+	t := beginTxn(&im.State, newView(im), &tx, &rd.pub.Load().settings)
+	t.wanted, t.abandoned, t.admit, t.floor = true, ctx.Err, admit, rd.pub.Load().floor
 	t.maxReturned = t.limits.Scaled(command.MaxReturnedBytes) + command.ReturnedSlack
 	im.Skipped = func(string, bool) error { return ctx.Err() }
 	res, err := t.run(&tx)
 	if err != nil {
-		return kv.TxnResult{Revision: im.Rev}, f.failIfCorrupt(asRead(err))
+		return kv.TxnResult{Revision: im.Rev}, rd.failIfCorrupt(asRead(err))
 	}
 	res.Revision = im.Rev
 	return res, nil
@@ -160,25 +165,21 @@ func asRead(err error) error {
 
 // History returns a page of the changes of a key, the newest first. The values must not be modified. admit is called before
 // each change is read.
-func (f *FSM) History(q kv.HistoryQuery, admit kv.Admit) (kv.History, error) {
-	im, err := f.imageAt(q.Revision)
+func (rd *Reader) History(q request.HistoryQuery, admit request.Admit) (kv.History, error) {
+	im, err := rd.imageAt(q.Revision)
 	if err != nil {
 		return kv.History{}, err
 	}
 	defer im.Close()
 	h, err := im.KeyHistory(q, admit)
-	return h, f.failIfCorrupt(err)
+	return h, rd.failIfCorrupt(err)
 }
 
 // Usage returns what the directories of q hold. next is the first directory that the limit has left out, or "". rev is the
 // revision of the result.
-func (f *FSM) Usage(q kv.UsageQuery) (list []kv.Usage, next string, rev kv.Revision, err error) {
-	if err := f.checkCopied(); err != nil {
-		return nil, "", 0, err
-	}
-	err = f.reading(func(im *mvcc.Image) (err error) {
-		rev = im.Rev
-		list, next, err = im.Usage(q, f.pub.Load().quotas)
+func (rd *Reader) Usage(q request.UsageQuery) (list []kv.Usage, next string, rev kv.Revision, err error) {
+	rev, err = rd.readingCopied(func(im *mvcc.Image) (err error) {
+		list, next, err = im.Usage(q, rd.pub.Load().quotas)
 		return err
 	})
 	return list, next, rev, err
@@ -187,6 +188,6 @@ func (f *FSM) Usage(q kv.UsageQuery) (list []kv.Usage, next string, rev kv.Revis
 // Retained returns the oldest revision that the history retention keeps. The retention keeps the state at cluster time
 // ms and all later changes, but at most maxBytes of changed keys and values (0: no limit). The revisions of one change
 // block are kept or compacted together.
-func (f *FSM) Retained(ms, maxBytes uint64) (rev kv.Revision, err error) {
-	return readOne(f, func(im *mvcc.Image) (kv.Revision, error) { return im.Retained(ms, maxBytes, 0) })
+func (rd *Reader) Retained(ms, maxBytes uint64) (rev kv.Revision, err error) {
+	return readOne(rd, func(im *mvcc.Image) (kv.Revision, error) { return im.Retained(ms, maxBytes, 0) })
 }

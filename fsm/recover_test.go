@@ -4,6 +4,8 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/internal/roster"
 	"github.com/settkv/sett/kv"
 )
 
@@ -11,7 +13,7 @@ func TestRecoverKeepsDataAndSettings(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	m.apply(EncodeInit("old", "sett", kv.ClusterSettings{MaxValueBytes: 100}))
-	m.apply(EncodeMember(kv.MemberRecord{ServerID: "s-1", ID: "n1"}))
+	m.apply(EncodeMember(roster.MemberRecord{ServerID: "s-1", ID: "n1"}))
 	m.mustTxn(put("k", "v"))
 	want := m.Info()
 	m.apply(EncodeRecover("new"))
@@ -49,7 +51,7 @@ func TestRecoverSkipsLostRevisions(t *testing.T) {
 	m.apply(EncodeInit("old", "sett", kv.ClusterSettings{}))
 	m.mustTxn(put("k", "v"), put("old", "v"))
 	last := m.mustTxn(put("k", "w")).Revision
-	m.apply(EncodePin(last, 0))
+	m.apply(command.EncodePin(last, 0))
 	// One delivery has the recovery and changes around it.
 	txn := func(ops ...kv.Op) []byte {
 		cmd, err := EncodeTxn(kv.Txn{Then: ops}, 0)

@@ -4,14 +4,15 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/feature"
+	"github.com/settkv/sett/internal/storage/engine"
 )
 
 // markReplayable lets a commit bypass the engine's write-ahead log. Below feature level 4, an older version may open
 // the store after a crash, and would not know that it has to redo commits.
+// Trims and checkpoints are not in the log. A crash loses them with the state that counts them, so they are repeated.
 func (f *FSM) markReplayable(w *engine.Writer) {
 	if f.cfg.OnlyLog && f.state.Level >= feature.OneLog {
 		w.Replayable(engine.LogEntry{Index: f.state.Index, Term: f.state.Term})

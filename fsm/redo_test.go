@@ -4,9 +4,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/feature"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/check"
 )
 
 func putCommand(t *testing.T, key string) []byte {

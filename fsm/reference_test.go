@@ -9,11 +9,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/settkv/sett/internal/base/numbered"
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/mvcc"
-	"github.com/settkv/sett/internal/state/results"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/fsm/results"
+	"github.com/settkv/sett/internal/codec"
+	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/kv"
 )
 
@@ -74,7 +74,7 @@ func (o *model) do(once kv.Idempotency, decide func() Result) Result {
 	if once.Key == "" {
 		return decide()
 	}
-	if k, ok := numbered.Parse(once.Key); ok {
+	if k, ok := request.ParseNumberedKey(once.Key); ok {
 		return o.doNumbered(k, once.Request, decide)
 	}
 	if was, ok := o.once[once.Key]; ok && was.decided+results.Keep > o.clock {
@@ -96,7 +96,7 @@ type modelSequence struct {
 	outcomes map[uint32]modelOutcome
 }
 
-func (o *model) doNumbered(k numbered.Key, request [32]byte, decide func() Result) Result {
+func (o *model) doNumbered(k request.NumberedKey, request [32]byte, decide func() Result) Result {
 	q := o.sequences[k.Sequence]
 	if q == nil || q.ends <= o.clock {
 		q = &modelSequence{outcomes: map[uint32]modelOutcome{}}
@@ -113,7 +113,7 @@ func (o *model) doNumbered(k numbered.Key, request [32]byte, decide func() Resul
 		return res
 	case was.request != request:
 		return o.reject(kv.ErrConflict)
-	case was.decided+results.Keep <= o.clock && len(EncodeResult(&was.res)) > 255:
+	case was.decided+results.Keep <= o.clock && len(command.EncodeResult(&was.res)) > 255:
 		return o.reject(forgotten)
 	}
 	return replayOf(was.res)

@@ -3,9 +3,9 @@ package fsm
 import (
 	"slices"
 
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/codec"
+	"github.com/settkv/sett/internal/feature"
 	"github.com/settkv/sett/kv"
 )
 
@@ -13,7 +13,7 @@ import (
 const maxReplaced = 100
 
 // replaced is a data set that a restore has replaced. It stays in the store with its history, so that the restore can
-// be undone (docs/adr/0032-restore-into-a-data-set.md).
+// be undone (docs/design/backup.md).
 type replaced struct {
 	// Until is the revision of the restore. The fields from Set to History are those of the mvcc.State before it.
 	Until   kv.Revision  `json:"until"`
@@ -102,8 +102,8 @@ func (m *metadata) replacedBytes() (n uint64) {
 
 // ReplacedBefore returns the revision of the newest restore before the cluster time ms whose replaced data is kept, or
 // 0 if there is none.
-func (f *FSM) ReplacedBefore(ms uint64) kv.Revision {
-	for _, r := range slices.Backward(f.pub.Load().replaced) {
+func (rd *Reader) ReplacedBefore(ms uint64) kv.Revision {
+	for _, r := range slices.Backward(rd.pub.Load().replaced) {
 		if r.Clock < ms {
 			return r.Until
 		}
@@ -113,8 +113,8 @@ func (f *FSM) ReplacedBefore(ms uint64) kv.Revision {
 
 // ReplacedBeyond returns the revision of the newest restore whose replaced data must be discarded, so that the later
 // data sets have at most maxBytes. The newest data set is exempt, and does not count. It returns 0 if all fit.
-func (f *FSM) ReplacedBeyond(maxBytes uint64) kv.Revision {
-	list := f.pub.Load().replaced
+func (rd *Reader) ReplacedBeyond(maxBytes uint64) kv.Revision {
+	list := rd.pub.Load().replaced
 	var total uint64
 	for i := len(list) - 2; i >= 0; i-- {
 		total += list[i].Live + list[i].History

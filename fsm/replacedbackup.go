@@ -5,16 +5,17 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/settkv/sett/internal/base/budget"
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/integrity"
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/backupstream"
+	"github.com/settkv/sett/fsm/integrity"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/budget"
+	"github.com/settkv/sett/internal/codec"
 	"github.com/settkv/sett/kv"
 )
 
 // LastReplaced returns the last revision of the newest replaced data set, or 0. It is for this module.
-func (f *FSM) LastReplaced() kv.Revision {
-	if list := f.pub.Load().replaced; len(list) > 0 {
+func (rd *Reader) LastReplaced() kv.Revision {
+	if list := rd.pub.Load().replaced; len(list) > 0 {
 		return list[len(list)-1].Rev
 	}
 	return 0
@@ -22,8 +23,8 @@ func (f *FSM) LastReplaced() kv.Revision {
 
 // BackupOfReplaced opens a full backup of the oldest replaced data set that ends at rev. It is for this module. A
 // standby can't undo its new copy, because it takes no writes.
-func (f *FSM) BackupOfReplaced(rev kv.Revision, node string, memory *budget.Hold) (kv.Backup, error) {
-	p := f.pub.Load()
+func (rd *Reader) BackupOfReplaced(rev kv.Revision, node string, memory *budget.Hold) (kv.Backup, error) {
+	p := rd.pub.Load()
 	var kept []kv.Revision
 	for _, r := range p.replaced {
 		kept = append(kept, r.Rev)
@@ -33,9 +34,9 @@ func (f *FSM) BackupOfReplaced(rev kv.Revision, node string, memory *budget.Hold
 		return nil, kv.Errorf(kv.CodeCompacted, "no replaced data ends at revision %d; the kept ones end at %v", rev, kept)
 	}
 	r := p.replaced[i]
-	b := &replacedBackup{f: f, set: r, memory: memory, header: kv.BackupHeader{
+	b := &replacedBackup{rd: rd, set: r, memory: memory, header: kv.BackupHeader{
 		ClusterID: p.clusterID, Node: node, CreatedAt: p.corrections.TimeOfDay(codec.TimeOf(r.Clock)),
-		Revision: r.Rev, Keys: r.Keys, Bytes: r.Live,
+		Revision: r.Rev, Keys: r.Keys, Bytes: r.Live, RequiresTokens: Access{p.access}.Enabled(),
 	}}
 	b.next, b.stop = iter.Pull(b.read)
 	return b, nil
@@ -43,7 +44,7 @@ func (f *FSM) BackupOfReplaced(rev kv.Revision, node string, memory *budget.Hold
 
 // replacedBackup implements kv.Backup.
 type replacedBackup struct {
-	f      *FSM
+	rd     *Reader
 	set    replaced
 	memory *budget.Hold
 	header kv.BackupHeader
@@ -64,7 +65,7 @@ func (b *replacedBackup) Next() (ok bool) {
 }
 
 func (b *replacedBackup) open() (mvcc.Versions, error) {
-	newest, err := b.f.read()
+	newest, err := b.rd.read()
 	if err != nil {
 		return nil, err
 	}
@@ -84,8 +85,9 @@ func (b *replacedBackup) read(yield func(kv.BackupEntry) bool) {
 	got := integrity.Tally{Digest: integrity.Digest{Base: b.set.Base}}
 	b.err = mvcc.EachKey(context.Background(), b.open, func(v mvcc.Versions, key string, recs []*mvcc.Record) error {
 		got.Replace(key, nil, recs[0])
-		e, err := b.entryOf(v[0], key, *recs[0])
-		if err == nil && !yield(*e) {
+		var e kv.BackupEntry
+		err := backupstream.ReadEntry(&e, v[0], key, new(*recs[0]), b.memory)
+		if err == nil && !yield(e) {
 			return context.Canceled
 		}
 		return err
@@ -93,16 +95,4 @@ func (b *replacedBackup) read(yield func(kv.BackupEntry) bool) {
 	if b.err == nil {
 		b.err = b.set.match(&got)
 	}
-}
-
-func (b *replacedBackup) entryOf(im *mvcc.Image, key string, rec mvcc.Record) (_ *kv.BackupEntry, err error) {
-	if err := rec.Admit(b.memory); err != nil {
-		return nil, err
-	}
-	rec.Value, err = integrity.VerifiedValue(im, &rec)
-	if err != nil {
-		return nil, err
-	}
-	e := &kv.BackupEntry{Item: *rec.Item(key)}
-	return e, im.DescribeLease(e)
 }

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/fsm/command"
 	"github.com/settkv/sett/kv"
 )
 

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/integrity"
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/integrity"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/codec"
+	"github.com/settkv/sett/internal/feature"
 	"github.com/settkv/sett/kv"
 )
 
@@ -62,8 +62,8 @@ func decodeRestoring(b []byte) (*restoring, error) {
 
 // RestoreInProgress returns the id of a client's unfinished restore, the number of its applied parts, and the cluster
 // time of its last command. The id is 0 if there is no such restore.
-func (f *FSM) RestoreInProgress() (id, parts uint64, touched time.Time) {
-	p := f.pub.Load()
+func (rd *Reader) RestoreInProgress() (id, parts uint64, touched time.Time) {
+	p := rd.pub.Load()
 	if p.restore == nil || p.role.IsStandby() {
 		return 0, 0, time.Time{}
 	}
@@ -199,8 +199,8 @@ func (b *batch) switchTo(r *restoring, c command.Restore) (kv.Restored, *kv.Erro
 	} else {
 		b.keepReplaced(next.Revision)
 	}
-	if marked := *f.metadata.role; r.ofStandby && marked.NoteRestore() {
-		b.enterRole(marked)
+	if r.ofStandby {
+		b.markRestored()
 	}
 	s.Rev, s.Set, s.Base, s.Compact, s.Trimmed = next.Revision, r.set, next.Revision, next.Revision, next.Revision
 	s.Keys, s.Live, s.History = r.keys, r.live, 0
@@ -297,17 +297,24 @@ func (b *batch) load(was *restoring, d *codec.Decoder) (rejection *kv.Error, err
 			entries[key] = mvcc.RecordOf(&en.Item)
 		}
 	}
-	counters, staged := mvcc.Directories{Set: r.set}, mvcc.Image{Reader: b.view.image.Reader} // its base is 0
+	counters := mvcc.Directories{Set: r.set}
+	staged := mvcc.Image{Reader: b.view.image.Reader, State: mvcc.State{Set: r.set}, Rev: math.MaxUint64} // its base is 0
 	if err := b.loadTakes(&r, takes); err != nil {
 		return nil, err
 	}
 	earlier := newView(&mvcc.Image{Reader: b.view.image.Reader, State: mvcc.State{Set: r.set}})
+	var later *mvcc.Record // nil if all keys follow those of the earlier commands, as in a full backup
+	if len(keys) > 0 {
+		scan := staged.Scan(kv.Range{Start: slices.Min(keys)}, false)
+		_, later, err = scan.Next()
+		scan.Close()
+	}
 	for _, key := range keys {
-		if err := b.noteRestoredKey(earlier, key); err != nil {
-			return nil, err
+		var old *mvcc.Record
+		if later != nil {
+			old, err = staged.Get(r.set.CurrentKey(key))
 		}
-		old, err := staged.Get(r.set.CurrentKey(key))
-		if err != nil {
+		if err := cmp.Or(err, b.noteRestoredKey(earlier, key)); err != nil {
 			return nil, err
 		}
 		rec := entries[key]

@@ -3,8 +3,8 @@ package fsm
 import (
 	"cmp"
 
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/internal/codec"
 	"github.com/settkv/sett/kv"
 )
 
@@ -47,7 +47,7 @@ func (b *batch) draftAll(d draft, body *codec.Decoder) *kv.Error {
 	if b.f.metadata.role.IsStandby() {
 		return kv.NotApplied(kv.CodeConflict, "the copy of a standby takes no tokens and policies")
 	}
-	admins := administrators{access: d.access, holders: map[string]int{}}
+	admins := administrators{access: d.accessTable, holders: map[string]int{}}
 	for name := range d.tokens {
 		admins.countToken(name, 1)
 	}
@@ -73,9 +73,9 @@ func (b *batch) draftAll(d draft, body *codec.Decoder) *kv.Error {
 	return nil
 }
 
-// administrators follows accessedit.State.Administered through many changes, without a search of all tokens for each.
+// administrators follows access.State.Administered through many changes, without a search of all tokens for each.
 type administrators struct {
-	access  *access
+	access  *accessTable
 	holders map[string]int // for each policy, the number of its tokens without an expiry
 	grants  int            // the sum of holders over the policies with the permission auth
 }

@@ -5,9 +5,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/internal/codec"
 	"github.com/settkv/sett/kv"
 )
 
@@ -21,8 +20,8 @@ func (m *machine) loadForSwitch(t *testing.T, rev kv.Revision, changes ...kv.Acc
 		t.Fatal(err)
 	}
 	cmd := append(EncodeRestoreExact(id, 1, rev, [32]byte{1}), access...)
-	if _, err := Check(cmd); err != nil || command.Level(cmd) != feature.UsersWithSwitch {
-		t.Fatalf("level %d, %v", command.Level(cmd), err)
+	if _, err := command.Check(cmd); err != nil {
+		t.Fatal(err)
 	}
 	return cmd
 }

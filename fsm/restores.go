@@ -5,9 +5,9 @@ import (
 	"encoding/hex"
 	"slices"
 
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/internal/codec"
+	"github.com/settkv/sett/internal/feature"
 	"github.com/settkv/sett/kv"
 )
 
@@ -18,8 +18,8 @@ const (
 )
 
 // Restores describes the cluster's restores. The caller must not change the result's Rolling.
-func (f *FSM) Restores() kv.Restores {
-	p := f.pub.Load()
+func (rd *Reader) Restores() kv.Restores {
+	p := rd.pub.Load()
 	r := kv.Restores{InFlight: p.restore != nil, LastUndo: p.lastUndo, RollingRecord: p.rolling}
 	if n := len(p.restored); n > 0 {
 		last := p.restored[n-1]

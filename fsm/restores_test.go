@@ -5,11 +5,11 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/settkv/sett/internal/base/author"
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/internal/feature"
+	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/check"
 )
 
 func TestRollingRecordIsConditionalAndSurvivesARestoreAndARestart(t *testing.T) {
@@ -22,8 +22,8 @@ func TestRollingRecordIsConditionalAndSurvivesARestoreAndARestart(t *testing.T) 
 	for _, runner := range []string{"first", "first", "second"} {
 		cmd, err := command.EncodeRolling(record(runner))
 		check.Must(t, err)
-		if err := m.apply(cmd)[0].Err; (err == nil) != (runner == "first") || CommandLevel(cmd) != feature.Level5 {
-			t.Errorf("%s, at level %d: %v", runner, CommandLevel(cmd), err)
+		if err := m.apply(cmd)[0].Err; (err == nil) != (runner == "first") || command.Level(cmd) != feature.Level5 {
+			t.Errorf("%s, at level %d: %v", runner, command.Level(cmd), err)
 		}
 	}
 	sum := [32]byte{7}
@@ -41,7 +41,7 @@ func TestLastUndoIsStoredFromTheFifthLevelOn(t *testing.T) {
 	for level, want := range map[uint64]kv.Revision{feature.Level4: 0, feature.Level5: 2} {
 		m := newMachine(t)
 		m.mustApply(EncodeLevel(level))
-		m.mustApply(EncodeBy(author.Author{Cause: kv.CauseUndo}, mustTxnCommand(t, put("k", "undone"))))
+		m.mustApply(EncodeBy(request.Author{Cause: kv.CauseUndo}, mustTxnCommand(t, put("k", "undone"))))
 		m.mustTxn(put("k", "later"))
 		m.restart()
 		if got := m.Restores().LastUndo; got != want {

@@ -4,9 +4,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/settkv/sett/internal/state/backupstream"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/backupstream"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/mvcc"
 	"github.com/settkv/sett/kv"
 )
 

@@ -8,7 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/mvcc"
 	"github.com/settkv/sett/kv"
 )
 
@@ -81,8 +82,8 @@ func TestPins(t *testing.T) {
 		m.mustTxn(put("k", fmt.Sprint(i)))
 	}
 	at := func(stamp uint64, cmd []byte) Result { return m.ApplyBatch([]Log{m.entry(stamp, cmd)})[0][0] }
-	a := at(1000, EncodePin(4, time.Second)).Pin
-	b := at(1000, EncodePin(6, time.Hour)).Pin
+	a := at(1000, command.EncodePin(4, time.Second)).Pin
+	b := at(1000, command.EncodePin(6, time.Hour)).Pin
 	// An idle cluster has no other entries that end pins.
 	if ms, ok, err := m.NextExpiry(); err != nil || !ok || ms != 2000 {
 		t.Fatalf("the next expiry is at %d %v %v, want that of the first pin", ms, ok, err)
@@ -93,7 +94,8 @@ func TestPins(t *testing.T) {
 	if c := at(2001, EncodeCompact(8)).Compaction; c.To != 6 || !slices.Equal(c.HeldBy, []string{b.ID}) {
 		t.Fatalf("after the first has ended: %+v", c)
 	}
-	if r := at(2001, EncodePin(5, time.Hour)); r.Err == nil || r.Err.Code != kv.CodeCompacted || r.Err.OldestRevision != 6 {
+	if r := at(2001, command.EncodePin(5, time.Hour)); r.Err == nil || r.Err.Code != kv.CodeCompacted ||
+		r.Err.OldestRevision != 6 {
 		t.Fatalf("a pin of what is gone: %+v", r)
 	}
 	if r := at(2000, EncodeUnpin(a.ID)); r.Err == nil || r.Err.Code != kv.CodeNotFound {
@@ -106,12 +108,14 @@ func TestPins(t *testing.T) {
 		t.Fatalf("%+v", c)
 	}
 	for i := range maxPins {
-		if r := at(3000, EncodePin(9, kv.MaxPinTTL)); r.Err != nil {
+		if r := at(3000, command.EncodePin(9, kv.MaxPinTTL)); r.Err != nil {
 			t.Fatalf("pin %d: %v", i, r.Err)
 		}
 	}
 	// A temporary rejection is not stored, because the client retries the request with the same key.
-	once := func() Result { return at(3000, EncodeOnce(kv.Idempotency{Key: "a"}, 3000, EncodePin(9, kv.MaxPinTTL))) }
+	once := func() Result {
+		return at(3000, command.EncodeOnce(kv.Idempotency{Key: "a"}, 3000, command.EncodePin(9, kv.MaxPinTTL)))
+	}
 	if r := once(); r.Err == nil || r.Err.Code != kv.CodeOverloaded {
 		t.Fatalf("%+v", r)
 	}
@@ -119,7 +123,7 @@ func TestPins(t *testing.T) {
 	if r := once(); r.Err != nil || r.Txn.Replayed {
 		t.Fatalf("retried when there was space: %+v", r)
 	}
-	if r := at(3000, EncodePin(99, time.Hour)); r.Err == nil || r.Err.Code != kv.CodeInvalidArgument {
+	if r := at(3000, command.EncodePin(99, time.Hour)); r.Err == nil || r.Err.Code != kv.CodeInvalidArgument {
 		t.Fatalf("a pin of the future: %+v", r)
 	}
 	if r := at(3000, EncodeCompact(99)); r.Err == nil || r.Err.Code != kv.CodeInvalidArgument {

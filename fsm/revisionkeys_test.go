@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/fsm/command"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/long"
 )
 
 func TestRevisionKeysAreInitialisedOnce(t *testing.T) {

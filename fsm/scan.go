@@ -4,8 +4,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/settkv/sett/internal/base/budget"
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
 )
 
@@ -13,7 +13,7 @@ import (
 // closed. It holds history for a bounded time only. A longer scan ends with kv.ErrCompacted; it never omits keys.
 type Scanner struct {
 	hold    *budget.Hold
-	f       *FSM
+	rd      *Reader
 	q       kv.Scan // rest of the scan
 	release func()
 	im      *mvcc.Image
@@ -26,25 +26,25 @@ type Scanner struct {
 
 // Scan starts a scan of q at revision rev; 0 means the newest. It returns compacted if the history of rev is gone, and
 // invalid-argument if rev is in the future. Keys with a common prefix that is rolled up are skipped with one seek.
-func (f *FSM) Scan(q kv.Scan, rev kv.Revision) (*Scanner, error) {
-	im, err := f.imageAt(rev)
+func (rd *Reader) Scan(q kv.Scan, rev kv.Revision) (*Scanner, error) {
+	im, err := rd.imageAt(rev)
 	if err != nil {
 		return nil, err
 	}
-	release, ok := f.holds.take(im.Rev, maxHold)
+	release, ok := rd.holds.take(im.Rev, maxHold)
 	if !ok {
 		im.Close()
 		return nil, im.State.Compacted(im.Rev)
 	}
 	im.Cached = true
-	s := f.scanHeld(im, q)
+	s := rd.scanHeld(im, q)
 	s.release = release
 	return s, nil
 }
 
 // scanHeld returns a scanner that owns im. The caller holds the history of its revision.
-func (f *FSM) scanHeld(im *mvcc.Image, q kv.Scan) *Scanner {
-	s := &Scanner{f: f, q: q, release: func() {}}
+func (rd *Reader) scanHeld(im *mvcc.Image, q kv.Scan) *Scanner {
+	s := &Scanner{rd: rd, q: q, release: func() {}}
 	s.read(im)
 	return s
 }
@@ -63,6 +63,9 @@ func (s *Scanner) Revision() kv.Revision { return s.im.Rev }
 
 // Entry returns the current result. Its value is valid until the next call of Next.
 func (s *Scanner) Entry() *kv.ScanEntry { return &s.entry }
+
+// Image implements backupstream.Scanner.
+func (s *Scanner) Image() *mvcc.Image { return s.im }
 
 // Err returns the error that ended the scan, nil at the end of the range.
 func (s *Scanner) Err() error { return s.err }
@@ -86,7 +89,7 @@ func (s *Scanner) Next() bool {
 	}
 	ok, err := s.next()
 	if !ok || err != nil {
-		s.err = s.f.failIfCorrupt(err)
+		s.err = s.rd.failIfCorrupt(err)
 		s.Close()
 		return false
 	}
@@ -103,7 +106,7 @@ func (s *Scanner) next() (bool, error) {
 	}
 	switch {
 	case old:
-		im, err := s.f.reopen(s.im.Rev, s.im.Rev)
+		im, err := s.rd.reopen(s.im.Rev, s.im.Rev)
 		if err != nil {
 			return false, err
 		}

@@ -5,13 +5,14 @@ import (
 	"errors"
 	"time"
 
-	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/integrity"
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/integrity"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/codec"
+	"github.com/settkv/sett/internal/storage/engine"
+	"github.com/settkv/sett/kv"
 )
 
-// VerifyContent implements snapshot.Verifier. It compares the keys that r reads with the key count and the digest of the
+// VerifyContent implements snapshot.Source. It compares the keys that r reads with the key count and the digest of the
 // same commit, big values with their hashes, and the history with the change blocks. r may belong to any database. The
 // error matches kv.ErrCorruption if they differ, and kv.ErrUnknownVersion if a newer version wrote the data.
 // If the data lacks entries that this node has applied, the error matches kv.ErrLostWrites and the node stops.
@@ -33,7 +34,11 @@ func (f *FSM) VerifyContent(ctx context.Context, r *engine.Reader) error {
 		f.fatal(err)
 		return err
 	}
-	return integrity.Verify(ctx, im, cp)
+	err = integrity.Verify(ctx, im, cp)
+	if errors.Is(err, kv.ErrUnknownVersion) { // this version knows all formats of that level
+		return kv.Errorf(kv.CodeCorruption, "%v", err)
+	}
+	return err
 }
 
 // ScrubStep verifies the next part of the data and returns how many bytes it read. If done is true and err is nil, all

@@ -6,13 +6,11 @@ import (
 	"io"
 	"time"
 
-	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/snapshot"
 )
-
-var _ snapshot.Verifier = (*FSM)(nil)
 
 // errCatchingUp rejects a snapshot while Raft delivers entries that the data store already contains. Invariant (label
 // fits content): the label would name an older entry than the data.
@@ -97,10 +95,8 @@ func (f *FSM) Capture() (snapshot.Label, *engine.Reader, error) {
 	return l, r, nil
 }
 
-// Admit implements snapshot.Source with CheckSnapshot.
-func (f *FSM) Admit(l snapshot.Label) error { return f.CheckSnapshot(l) }
-
-// CheckSnapshot rejects a late snapshot that would take back entries that this server has applied or acknowledged.
+// Admit implements snapshot.Source. It rejects a late snapshot that would take back entries that this server has
+// applied or acknowledged.
 //
 // A snapshot can arrive after its leader has given up on the message, sent the snapshot again, and had new entries
 // acknowledged, all in one term. raft v1.8.0 compares only the term. After the install it would delete the whole log
@@ -112,7 +108,7 @@ func (f *FSM) Admit(l snapshot.Label) error { return f.CheckSnapshot(l) }
 // can be lost, and a retried install succeeds.
 //
 // A leader needs no snapshot for a server whose log continues it: package consensus asks the server first.
-func (f *FSM) CheckSnapshot(l snapshot.Label) error {
+func (f *FSM) Admit(l snapshot.Label) error {
 	if applied, _ := f.Applied(); applied > l.Index {
 		return kv.Errorf(kv.CodeConflict, "the snapshot ends at entry %d, this server has applied entry %d", l.Index, applied)
 	}

@@ -6,12 +6,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/base/pair"
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/fsm/role"
+	"github.com/settkv/sett/internal/access"
+	"github.com/settkv/sett/internal/codec"
+	"github.com/settkv/sett/internal/feature"
+	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/kv"
 )
 
@@ -21,10 +22,10 @@ const metaStandby = "standby"
 // maxRecordBytes keeps the role within one value of the data store.
 const maxRecordBytes = engine.MaxValueBytes - 1<<10
 
-// role is the cluster's part in a pair of a source and a standby (docs/adr/0069-standby.md). It is replaced, never
+// roleState is the cluster's part in a pair of a source and a standby (docs/design/standby.md). It is replaced, never
 // changed.
-type role struct {
-	pair.Record `json:"record"`
+type roleState struct {
+	role.Record `json:"record"`
 	// Blank is set until a standby has its first copy.
 	Blank bool `json:"blank,omitzero"`
 	// Recopied is the last revision that a copy has replaced by other data of the same revision.
@@ -36,30 +37,30 @@ type role struct {
 	Revoked []uint64 `json:"revoked,omitempty"`
 }
 
-func (r *role) takesWrites() bool { return r.Phase == kv.StandbyNone }
-func (r *role) isDrained() bool {
+func (r *roleState) takesWrites() bool { return r.Phase == kv.StandbyNone }
+func (r *roleState) isDrained() bool {
 	return r.Phase == kv.StandbyDrained || r.Phase == kv.StandbyPromoting
 }
-func (r *role) takesRevisions() bool { return r.IsStandby() && !r.isDrained() }
+func (r *roleState) takesRevisions() bool { return r.IsStandby() && !r.isDrained() }
 
-func always(*role) bool { return true }
+func always(*roleState) bool { return true }
 
 // standbySteps has the roles that accept each step of command.KindStandby, and its applier.
 var standbySteps = [...]struct {
-	accepts func(*role) bool
+	accepts func(*roleState) bool
 	apply   func(*batch, *codec.Decoder) (Result, error)
 }{
-	command.StandbyChange:   {always, deciding(codec.FromJSON[pair.Record], (*batch).changeRole)},
-	command.StandbyCompared: {(*role).IsStandby, deciding(codec.FromJSON[kv.StandbyComparison], (*batch).compared)},
+	command.StandbyChange:   {always, deciding(codec.FromJSON[role.Record], (*batch).changeRole)},
+	command.StandbyCompared: {(*roleState).IsStandby, deciding(codec.FromJSON[kv.StandbyComparison], (*batch).compared)},
 	command.StandbyForce:    {always, applying((*codec.Decoder).Revision, (*batch).force)},
-	command.StandbyCopy:     {(*role).takesRevisions, (*batch).applyRestore},
-	command.StandbyReplay:   {(*role).takesRevisions, deciding(command.DecodeRevisions, (*batch).replay)},
-	command.StandbyLeases:   {(*role).IsStandby, deciding(command.DecodeLeases, (*batch).mirrorLeases)},
-	command.StandbyAccess:   {(*role).IsStandby, applying(codec.FromJSON[command.Mirror], (*batch).mirrorAccess)},
-	command.StandbySettings: {(*role).IsStandby, applying(codec.FromJSON[kv.ClusterSettings], (*batch).copySettings)},
-	command.StandbyQuota:    {(*role).IsStandby, deciding(command.DecodeQuota, (*batch).setQuota)},
-	command.StandbyResults:  {(*role).IsStandby, deciding(command.DecodeStoredResults, (*batch).adoptResults)},
-	command.StandbyErase:    {(*role).IsStandby, applying((*codec.Decoder).Revision, (*batch).eraseTo)},
+	command.StandbyCopy:     {(*roleState).takesRevisions, (*batch).applyRestore},
+	command.StandbyReplay:   {(*roleState).takesRevisions, deciding(command.DecodeRevisions, (*batch).replay)},
+	command.StandbyLeases:   {(*roleState).IsStandby, deciding(command.DecodeLeases, (*batch).mirrorLeases)},
+	command.StandbyAccess:   {(*roleState).IsStandby, applying(codec.FromJSON[access.Mirror], (*batch).mirrorAccess)},
+	command.StandbySettings: {(*roleState).IsStandby, applying(codec.FromJSON[kv.ClusterSettings], (*batch).copySettings)},
+	command.StandbyQuota:    {(*roleState).IsStandby, deciding(command.DecodeQuota, (*batch).setQuota)},
+	command.StandbyResults:  {(*roleState).IsStandby, deciding(command.DecodeStoredResults, (*batch).adoptResults)},
+	command.StandbyErase:    {(*roleState).IsStandby, applying((*codec.Decoder).Revision, (*batch).eraseTo)},
 }
 
 func (b *batch) applyStandby(d *codec.Decoder) (Result, error) {
@@ -78,7 +79,7 @@ func (b *batch) applyStandby(d *codec.Decoder) (Result, error) {
 // allows reports whether a cluster that takes no writes applies c at a feature level.
 //
 // Invariant (one writer): a kind of command that is not listed here is rejected.
-func (r *role) allows(c *command.Parsed, level uint64) bool {
+func (r *roleState) allows(c *command.Parsed, level uint64) bool {
 	switch c.Kind {
 	case command.KindStandby, command.KindInit, command.KindMember, command.KindLevel, command.KindRecover,
 		command.KindLead, command.KindClock, command.KindBackups, command.KindRolling, command.KindDeepQueues,
@@ -88,7 +89,7 @@ func (r *role) allows(c *command.Parsed, level uint64) bool {
 		return true
 	case command.KindAccess, command.KindPolicyIf: // see claimAccess
 		// Other clients of a fenced source must retry at the new writer, or it would lack their changes.
-		return r.IsStandby() || level >= feature.FencedTokens && c.Permitted && Permit(c.Permit) == PermitAlways
+		return r.IsStandby() || level >= feature.FencedTokens && c.Permitted && c.Permit == PermitAlways
 	case command.KindSettings, command.KindQuota, command.KindQuotaIf: // etcd has none to copy
 		return r.IsStandby() && r.Source.Kind == kv.SourceEtcd || setsOnlyLeaders(c)
 	case command.KindRestore: // an abort tells a client whether its restore came before the fence
@@ -99,7 +100,7 @@ func (r *role) allows(c *command.Parsed, level uint64) bool {
 }
 
 // expiryTime returns the time before which keys are due at the cluster time now.
-func (r *role) expiryTime(now uint64) uint64 {
+func (r *roleState) expiryTime(now uint64) uint64 {
 	if !r.takesWrites() {
 		return 0
 	}
@@ -107,7 +108,7 @@ func (r *role) expiryTime(now uint64) uint64 {
 }
 
 // rejection returns the error for a client's write.
-func (r *role) rejection() *kv.Error {
+func (r *roleState) rejection() *kv.Error {
 	if r.Phase == kv.StandbyFenced {
 		return kv.NotApplied(kv.CodeStandby, "this cluster takes no writes since its standby, %s, has fenced it; "+
 			"write there once it has taken over", r.other())
@@ -116,33 +117,33 @@ func (r *role) rejection() *kv.Error {
 		"write to the source, or run sett standby switch", r.other())
 }
 
-func (r *role) other() string {
+func (r *roleState) other() string {
 	return fmt.Sprintf("%s %s at %.500s", r.Source.Kind, r.SourceID, strings.Join(r.Source.Endpoints, ","))
 }
 
 // Standby returns the cluster's record and revision, and a channel that is closed when the record changes. It is for
 // this module, which must not modify the record's maps and slices.
-func (f *FSM) Standby() (pair.Record, kv.Revision, <-chan struct{}) {
-	p := f.pub.Load()
+func (rd *Reader) Standby() (role.Record, kv.Revision, <-chan struct{}) {
+	p := rd.pub.Load()
 	return p.role.Record, p.Rev, p.roleChanged
 }
 
 // StandbyPhase returns the phase of the cluster's record.
-func (f *FSM) StandbyPhase() kv.StandbyPhase { return f.pub.Load().role.Phase }
+func (rd *Reader) StandbyPhase() kv.StandbyPhase { return rd.pub.Load().role.Phase }
 
 // NeedsCertificate reports whether the cluster is a standby whose clients must show a certificate, as at its source.
-func (f *FSM) NeedsCertificate() bool { return f.pub.Load().role.NeedsCertificate }
+func (rd *Reader) NeedsCertificate() bool { return rd.pub.Load().role.NeedsCertificate }
 
 // LacksLogins reports whether the cluster is an open standby whose source demands a login.
-func (f *FSM) LacksLogins() bool {
-	p := f.pub.Load()
+func (rd *Reader) LacksLogins() bool {
+	p := rd.pub.Load()
 	return p.role.LockedOut && p.role.IsStandby() && !p.access.Enabled
 }
 
 // Distrusts reports whether the token with the hash is the copy of a standby that its source rejects. It is for this
 // module.
-func (f *FSM) Distrusts(hash [sha256.Size]byte) bool {
-	p := f.pub.Load()
+func (rd *Reader) Distrusts(hash [sha256.Size]byte) bool {
+	p := rd.pub.Load()
 	if !p.role.LockedOut || !p.access.Enabled {
 		return false
 	}
@@ -150,12 +151,20 @@ func (f *FSM) Distrusts(hash [sha256.Size]byte) bool {
 	return known && !p.own[metaTokens+name]
 }
 
+// OwnsToken reports whether the cluster is a standby or a fenced source, and the other site lacks the token with the
+// hash. It is for this module.
+func (rd *Reader) OwnsToken(hash [sha256.Size]byte) bool {
+	p := rd.pub.Load()
+	name, known := p.access.names[hash]
+	return known && p.own[metaTokens+name]
+}
+
 // AwaitsCopy reports whether the cluster is a standby without its first copy. Reads of keys and leases fail then.
-func (f *FSM) AwaitsCopy() bool { return f.pub.Load().role.Blank }
+func (rd *Reader) AwaitsCopy() bool { return rd.pub.Load().role.Blank }
 
 // checkCopied returns the error of a read while AwaitsCopy. Call it before the data is opened.
-func (f *FSM) checkCopied() error {
-	r := f.pub.Load().role
+func (rd *Reader) checkCopied() error {
+	r := rd.pub.Load().role
 	if !r.Blank {
 		return nil
 	}
@@ -166,7 +175,7 @@ func (f *FSM) checkCopied() error {
 
 // describeRole returns the stored role without its secrets.
 func describeRole(stored []byte) (string, error) {
-	var r role
+	var r roleState
 	err := codec.DecodeJSON(stored, &r)
 	r.Record = command.WithoutSecrets(r.Record)
 	return metaStandby + ": " + codec.PlainJSON(codec.EncodeJSON(r)), err

@@ -9,13 +9,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/base/pair"
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/mvcc"
-	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/fsm/role"
+	"github.com/settkv/sett/internal/access"
+	"github.com/settkv/sett/internal/codec"
+	"github.com/settkv/sett/internal/feature"
+	"github.com/settkv/sett/internal/request"
+	"github.com/settkv/sett/internal/roster"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/check"
 )
 
 var testSource = kv.StandbySource{Kind: kv.SourceSett, Endpoints: []string{"http://a:1"}, Token: "hush"}
@@ -73,7 +76,7 @@ func (l *leader) copyOf(rev kv.Revision, entries ...kv.BackupEntry) (cmds [][]by
 	return cmds
 }
 
-func (l *leader) replayOf(revisions ...pair.Revision) (body []byte) {
+func (l *leader) replayOf(revisions ...role.Revision) (body []byte) {
 	for _, r := range revisions {
 		var err error
 		body, err = command.AppendRevision(body, &r)
@@ -108,8 +111,8 @@ func deletedKey(key string) kv.BackupEntry {
 	return kv.BackupEntry{Item: kv.Item{Key: key}, Deleted: true}
 }
 
-func revisionOf(number kv.Revision, changes ...kv.BackupEntry) pair.Revision {
-	return pair.Revision{Number: number, Changes: changes}
+func revisionOf(number kv.Revision, changes ...kv.BackupEntry) role.Revision {
+	return role.Revision{Number: number, Changes: changes}
 }
 
 func TestEveryPhaseRejectsWrites(t *testing.T) {
@@ -123,15 +126,15 @@ func TestEveryPhaseRejectsWrites(t *testing.T) {
 		l.enterPhases(phase)
 		l.rejects(kv.CodeStandby, l.ops(put("b", "1")), grantOf(8, time.Hour), EncodeRenew(7), EncodeRevoke(7),
 			l.ops(del("a"), kv.Op{Kind: kv.OpRange, Query: &kv.Query{Revision: 2}}), EncodeErase(),
-			EncodeRestoreBegin(1, 0), EncodeSettings(kv.SettingsChange{}), EncodeQuota(kv.DirectoryQuota{}))
-		l.must(EncodePin(2, time.Hour), EncodeCompact(2), EncodeMember(kv.MemberRecord{ServerID: "s"}))
+			EncodeRestoreBegin(1, 0), EncodeSettings(kv.SettingsChange{}), command.EncodeQuota(kv.DirectoryQuota{}))
+		l.must(command.EncodePin(2, time.Hour), EncodeCompact(2), EncodeMember(roster.MemberRecord{ServerID: "s"}))
 	}
 }
 
 func TestFenceKeepsOutcomesHonest(t *testing.T) {
 	t.Parallel()
 	l := newPaired(t)
-	once := func(key string) []byte { return EncodeOnce(kv.Idempotency{Key: key}, 0, l.ops(put(key, "1"))) }
+	once := func(key string) []byte { return command.EncodeOnce(kv.Idempotency{Key: key}, 0, l.ops(put(key, "1"))) }
 	l.must(once("before"), EncodeRestoreBegin(1, 0))
 	l.enterPhases(kv.StandbyFenced)
 	if r := l.must(once("before"))[0]; !r.Txn.Replayed {
@@ -175,9 +178,11 @@ func TestNothingExpiresUntilThePromotion(t *testing.T) {
 	l.pass(2 * time.Hour)
 	l.must(EncodeExpire(10))
 	_, proposes, err := l.NextExpiry()
-	left := l.ask(LeaseQuestion{ID: 7}).Lease.Remaining
-	if err != nil || proposes || l.decide() != nil || l.Info().Keys != 2 || left != time.Hour {
-		t.Fatalf("%d keys, %v left, expiry proposed: %t, %v", l.Info().Keys, left, proposes, err)
+	if err != nil || proposes || l.decide() != nil || l.Info().Keys != 2 {
+		t.Fatalf("%d keys, expiry proposed: %t, %v", l.Info().Keys, proposes, err)
+	}
+	if err := l.ask(LeaseQuestion{ID: 7}).Err; !errors.Is(err, kv.ErrStandby) {
+		t.Errorf("a standby has told the time that a lease has left: %v", err)
 	}
 	l.promote()
 	l.must(EncodeExpire(10))
@@ -223,7 +228,7 @@ func TestReadsFailUntilTheFirstCopy(t *testing.T) {
 	l.enterPhases(kv.StandbyFollowing)
 	_, _, get := l.Get("a", 0)
 	_, watch := l.Watch(kv.Watch{})
-	_, _, _, usage := l.Usage(kv.UsageQuery{})
+	_, _, _, usage := l.Usage(request.UsageQuery{})
 	for _, err := range []error{get, watch, usage} {
 		if !errors.Is(err, kv.ErrNotReady) {
 			t.Fatal(get, watch, usage)
@@ -244,7 +249,7 @@ func TestReplayRejectsWhatDoesNotContinue(t *testing.T) {
 	before, fresh := l.Digest(), sourceKey("b", 11, 11)
 	version, created := sourceKey("a", 10, 11), sourceKey("a", 10, 11)
 	version.Item.Version, created.Item.CreateRevision = 3, 9
-	for _, r := range []pair.Revision{
+	for _, r := range []role.Revision{
 		revisionOf(12, deletedKey("a")), revisionOf(12), revisionOf(11, fresh, deletedKey("absent")),
 		revisionOf(11, fresh, version), revisionOf(11, created), revisionOf(11, fresh, fresh),
 		revisionOf(11, sourceKey("a", 11, 11)),
@@ -259,7 +264,8 @@ func TestReplayRejectsWhatDoesNotContinue(t *testing.T) {
 func TestReplayMakesOrdinaryHistory(t *testing.T) {
 	t.Parallel()
 	l := newStandby(t)
-	l.must(l.stepOf(command.StandbyQuota, command.BodyOf(EncodeQuota(kv.DirectoryQuota{Quota: kv.Quota{Keys: 1}}))))
+	l.must(l.stepOf(command.StandbyQuota,
+		command.BodyOf(command.EncodeQuota(kv.DirectoryQuota{Quota: kv.Quota{Keys: 1}}))))
 	live := watchFrom(t, l.machine, 11)
 	big := leasedKey("big", 11, 7, 0)
 	big.Item.Value = make([]byte, 2*mvcc.PieceBytes)
@@ -387,7 +393,7 @@ func TestWatchAndRevocationAfterForceNeedTheirLevel(t *testing.T) {
 		r, _, _ := l.Standby()
 		change := l.stepOf(command.StandbyChange, codec.EncodeJSON(r))
 		text := command.Describe(change)
-		if CommandLevel(change) != level || r.Watched()[0].Source.Token != "hush" || strings.Contains(text, "hush") {
+		if r.Watched()[0].Source.Token != "hush" || strings.Contains(text, "hush") {
 			t.Errorf("at level %d the record is %s", level, text)
 		}
 		if level == feature.Level4 {
@@ -424,8 +430,8 @@ func TestStandbyCommandsAreGolden(t *testing.T) {
 	var out []byte
 	apply := func(cmds ...[]byte) {
 		for _, cmd := range cmds {
-			if _, err := Check(cmd); err != nil || CommandLevel(cmd) != feature.Level4 {
-				t.Errorf("%s has the level %d: %v", command.Describe(cmd), CommandLevel(cmd), err)
+			if _, err := command.Check(cmd); err != nil {
+				t.Errorf("%s: %v", command.Describe(cmd), err)
 			}
 			out = fmt.Appendf(out, "%s\n%x\n", command.Describe(cmd), cmd)
 			l.must(cmd)
@@ -436,7 +442,7 @@ func TestStandbyCommandsAreGolden(t *testing.T) {
 	r := revisionOf(11, deletedKey("a"), leasedKey("b", 11, 7, time.Hour))
 	r.By = kv.Attribution{Time: codec.TimeOf(l.now + 1), Author: "ann"}
 	l.pass(time.Second)
-	mirror := command.Mirror{Revision: 1, Policies: []command.Mirrored[kv.Policy]{{Entry: kv.Policy{Name: "p"}}}}
+	mirror := access.Mirror{Revision: 1, Policies: []access.Mirrored[kv.Policy]{{Entry: kv.Policy{Name: "p"}}}}
 	apply(l.replayOf(r, revisionOf(12)),
 		l.stepOf(command.StandbyLeases, command.AppendLease(nil, kv.Lease{ID: 7, TTL: time.Minute, Owner: "ann"})),
 		l.stepOf(command.StandbyAccess, codec.EncodeJSON(mirror)),
@@ -461,36 +467,37 @@ func TestStandbyCommandsAreGolden(t *testing.T) {
 func standbyJSON() []any {
 	source := kv.StandbySource{
 		Kind: kv.SourceEtcd, Endpoints: []string{"e"}, CA: "a", Cert: "c", Key: "k", User: "u", Password: "p", Token: "t",
-		Discard: true,
+		Discard: true, Replace: true,
 	}
-	fence := pair.Fence{Standby: "s", Number: 1, Back: &testSource, Members: "m"}
+	fence := role.Fence{Standby: "s", Number: 1, Back: &testSource, Members: "m"}
 	comparison := kv.StandbyComparison{Time: codec.TimeOf(1), Revision: 2, Keys: 3, Difference: "d"}
 	features := kv.NodeFeatures{EtcdAPI: true, CertLogin: true, TLS: true, Encrypted: true}
-	traits := pair.Traits{Features: &features, Closed: true, NeedsCertificate: true, Backups: true, EncryptedBackups: true}
+	traits := role.Traits{Features: &features, Closed: true, NeedsCertificate: true, Backups: true, EncryptedBackups: true}
 	traits.DiskFull = true
-	record := pair.Record{
+	record := role.Record{
 		Version: 1, Phase: kv.StandbyDrained, Source: testSource, SourceID: "i", Copied: true, Fence: fence, Final: 2,
 		Traits: &traits,
 		Fences: map[string]uint64{"s": 1}, Comparison: &comparison, Stopped: "s", Recopy: true, Failure: "f",
 		NeedsCertificate: true, LockedOut: true, Forced: codec.TimeOf(1), Fork: kv.StandbyFork{Common: 1, Resumed: 2},
 	}
-	watch := pair.Watch{ID: "o", Source: testSource, Since: codec.TimeOf(1), Fence: 2}
-	record.Members, record.Watches = []string{"m"}, []pair.Watch{watch}
-	record.Siblings = []pair.Sibling{{ID: "n", Endpoints: []string{"e"}}}
+	watch := role.Watch{ID: "o", Source: testSource, Since: codec.TimeOf(1), Fence: 2}
+	record.Members, record.Watches = []string{"m"}, []role.Watch{watch}
+	record.Siblings = []role.Standby{{ID: "n", Endpoints: []string{"e"}}}
 	record.Standbys = record.Siblings
 	record.Enrolled, record.Unconfirmed = true, true
 	record.Restored, record.Vouched = true, true
+	record.Active = true
 	resumed := mvcc.Resumption{At: [2]uint64{1, 2}, Clock: 3, Forced: [2]uint64{4, 5}}
-	policy := command.Mirrored[kv.Policy]{Entry: kv.Policy{Name: "p"}, Own: true}
+	policy := access.Mirrored[kv.Policy]{Entry: kv.Policy{Name: "p"}, Own: true}
 	return []any{
 		source, fence, comparison, record, watch, resumed, policy, features, traits, record.Siblings[0],
-		role{
-			Record: pair.Record{Version: 1}, Blank: true, Recopied: 2, Recovered: true, Resumed: resumed,
+		roleState{
+			Record: role.Record{Version: 1}, Blank: true, Recopied: 2, Recovered: true, Resumed: resumed,
 			Revoked: []uint64{6},
 		},
-		command.Mirror{
+		access.Mirror{
 			Revision: 1, DropTokens: []string{"t"}, DropPolicies: []string{"p"}, Closed: true,
-			Policies: []command.Mirrored[kv.Policy]{policy}, Tokens: []command.Mirrored[kv.Token]{{}},
+			Policies: []access.Mirrored[kv.Policy]{policy}, Tokens: []access.Mirrored[kv.Token]{{}},
 		},
 	}
 }

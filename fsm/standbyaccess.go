@@ -7,8 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/internal/access"
+	"github.com/settkv/sett/internal/codec"
 	"github.com/settkv/sett/kv"
 )
 
@@ -35,7 +36,7 @@ func (b *batch) setOwn(own map[string]bool) {
 }
 
 // entries returns the metadata's names of all tokens and policies, and metaAccess if the cluster is closed.
-func (a *access) entries() map[string]bool {
+func (a *accessTable) entries() map[string]bool {
 	names := map[string]bool{metaAccess: a.Enabled}
 	for name := range a.tokens {
 		names[metaTokens+name] = true
@@ -74,7 +75,7 @@ func (b *batch) claimAccess(d draft) *kv.Error {
 }
 
 // mirrorAccess applies command.StandbyAccess.
-func (b *batch) mirrorAccess(c command.Mirror) Result {
+func (b *batch) mirrorAccess(c access.Mirror) Result {
 	m := b.f.metadata
 	if c.Revision != (Access{m.access}).Revision() {
 		return rejected(kv.CodePreconditionFailed, "the standby's tokens have changed meanwhile; try again")
@@ -116,20 +117,20 @@ func (b *batch) mirrorAccess(c command.Mirror) Result {
 
 // StandbyAccess returns all tokens and policies with their secrets, as the change that would make them from nothing.
 // ownClosed reports whether the cluster has closed itself. It is for this module.
-func (f *FSM) StandbyAccess() (all command.Mirror, ownClosed bool) {
-	p := f.pub.Load()
+func (rd *Reader) StandbyAccess() (all access.Mirror, ownClosed bool) {
+	p := rd.pub.Load()
 	a := Access{p.access}
 	all.Revision, all.Closed = a.Revision(), a.Enabled()
 	for _, e := range a.Policies() {
-		all.Policies = append(all.Policies, command.Mirrored[kv.Policy]{Entry: e, Own: p.own[metaPolicies+e.Name]})
+		all.Policies = append(all.Policies, access.Mirrored[kv.Policy]{Entry: e, Own: p.own[metaPolicies+e.Name]})
 	}
 	for _, e := range a.Tokens() {
-		all.Tokens = append(all.Tokens, command.Mirrored[kv.Token]{Entry: e, Own: p.own[metaTokens+e.Name]})
+		all.Tokens = append(all.Tokens, access.Mirrored[kv.Token]{Entry: e, Own: p.own[metaTokens+e.Name]})
 	}
 	return all, p.own[metaAccess]
 }
 
-// maxRevoked bounds role.Revoked.
+// maxRevoked bounds roleState.Revoked.
 const maxRevoked = 1000
 
 func shortHash(hash [sha256.Size]byte) uint64 { return binary.BigEndian.Uint64(hash[:]) }
@@ -159,7 +160,7 @@ func (b *batch) noteRevoked(d draft) {
 
 // HasRevoked reports whether the token with the hash has ended here while the cluster had a standby. It is for this
 // module.
-func (f *FSM) HasRevoked(hash [sha256.Size]byte) bool {
-	p := f.pub.Load()
+func (rd *Reader) HasRevoked(hash [sha256.Size]byte) bool {
+	p := rd.pub.Load()
 	return p.access.names[hash] == "" && slices.Contains(p.role.Revoked, shortHash(hash))
 }

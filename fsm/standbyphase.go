@@ -4,16 +4,16 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/base/pair"
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/fsm/role"
+	"github.com/settkv/sett/internal/codec"
+	"github.com/settkv/sett/internal/feature"
 	"github.com/settkv/sett/kv"
 )
 
 // changeRole applies command.StandbyChange.
-func (b *batch) changeRole(to pair.Record) (kv.TxnResult, error) {
+func (b *batch) changeRole(to role.Record) (kv.TxnResult, error) {
 	old := b.f.metadata.role
 	next := *old
 	next.Record = to
@@ -41,6 +41,7 @@ func (b *batch) changeRole(to pair.Record) (kv.TxnResult, error) {
 	if b.f.state.Level >= feature.Watches {
 		next.Settle(old.Record, codec.TimeOf(b.f.state.Clock))
 	}
+	b.settleActive(&next, false)
 	b.enterRole(next)
 	return kv.TxnResult{}, nil
 }
@@ -48,7 +49,7 @@ func (b *batch) changeRole(to pair.Record) (kv.TxnResult, error) {
 // checkChange returns an error unless next may follow r at the revision rev.
 //
 // Invariant (drained before promoted): only force makes a standby take writes without its source's last revision.
-func (r *role) checkChange(next *role, rev kv.Revision) error {
+func (r *roleState) checkChange(next *roleState, rev kv.Revision) error {
 	retires := r.Phase == kv.StandbyFenced && next.IsStandby()
 	var problem string
 	switch {
@@ -67,7 +68,7 @@ func (r *role) checkChange(next *role, rev kv.Revision) error {
 }
 
 // checkSource returns an error if next has another source, and the standby may not move.
-func (b *batch) checkSource(next *role) error {
+func (b *batch) checkSource(next *roleState) error {
 	r := b.f.metadata.role
 	mayMove := b.f.state.Level >= feature.NewSources && r.Phase == kv.StandbyFollowing && next.Phase == r.Phase
 	if !r.IsStandby() || r.Blank || mayMove || next.SourceID == r.SourceID && next.Source.Kind == r.Source.Kind {
@@ -76,7 +77,7 @@ func (b *batch) checkSource(next *role) error {
 	return kv.NotApplied(kv.CodeConflict, "this standby can't change its source: its data is that of %s", r.other())
 }
 
-func checkRecordSize(r *pair.Record) error {
+func checkRecordSize(r *role.Record) error {
 	counted := *r
 	counted.Watches = nil // each was counted as a source
 	if n := len(codec.EncodeJSON(counted)); n > maxRecordBytes {
@@ -97,7 +98,7 @@ func (b *batch) checkEmpty() error {
 }
 
 // enterRole stores next with the next version.
-func (b *batch) enterRole(next role) {
+func (b *batch) enterRole(next roleState) {
 	m := b.f.metadata
 	next.Version = m.role.Version + 1
 	if next.Phase != m.role.Phase && m.restore != nil {
@@ -122,7 +123,7 @@ func (b *batch) enterRole(next role) {
 	b.setRole(next)
 }
 
-func (b *batch) setRole(r role) {
+func (b *batch) setRole(r roleState) {
 	b.f.metadata.role = &r
 	b.set(metaStandby, codec.EncodeJSON(r))
 }
@@ -150,7 +151,10 @@ func (b *batch) force(above kv.Revision) Result {
 	switch now := codec.TimeOf(b.f.state.Clock); {
 	case next.Blank || next.takesWrites():
 	case b.f.state.Level >= feature.Watches:
-		next.NoteForce(now)
+		if b.f.state.Level == feature.Level5 { // nodes of that level must store the same record
+			next.Unconfirmed = next.IsStandby() && next.Copied && !next.Enrolled
+		}
+		next.WatchOther(now)
 	case next.takesRevisions():
 		next.Forced = now
 	}
@@ -159,6 +163,7 @@ func (b *batch) force(above kv.Revision) Result {
 		next.Fork = kv.StandbyFork{Common: common, Resumed: b.f.state.Rev}
 	}
 	next.Phase = kv.StandbyNone
+	b.settleActive(&next, true)
 	b.enterRole(next)
 	return Result{}
 }

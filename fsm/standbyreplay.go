@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/settkv/sett/internal/base/author"
-	"github.com/settkv/sett/internal/base/pair"
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/fsm/role"
+	"github.com/settkv/sett/internal/codec"
+	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/kv"
 )
 
@@ -30,7 +30,7 @@ func errGap(rev kv.Revision, format string, args ...any) error {
 // replay applies command.StandbyReplay. Each revision is atomic. Those before a rejected one stay applied.
 //
 // Invariant (no skipped revision): a standby's revision rises by one at a time, so it is its position in the source.
-func (b *batch) replay(revisions []pair.Revision) (res kv.TxnResult, err error) {
+func (b *batch) replay(revisions []role.Revision) (res kv.TxnResult, err error) {
 	s, m := &b.f.state, b.f.metadata
 	for i := 0; i < len(revisions) && err == nil; i++ {
 		switch r := &revisions[i]; {
@@ -50,7 +50,7 @@ func (b *batch) replay(revisions []pair.Revision) (res kv.TxnResult, err error) 
 	return res, err
 }
 
-func (b *batch) replayRevision(r *pair.Revision) (err error) {
+func (b *batch) replayRevision(r *role.Revision) (err error) {
 	s, m := &b.f.state, b.f.metadata
 	t := beginTxn(s, b.view, &kv.Txn{}, &m.settings)
 	t.limits.Value = kv.MaxValueBytesBound // the source may have lowered its limit since
@@ -66,7 +66,7 @@ func (b *batch) replayRevision(r *pair.Revision) (err error) {
 	}
 	// The times of the history never fall, and none is in the future.
 	m.replayed = min(max(cmp.Or(codec.Millis(r.By.Time), s.Clock), m.replayed), s.Clock)
-	b.author, b.blocks.Delay = author.Author{Name: r.By.Author, Cause: r.By.Cause}, s.Clock-m.replayed
+	b.author, b.blocks.Delay = request.Author{Name: r.By.Author, Cause: r.By.Cause}, s.Clock-m.replayed
 	_, err = b.settle(t)
 	b.blocks.Delay = 0
 	return err
@@ -131,9 +131,9 @@ func (b *batch) mirrorLease(g command.Grant) error {
 
 // EachLease calls visit with the ID, TTL, Owner and KeyCount of all leases, in the unsigned order of their ids. void is
 // set for one from before a forced promotion, which has yet to run out. It ends if visit says so.
-func (f *FSM) EachLease(visit func(l kv.Lease, void bool) bool) error {
-	resumed := &f.pub.Load().role.Resumed
-	return f.reading(func(im *mvcc.Image) error {
+func (rd *Reader) EachLease(visit func(l kv.Lease, void bool) bool) error {
+	resumed := &rd.pub.Load().role.Resumed
+	return rd.reading(func(im *mvcc.Image) error {
 		return im.EachLease(0, func(id kv.LeaseID, l *mvcc.Lease) bool {
 			ttl := time.Duration(l.TTL) * time.Millisecond
 			return visit(kv.Lease{ID: id, TTL: ttl, Owner: l.Owner, KeyCount: l.Keys}, resumed.Voids(l))
@@ -142,8 +142,8 @@ func (f *FSM) EachLease(visit func(l kv.Lease, void bool) bool) error {
 }
 
 // RestoredLeases returns the number of leases that can't be renewed, and the id of one. It is for this module.
-func (f *FSM) RestoredLeases() (n int, one kv.LeaseID, err error) {
-	err = f.reading(func(im *mvcc.Image) error {
+func (rd *Reader) RestoredLeases() (n int, one kv.LeaseID, err error) {
+	err = rd.reading(func(im *mvcc.Image) error {
 		return im.EachLease(0, func(id kv.LeaseID, l *mvcc.Lease) bool {
 			if l.Final {
 				n, one = n+1, id

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/mvcc"
 	"github.com/settkv/sett/kv"
 )
 

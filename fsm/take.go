@@ -3,9 +3,9 @@ package fsm
 import (
 	"time"
 
-	"github.com/settkv/sett/internal/base/jobkey"
-	"github.com/settkv/sett/internal/state/command"
+	"github.com/settkv/sett/fsm/command"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/jobkey"
 )
 
 // A job without attempts gets a claim of spentWorker, so that takes pass it even if it can't be set aside. The claim

@@ -6,9 +6,9 @@ import (
 
 	"github.com/google/btree"
 
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/base/jobkey"
+	"github.com/settkv/sett/internal/feature"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/jobkey"
 )
 
 const (

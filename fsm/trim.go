@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/codec"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 )
 
@@ -59,7 +59,7 @@ func (f *FSM) TrimGradually(ctx context.Context) (int, error) {
 		}
 		if now := f.pub.Load().Rev; now != rev && !f.store.Engine().Full() {
 			rev = now
-			sleep.For(ctx, restAfterTrimStep(time.Since(stepped), time.Since(began), t.shareSince(trimmed)))
+			wait.For(ctx, restAfterTrimStep(time.Since(stepped), time.Since(began), t.shareSince(trimmed)))
 		}
 	}
 	return t.removed, nil
@@ -299,10 +299,10 @@ func (h *holds) limit(rev kv.Revision) kv.Revision {
 
 // Hold keeps the history after rev on this node, even if it is compacted, until release is called or d has passed. If
 // some of that history is gone, Hold keeps the rest.
-func (f *FSM) Hold(rev kv.Revision, d time.Duration) (release func()) {
-	f.holds.mu.Lock()
-	defer f.holds.mu.Unlock()
-	return f.holds.takeLocked(max(rev, f.holds.floor), d)
+func (rd *Reader) Hold(rev kv.Revision, d time.Duration) (release func()) {
+	rd.holds.mu.Lock()
+	defer rd.holds.mu.Unlock()
+	return rd.holds.takeLocked(max(rev, rd.holds.floor), d)
 }
 
 // DropHolds lets the next trim remove all compacted history. Scans and backups that need it end with kv.ErrCompacted.

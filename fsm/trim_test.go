@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/state/mvcc"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/fsm/mvcc"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/long"
 )
 
 // The oldest revision fills many change blocks, which stay until another revision is the oldest. That may happen

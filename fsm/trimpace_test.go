@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/settkv/sett/internal/testing/check"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/check"
 )
 
 func TestTrimIsSpreadOverItsLeisure(t *testing.T) {

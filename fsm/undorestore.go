@@ -4,30 +4,44 @@ import (
 	"context"
 	"slices"
 
-	"github.com/settkv/sett/internal/base/undo"
-	"github.com/settkv/sett/internal/state/integrity"
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/integrity"
+	"github.com/settkv/sett/fsm/mvcc"
 	"github.com/settkv/sett/kv"
 )
 
 // restoreUndo plans an undo of revisions that begin with a restore, or before one.
 type restoreUndo struct {
-	f       *FSM
+	rd      *Reader
 	planner *mvcc.UndoPlanner
 	base    kv.Revision // of the current data set
 }
 
-// Each implements undo.Plan.Each.
-func (u restoreUndo) Each(ctx context.Context, visit func(*undo.Step) error) error {
+// Each implements mvcc.UndoPlan.Each.
+func (u restoreUndo) Each(ctx context.Context, visit func(*mvcc.UndoStep) error) error {
 	if err := u.verify(ctx); err != nil {
 		return err
 	}
 	return u.planner.Compare(ctx, u.open, visit)
 }
 
+// Survey implements mvcc.UndoPlan.Survey. The restore is torn if a key that is not selected would need a step.
+func (u restoreUndo) Survey(ctx context.Context) (s mvcc.UndoSurvey, err error) {
+	others := *u.planner
+	others.Key = func(key string) bool {
+		selected := u.planner.Key(key)
+		s.Found = s.Found || selected
+		return !selected && s.Torn == 0
+	}
+	err = others.Compare(ctx, u.open, func(*mvcc.UndoStep) error {
+		s.Torn = u.base
+		return nil
+	})
+	return s, err
+}
+
 // open returns the versions that mvcc.UndoPlanner.Compare needs.
 func (u restoreUndo) open() (v mvcc.Versions, err error) {
-	newest, err := u.f.read()
+	newest, err := u.rd.read()
 	if err != nil {
 		return nil, err
 	}

@@ -10,15 +10,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/base/author"
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/base/undo"
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/state/mvcc"
-	"github.com/settkv/sett/internal/testing/check"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/codec"
+	"github.com/settkv/sett/internal/feature"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/check"
+	"github.com/settkv/sett/test/long"
 )
 
 func newRestorable(t *testing.T) *machine {
@@ -30,7 +27,7 @@ func newRestorable(t *testing.T) *machine {
 func itemOf(key, value string) kv.Item { return kv.Item{Key: key, Value: []byte(value), Version: 1} }
 
 func onlyRevision(rev kv.Revision) kv.Undo {
-	return kv.Undo{Selection: kv.Selection{From: rev, To: rev}}
+	return kv.Undo{Selection: kv.Selection{From: rev, To: rev}, Partial: true}
 }
 
 // takeBack trims the store, and executes an undo in one transaction. It returns the keys that were skipped.
@@ -43,7 +40,7 @@ func (m *machine) takeBack(q kv.Undo) (skipped []string, err error) {
 		return nil, err
 	}
 	var ops []kv.Op
-	err = plan.Each(m.t.Context(), func(s *undo.Step) error {
+	err = plan.Each(m.t.Context(), func(s *mvcc.UndoStep) error {
 		if s.Action == kv.UndoSkip {
 			skipped = append(skipped, s.Key+" "+string(s.Reason))
 			return nil
@@ -79,10 +76,10 @@ func TestUndoOfARestoreKeepsEarlierAndLaterWrites(t *testing.T) {
 		last := m.mustTxn(put("new", "later"), put("rewritten", "later")).Revision
 		if compacted {
 			m.apply(EncodeCompact(last))
-			strict := onlyRevision(rev)
-			strict.Strict = true
-			if _, err := m.takeBack(strict); !errors.Is(err, kv.ErrPreconditionFailed) {
-				t.Errorf("a strict undo without the later history: %v", err)
+			whole := onlyRevision(rev)
+			whole.Partial = false
+			if _, err := m.takeBack(whole); !errors.Is(err, kv.ErrPreconditionFailed) {
+				t.Errorf("a whole undo without the later history: %v", err)
 			}
 		}
 		m.restart()
@@ -122,7 +119,7 @@ func TestUndoOfARestoreShrinksValuesFirst(t *testing.T) {
 	plan, err := m.PlanUndo(onlyRevision(rev), PermitAlways, anyKey)
 	check.Must(t, err)
 	order := ""
-	check.Must(t, plan.Each(t.Context(), func(s *undo.Step) error {
+	check.Must(t, plan.Each(t.Context(), func(s *mvcc.UndoStep) error {
 		order += s.Key
 		return nil
 	}))
@@ -236,11 +233,5 @@ func TestReplacedDataNeedsTheFourthLevel(t *testing.T) {
 	m.restore(1)
 	if m.metadata.replaced != nil {
 		t.Errorf("the third level keeps %+v", m.metadata.replaced)
-	}
-	above := EncodeRestoreAbove(1, 0, 9, [32]byte{})
-	for _, cmd := range [][]byte{EncodeForgetReplaced(1), above, EncodeBy(author.Author{Name: "root"}, above)} {
-		if level := command.Level(cmd); level != feature.Level4 {
-			t.Errorf("%x has the level %d", cmd, level)
-		}
 	}
 }

@@ -5,7 +5,7 @@ import (
 
 	"github.com/google/btree"
 
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/mvcc"
 	"github.com/settkv/sett/kv"
 )
 

@@ -5,28 +5,28 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/settkv/sett/internal/state/mvcc"
-	"github.com/settkv/sett/internal/state/watch"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/fsm/watch"
 	"github.com/settkv/sett/kv"
 )
 
-// Watcher follows the changes of a range. It implements kv.Watcher.
+// Watcher follows the changes of a range. It implements request.Watcher.
 type Watcher struct{ *watch.Watcher }
 
 // Watch starts to follow changes. It returns invalid-argument if q.From is later than the revision after the newest
 // one without q.Future, and compacted if it is older than the oldest revision that is kept. The caller must close the watcher.
-func (f *FSM) Watch(q kv.Watch) (*Watcher, error) {
-	if err := f.checkCopied(); err != nil {
+func (rd *Reader) Watch(q kv.Watch) (*Watcher, error) {
+	if err := rd.checkCopied(); err != nil {
 		return nil, err
 	}
-	f.hub.Await(f.pub.Load().Rev) // readers see a revision a moment before the hub does
-	w, err := f.hub.Watch(q)
+	rd.hub.Await(rd.pub.Load().Rev) // readers see a revision a moment before the hub does
+	w, err := rd.hub.Watch(q)
 	if err != nil {
 		return nil, err
 	}
 	// Check the history only after the watcher is registered. A restore is published to readers before the hub learns
 	// of it, so either this check or the hub notices it.
-	p := f.pub.Load()
+	p := rd.pub.Load()
 	s := p.State
 	if q.Unpinned {
 		s.Compact = max(s.Compact, p.floor)
@@ -38,14 +38,14 @@ func (f *FSM) Watch(q kv.Watch) (*Watcher, error) {
 		}
 		w.Reset()
 	}
-	if q.From != 0 && f.isErased(q.From) {
+	if q.From != 0 && rd.isErased(q.From) {
 		w.BeginInHistory() // the events in memory still have the erased values
 	}
 	return &Watcher{w}, nil
 }
 
 // RouseWatchers resumes all watchers that doze.
-func (f *FSM) RouseWatchers() { f.hub.Rouse() }
+func (rd *Reader) RouseWatchers() { rd.hub.Rouse() }
 
 // freshBytes bounds the values in pieces that the events of one revision keep, or share once a watcher has read them.
 // Each watcher reads bigger values from disk.
@@ -127,8 +127,8 @@ type storedValue struct {
 
 // withPrevious returns a copy of events with their previous values, or nil if it can't read them from the data set that
 // began at base. Each watcher then meets the cause in the history.
-func (f *FSM) withPrevious(events []*kv.Event, stored []storedValue, base kv.Revision) []*kv.Event {
-	im, err := f.read()
+func (rd *Reader) withPrevious(events []*kv.Event, stored []storedValue, base kv.Revision) []*kv.Event {
+	im, err := rd.read()
 	if err != nil {
 		return nil
 	}

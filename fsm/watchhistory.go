@@ -5,21 +5,21 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/base/budget"
-	"github.com/settkv/sett/internal/state/mvcc"
-	"github.com/settkv/sett/internal/state/watch"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/fsm/watch"
+	"github.com/settkv/sett/internal/budget"
+	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/kv"
 )
 
 // history implements watch.History with the change blocks.
-type history struct{ *FSM }
+type history struct{ *Reader }
 
 // Read implements watch.History. If a snapshot is being installed, or the store has a restore that is not published
 // yet, Read pauses the watcher until the next state is published.
-func (f history) Read(ctx context.Context, from kv.Revision, r *watch.Reading) error {
-	before := f.pub.Load()
-	err := f.failIfCorrupt(f.readEvents(from, r))
+func (h history) Read(ctx context.Context, from kv.Revision, r *watch.Reading) error {
+	before := h.pub.Load()
+	err := h.failIfCorrupt(h.readEvents(from, r))
 	if err == nil {
 		return nil
 	}
@@ -32,18 +32,18 @@ func (f history) Read(ctx context.Context, from kv.Revision, r *watch.Reading) e
 	return err
 }
 
-func (f history) readEvents(from kv.Revision, r *watch.Reading) error {
+func (h history) readEvents(from kv.Revision, r *watch.Reading) error {
 	if keys, ok := r.Keys(); ok {
-		return f.readKeys(from, keys, r)
+		return h.readKeys(from, keys, r)
 	}
-	im, err := f.imageAt(0)
+	im, err := h.imageAt(0)
 	if err != nil {
 		return err
 	}
 	defer im.Close()
 	oldest := im.State.Compact
 	if r.Unpinned() {
-		oldest = max(oldest, f.pub.Load().floor)
+		oldest = max(oldest, h.pub.Load().floor)
 	}
 	if from < oldest {
 		s := im.State
@@ -54,7 +54,7 @@ func (f history) readEvents(from kv.Revision, r *watch.Reading) error {
 		return mvcc.ErrMissing(from)
 	}
 	im.Replayed = true
-	b := storedBatch{f: f.FSM, im: im, r: r, oldest: oldest}
+	b := storedBatch{rd: h.Reader, im: im, r: r, oldest: oldest}
 	if err := b.addChanges(from); err != nil {
 		return err
 	}
@@ -63,7 +63,7 @@ func (f history) readEvents(from kv.Revision, r *watch.Reading) error {
 
 // storedBatch reads one batch of events from the change blocks.
 type storedBatch struct {
-	f  *FSM
+	rd *Reader
 	im *mvcc.Image
 	r  *watch.Reading
 	// oldest is the oldest revision that r may read.
@@ -109,7 +109,7 @@ func (b *storedBatch) addEvent(c *mvcc.KeyChange) (err error) {
 		after, err = im.Changed(c, c.Rev)
 	}
 	if err == nil && r.Previous(c.Rev <= b.oldest) && c.Replaced != 0 {
-		if b.f.isErased(c.Rev) {
+		if b.rd.isErased(c.Rev) {
 			return mvcc.ErrReplacedGone(c.Rev)
 		}
 		before, err = im.Changed(c, c.Replaced)
@@ -152,14 +152,14 @@ func (b *storedBatch) readAwaited() (err error) {
 }
 
 // Hold implements watch.History.
-func (f history) Hold(rev kv.Revision) (release func()) {
-	release, _ = f.holds.take(rev, maxHold)
+func (h history) Hold(rev kv.Revision) (release func()) {
+	release, _ = h.holds.take(rev, maxHold)
 	return release
 }
 
 // readKeys offers r the keys of a range at rev.
-func (f history) readKeys(rev kv.Revision, keys kv.Range, r *watch.Reading) error {
-	im, err := f.reopen(rev, rev)
+func (h history) readKeys(rev kv.Revision, keys kv.Range, r *watch.Reading) error {
+	im, err := h.reopen(rev, rev)
 	if err != nil {
 		return err
 	}

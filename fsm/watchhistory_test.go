@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/settkv/sett/internal/state/mvcc"
-	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/fsm/mvcc"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/check"
 )
 
 func TestPreviousValuesFromTheDiskEndABatch(t *testing.T) {

@@ -3,7 +3,7 @@ package fsm
 import (
 	"context"
 
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/mvcc"
 	"github.com/settkv/sett/kv"
 )
 
@@ -12,8 +12,8 @@ import (
 const windowRevisionBytes = 64
 
 // UndoFrom returns the oldest revision of an undo window that begins at the cluster time ms, and has a budget of maxBytes.
-func (f *FSM) UndoFrom(ms, maxBytes uint64) (kv.Revision, error) {
-	return readOne(f, func(im *mvcc.Image) (kv.Revision, error) { return im.Retained(ms, maxBytes, windowRevisionBytes) })
+func (rd *Reader) UndoFrom(ms, maxBytes uint64) (kv.Revision, error) {
+	return readOne(rd, func(im *mvcc.Image) (kv.Revision, error) { return im.Retained(ms, maxBytes, windowRevisionBytes) })
 }
 
 // hidden is the history that this node keeps although it is compacted for etcd's clients. It does not count for their quota.
@@ -38,7 +38,7 @@ func (f *FSM) countHidden(ctx context.Context) error {
 	if p.switching || p.floor <= max(h.upTo, p.Compact) {
 		return nil
 	}
-	more, err := readOne(f, func(im *mvcc.Image) (uint64, error) { return im.HistoryBytes(ctx, h.upTo, p.floor) })
+	more, err := readOne(f.Reader, func(im *mvcc.Image) (uint64, error) { return im.HistoryBytes(ctx, h.upTo, p.floor) })
 	if err != nil {
 		return err
 	}

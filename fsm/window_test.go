@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/base/author"
-	"github.com/settkv/sett/internal/base/feature"
-	"github.com/settkv/sett/internal/state/codec"
-	"github.com/settkv/sett/internal/state/mvcc"
+	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/codec"
+	"github.com/settkv/sett/internal/feature"
+	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/kv"
 )
 
@@ -71,7 +71,7 @@ func TestSignaturesAreGolden(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	by := func(name string, cause kv.Cause) []byte {
-		return EncodeBy(author.Author{Name: name, Cause: cause}, mustEncode(t, kv.Txn{Then: []kv.Op{put("k", "v")}}))
+		return EncodeBy(request.Author{Name: name, Cause: cause}, mustEncode(t, kv.Txn{Then: []kv.Op{put("k", "v")}}))
 	}
 	m.ApplyBatch([]Log{m.entry(500, by("", 0))})
 	m.ApplyBatch([]Log{

@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/settkv/sett/internal/front/httprules"
+	"github.com/settkv/sett/httpapi/gate"
 )
 
 // prefers reports whether the lines of a header that lists alternatives select other instead of usual. The higher weight
@@ -42,7 +42,7 @@ func weigh(lines []string, alternative string) (w weight) {
 	alternative, _, _ = strings.Cut(alternative, ";")
 	alternative = strings.TrimSpace(alternative)
 	mainType, _, _ := strings.Cut(alternative, "/")
-	for element := range httprules.Backward(lines, ',') {
+	for element := range gate.Backward(lines, ',') {
 		name, args, _ := strings.Cut(element, ";")
 		name = strings.TrimSpace(name)
 		var match specificity
@@ -65,7 +65,7 @@ func weigh(lines []string, alternative string) (w weight) {
 
 // quality returns the parameter q of an element. It is 1 if it is missing or malformed.
 func quality(args string) float64 {
-	if q, err := strconv.ParseFloat(httprules.Param(args, "q"), 64); err == nil && q >= 0 && q < 1 {
+	if q, err := strconv.ParseFloat(gate.HeaderParam(args, "q"), 64); err == nil && q >= 0 && q < 1 {
 		return q
 	}
 	return 1

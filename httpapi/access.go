@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/settkv/sett/internal/base/adminname"
-	"github.com/settkv/sett/internal/base/expect"
+	"github.com/settkv/sett/internal/access"
+	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -37,7 +37,7 @@ func (s *Server) getPolicy(ctx context.Context, x *exchange) error {
 	name := x.pathID(policyPrefix)
 	policies, _, err := x.session.Access(ctx)
 	if i := slices.IndexFunc(policies, func(p kv.Policy) bool { return p.Name == name }); i >= 0 {
-		return x.writeTagged(expect.PolicyTag(&policies[i]), wire.NewPolicy(policies[i]))
+		return x.writeTagged(request.PolicyTag(&policies[i]), wire.NewPolicy(policies[i]))
 	}
 	return cmp.Or(err, error(kv.Errorf(kv.CodeNotFound, "there is no policy %s", quote(name))))
 }
@@ -58,7 +58,7 @@ func (s *Server) putPolicy(ctx context.Context, x *exchange) error {
 		return err
 	}
 	p, err := f.Policy(x.pathID(policyPrefix))
-	if err != nil {
+	if err := cmp.Or(err, p.CheckScope(), checkSameName(f.Name, p.Name)); err != nil {
 		return err
 	}
 	return x.changePolicy(ctx, body, kv.AccessChange{SetPolicy: &p})
@@ -70,11 +70,21 @@ func (s *Server) putToken(ctx context.Context, x *exchange) error {
 	if err != nil {
 		return err
 	}
-	c, err := f.Change(x.pathID(tokenPrefix))
-	if err != nil {
+	name := x.pathID(tokenPrefix)
+	c, err := f.Change(name)
+	if err := cmp.Or(err, checkSameName(f.Name, name)); err != nil {
 		return err
 	}
 	return x.changeAccess(ctx, body, c)
+}
+
+// checkSameName rejects a name in a body that differs from the one in the path.
+func checkSameName(inBody, inPath string) error {
+	if inBody != "" && inBody != inPath {
+		return kv.Errorf(kv.CodeInvalidArgument, "the body has the name %s, and the path %s; leave it out of the body",
+			quote(inBody), quote(inPath))
+	}
+	return nil
 }
 
 func (s *Server) deletePolicy(ctx context.Context, x *exchange) error {
@@ -82,7 +92,7 @@ func (s *Server) deletePolicy(ctx context.Context, x *exchange) error {
 }
 
 func (s *Server) deleteToken(ctx context.Context, x *exchange) error {
-	return x.changeAccess(ctx, nil, kv.AccessChange{DropToken: x.pathID(tokenPrefix)})
+	return x.writeDone(x.session.DropAccess(ctx, kv.AccessChange{DropToken: x.pathID(tokenPrefix)}, x.once(nil)))
 }
 
 func (s *Server) postEnable(ctx context.Context, x *exchange) error {
@@ -94,6 +104,9 @@ func (s *Server) postEnable(ctx context.Context, x *exchange) error {
 	if f == (wire.EnableAccess{Existing: true}) {
 		return x.changeAccess(ctx, body, kv.AccessChange{Edit: &kv.AccessEdit{Kind: kv.EditEnable}})
 	}
+	if f.Existing {
+		return kv.Errorf(kv.CodeInvalidArgument, "the body has sha256 and existing; give one of them")
+	}
 	sum, err := wire.ParseSHA256(f.SHA256)
 	if err != nil {
 		return err
@@ -103,7 +116,7 @@ func (s *Server) postEnable(ctx context.Context, x *exchange) error {
 	if err != nil && kv.AsError(err).Code != kv.CodeUnauthenticated && !errors.Is(err, kv.ErrForbidden) {
 		return err
 	}
-	name := adminname.Choose(adminname.Usual, policies, tokens)
+	name := access.ChooseAdminName(access.UsualAdminName, policies, tokens)
 	return x.changeAccess(ctx, body, kv.AccessChange{
 		Enable: true, SetPolicy: &kv.Policy{Name: name, Cluster: []kv.Permission{kv.PermissionAuth}},
 		SetToken: &kv.Token{Name: name, Policy: name, Hash: sum},
@@ -120,13 +133,16 @@ func (x *exchange) changePolicy(ctx context.Context, body []byte, c kv.AccessCha
 	if err != nil {
 		return err
 	}
-	if cond != nil {
+	switch {
+	case cond != nil:
 		err = x.session.ChangePolicyIf(ctx, *cond, c, x.once(body))
-	} else {
+	case c.SetPolicy == nil:
+		err = x.session.DropAccess(ctx, c, x.once(body))
+	default:
 		err = x.session.ChangeAccess(ctx, c, x.once(body))
 	}
 	if err == nil && c.SetPolicy != nil {
-		x.setTag(expect.PolicyTag(c.SetPolicy))
+		x.setTag(request.PolicyTag(c.SetPolicy))
 	}
 	return x.writeDone(err)
 }

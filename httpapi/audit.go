@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/httpapi/gate"
 )
 
 // auditTarget returns the path and the query for the audit log. The query has only parameters that the route knows: others

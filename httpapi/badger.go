@@ -3,8 +3,6 @@ package httpapi
 import (
 	"cmp"
 	"context"
-	"net/http"
-	"strconv"
 )
 
 // getBadgerSnapshot serves GET /v1/snapshot?format=badger. Badger's format has no end, and a proxy that speaks HTTP/1.0
@@ -20,21 +18,7 @@ func (s *Server) getBadgerSnapshot(ctx context.Context, x *exchange) error {
 	if err != nil {
 		return err
 	}
-	h := x.Header()
-	h.Set("Content-Type", backupType)
-	h.Set("Content-Length", strconv.FormatInt(snap.Bytes, 10))
-	for _, note := range snap.Notes {
-		h.Add("Sett-Note", note)
-	}
-	x.WriteHeader(http.StatusOK)
-	if x.r.Method == http.MethodHead {
-		return nil
-	}
-	err = snap.Write(unbuffered{x})
-	if err != nil {
-		s.log.Warn("snapshot for Badger ended early", "request_id", x.call.ID, "error", err)
-		panic(http.ErrAbortHandler)
-	}
+	x.sendSnapshot("Badger", snap.Bytes, snap.Notes, func() error { return snap.Write(unbuffered{x}) })
 	return nil
 }
 

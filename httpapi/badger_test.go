@@ -11,9 +11,9 @@ import (
 	"testing"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/testing/check"
-	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/check"
+	"github.com/settkv/sett/test/long"
 )
 
 const badgerSnapshot = "/v1/snapshot?format=badger"

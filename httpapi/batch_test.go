@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/httpapi"
+	"github.com/settkv/sett/httpapi/gate"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -140,7 +140,7 @@ func TestBadBatchExecutesNothing(t *testing.T) {
 
 func TestEachCallOfBatchCountsForLimit(t *testing.T) {
 	t.Parallel()
-	f := sharedFixture(t, func(c *Config) { c.Limits = httpapi.Limits{Requests: 1} }) // allows two at once
+	f := sharedFixture(t, func(c *Config) { c.Limits = gate.Limits{Requests: 1} }) // allows two at once
 	admitted := 0
 	for _, r := range f.batch(t, strings.Fields(strings.Repeat(`{"method":"GET","path":"/v1/kv/batch/none"} `, 100))) {
 		if r.Status != http.StatusTooManyRequests {

@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/settkv/sett/internal/base/budget"
-	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/httpapi/gate"
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
 )
 
@@ -150,7 +150,7 @@ func (b *bodyState) transfer() *gate.Transfer {
 	x := b.x
 	if b.client == nil {
 		evict := func() { _ = x.ctl.SetReadDeadline(time.Unix(1, 0)) } // a recorder in a test has none
-		b.client = x.s.gate.NewTransfer(gate.TransferConfig{Evict: evict, Link: http2Conn(x.r).Requests()})
+		b.client = x.s.gate.NewTransfer(gate.TransferConfig{Evict: evict, Link: x.http2.Requests()})
 	}
 	return b.client
 }
@@ -306,8 +306,6 @@ func (x *exchange) bodyError(err error, what string, limit uint64) error {
 		return kv.AsError(err)
 	case errors.As(err, new(*http.MaxBytesError)):
 		return kv.TooLarge(what, limit)
-	case !errors.Is(err, x.body.err): // a decoder has rejected what it read
-		return errEncoding(err)
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return x.errSlowBody(err)
 	}
@@ -363,7 +361,7 @@ func (x *exchange) noBody() (err error) {
 func (x *exchange) errUnusedBody() error {
 	e := kv.Errorf(kv.CodeInvalidArgument, "this request takes no body")
 	if x.call.Route == "snapshot" || x.call.Route == "backup" {
-		e.Msg += "; " + adviceRestore
+		e.Msg += "; GET /v1/snapshot downloads a backup, and PUT /v1/snapshot replaces all data by the one in its body"
 	} else if len(x.allowed) > 0 {
 		e.Msg += "; its parameters go in the query: " + strings.Join(x.allowed, ", ")
 	}

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/base/budget"
-	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/check"
 )
 
 // slowLines is an input that pauses before each of its lines.

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/settkv/sett/httpapi"
-	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/long"
 )
 
 func dial(t testing.TB, addr string) net.Conn {

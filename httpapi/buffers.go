@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"sync"
 
-	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/internal/budget"
 )
 
 const (

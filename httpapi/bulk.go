@@ -2,15 +2,16 @@ package httpapi
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
 	"mime"
 
-	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/front/gate"
-	"github.com/settkv/sett/internal/transfer/json/dump"
+	"github.com/settkv/sett/httpapi/gate"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
+	"github.com/settkv/sett/snapshot/jsonfile"
 	"github.com/settkv/sett/wire"
 )
 
@@ -46,15 +47,18 @@ func (s *Server) postBulk(_ context.Context, x *exchange) error {
 	if err := x.call.Grow(gate.RequestBytes + weight); err != nil {
 		return err
 	}
-	x.loaded = &dump.Progress{}
+	x.loaded = &jsonfile.Progress{}
 	err = x.session.Load(x.load)
-	result := wire.Loaded{Applied: x.loaded.Applied, Revision: x.call.Revision, SkippedLeased: x.loaded.SkippedLeased}
+	result := wire.Loaded{
+		Applied: x.loaded.Applied, Revision: x.call.Revision, SkippedEqual: x.loaded.SkippedEqual,
+		SkippedLeased: x.loaded.SkippedLeased, SkippedExpired: x.loaded.SkippedExpired,
+	}
 	return x.writeResult(result, err)
 }
 
 // load reads the body in batches. It applies one batch while it reads the next.
 func (x *exchange) load(apply gate.Apply) error {
-	in := &batchReader{x: x, limit: x.s.cfg.Store.Settings().MaxRequestBytes, out: make(chan []byte)}
+	in := &batchReader{x: x, limit: x.s.gate.Store().Settings().MaxRequestBytes, out: make(chan []byte)}
 	endReading := x.body.readAside(in.run)
 	defer endReading()
 	for lines := range in.out {
@@ -62,15 +66,21 @@ func (x *exchange) load(apply gate.Apply) error {
 			return err
 		}
 	}
-	if x.loaded.Lines == 0 && in.err == nil {
+	switch {
+	case in.err != nil:
+		return in.err
+	case x.loaded.Lines == 0:
 		return x.loadBatch(nil, apply)
+	case x.loaded.Start.Revision != 0 && !x.loaded.Ended && !x.accepts("Sett-Partial"): // only an export has a revision
+		return kv.Errorf(kv.CodeInvalidArgument, `the export has no line with "end", so it is not whole; make it again, `+
+			"or accept a part with the header Sett-Partial: true (ImportOptions.Partial in Go)")
 	}
-	return in.err
+	return nil
 }
 
 // loadBatch applies all lines before the first bad one in one transaction, and then advances x.loaded.
 func (x *exchange) loadBatch(lines []byte, apply gate.Apply) error {
-	p := dump.LineParser{JSON: wire.LineParser{Limits: x.s.cfg.Store.Settings()}, Progress: *x.loaded}
+	p := jsonfile.LineParser{JSON: wire.LineParser{Limits: x.s.gate.Store().Settings()}, Progress: *x.loaded}
 	if p.Ended { // only empty lines may follow
 		err := p.Parse(lines)
 		*x.loaded = p.Progress
@@ -82,12 +92,28 @@ func (x *exchange) loadBatch(lines []byte, apply gate.Apply) error {
 	}
 	wait, cancel := context.WithTimeout(ctx, x.call.Timeout)
 	defer cancel()
-	now, err := x.s.cfg.Store.Now(wait)
+	now, err := x.s.gate.Store().Now(wait)
 	if err != nil {
 		return err
 	}
 	p.Now = now
 	badLine := p.Parse(lines)
+	if p.RequiresTokens && !x.loaded.RequiresTokens && !x.accepts("Sett-Keys-Only") {
+		if required, _, err := x.s.gate.Store().AuthStatus(wait); err != nil || !required {
+			return cmp.Or(err, errOpensData("ImportOptions"))
+		}
+	}
+	if n := len(p.Ops); n > 0 && x.accepts("Sett-Skip-Equal") {
+		p.Ops = x.session.WithoutEqual(wait, p.Ops)
+		p.SkippedEqual += uint64(n - len(p.Ops))
+	}
+	if !x.accepts("Sett-Force") {
+		if job, err := x.session.FinishedJob(wait, p.Ops); job != "" {
+			return cmp.Or[error](err, kv.NotApplied(kv.CodeConflict, "jobs such as %s would come back and run again, even if "+
+				"they were finished; if you want that, send the header Sett-Force: true (ImportOptions.Force in Go, --force "+
+				"for the command)", wire.Quote(job)))
+		}
+	}
 	if len(p.Ops) > 0 || badLine == nil {
 		// A batch that changes no key is proposed too, because the response names the revision at which it was decided.
 		if err := apply(ctx, p.Ops); err != nil {
@@ -169,7 +195,7 @@ func (r *batchReader) scan() error {
 	for line := range bytes.Lines(r.buf[r.scanned:]) {
 		text, whole := bytes.CutSuffix(line, []byte{'\n'})
 		if uint64(r.scanned+len(text)-r.end) > r.limit {
-			return dump.AtLine(r.before+r.lines+1, kv.TooLarge("line", r.limit))
+			return jsonfile.AtLine(r.before+r.lines+1, kv.TooLarge("line", r.limit))
 		}
 		r.scanned += len(line)
 		if whole {

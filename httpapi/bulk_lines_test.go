@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/transfer/json/dump"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/snapshot/jsonfile"
 	"github.com/settkv/sett/wire"
 )
 
@@ -20,7 +20,7 @@ func FuzzBulkLines(f *testing.F) {
 	limits := kv.ClusterSettings{MaxKeyBytes: 64, MaxValueBytes: 1000}
 	now := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		p := dump.LineParser{JSON: wire.LineParser{Limits: limits}, Now: now}
+		p := jsonfile.LineParser{JSON: wire.LineParser{Limits: limits}, Now: now}
 		err := p.Parse(data)
 		if uint64(len(p.Ops)) > p.Applied || p.Applied > p.Lines || p.Lines > uint64(bytes.Count(data, []byte("\n")))+1 {
 			t.Fatalf("%d operations, %d applied, %d lines", len(p.Ops), p.Applied, p.Lines)

@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/settkv/sett/httpapi"
-	"github.com/settkv/sett/internal/base/budget"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/long"
 )
 
 const loadType = "Content-Type: application/x-ndjson"
@@ -41,7 +41,8 @@ func TestBulk(t *testing.T) {
 		`  {"value":"2","key":"a"}  `,
 	}, "\n")
 	w := f.load(t, lines)
-	if w.Code != 200 || w.Body.String() != `{"applied":8,"revision":3}`+"\n" || w.Header().Get("Sett-Revision") != "3" {
+	const loaded = `{"applied":8,"revision":3,"skipped_expired":1}` + "\n"
+	if w.Code != 200 || w.Body.String() != loaded || w.Header().Get("Sett-Revision") != "3" {
 		t.Fatalf("%d %s %v", w.Code, w.Body, w.Header())
 	}
 	for k, v := range map[string]string{"a": "2", "b": "é\n", "\xff": "\x00\xff", "old": "(none)", "old\xff": "(none)", "kept": "x"} {
@@ -149,7 +150,10 @@ func TestBulkBadLines(t *testing.T) {
 		`x`: kv.CodeInvalidArgument, `[]`: kv.CodeInvalidArgument, `{}`: kv.CodeInvalidArgument, `{"key":"a"}`: kv.CodeInvalidArgument, `{"value":"a"}`: kv.CodeInvalidArgument, `{"key":"","value":"a"}`: kv.CodeInvalidArgument,
 		`{"key":"a","value":"b"}x`: kv.CodeInvalidArgument, `{"key":"a","value":"b"}{}`: kv.CodeInvalidArgument, `{"key":"a","value":"b","x":1}`: kv.CodeInvalidArgument, `{"key":"a","key":"b","value":""}`: kv.CodeInvalidArgument,
 		`{"key":"a","value":"b","ttl":"1s","expires_at":"2031-01-01T00:00:00Z"}`: kv.CodeInvalidArgument, `{"key":"a","value":"b","expires_at":"tomorrow"}`: kv.CodeInvalidArgument, `{"key":"a","value":"b","expires_at":"2031-01-01T00:00:00+24:00"}`: kv.CodeInvalidArgument,
-		`{"key":"a","value":"b","expires_at":"2031-01-01T00:00:00,5Z"}`: kv.CodeInvalidArgument, `{"key":"a","value":"b","expires_at":"2031-01-01T0:00:00Z"}`: kv.CodeInvalidArgument, `{"key":"a","value":"b","expires_at":"2200-01-01T00:00:00Z"}`: kv.CodeInvalidArgument,
+
+		`{"key":"a","value":"b","expires_at":"2031-01-01 00:00:00"}`:  kv.CodeInvalidArgument,
+		`{"key":"a","value":"b","expires_at":"2200-01-01T00:00:00Z"}`: kv.CodeInvalidArgument,
+
 		`{"key":"a","value":"b","version":"1"}`: kv.CodeInvalidArgument, `{"key":"a","value_base64":"?"}`: kv.CodeInvalidArgument, "{\"key\":\"\xff\",\"value\":\"\"}": kv.CodeInvalidArgument, `{"key":"a","value":"b","revision":2}`: kv.CodeInvalidArgument,
 		`{"key":"a","value":"b","count":1}`: kv.CodeInvalidArgument, `{"delete":"a","value":"b"}`: kv.CodeInvalidArgument, `{"delete":""}`: kv.CodeInvalidArgument, `{"delete":null}`: kv.CodeInvalidArgument, `{"delete":"a","delete_base64":"YQ=="}`: kv.CodeInvalidArgument,
 		`{"begin":true}`: kv.CodeInvalidArgument, `{"begin":false}`: kv.CodeInvalidArgument, `{"end":true,"count":4}`: kv.CodeInvalidArgument, `{"end":true,"count":2}`: kv.CodeInvalidArgument, `{"end":false}`: kv.CodeInvalidArgument, `{"end":true,"count":-1}`: kv.CodeInvalidArgument,
@@ -432,7 +436,7 @@ func TestBulkThatChangesNothing(t *testing.T) {
 	f.store.behind = 2
 	for _, body := range []string{"", "\n", `{"end":true,"count":0}`, `{"delete":"none"}`, `{"key":"b","value":"x","expires_at":"2000-01-01T00:00:00Z"}`, `{"key":"b","value":"x","expires_at":"0001-01-01T00:00:00Z"}`} {
 		w := f.do(t, "POST", "/v1/kv", body, loadType)
-		if w.Code != 200 || !strings.Contains(w.Body.String(), `"revision":4}`) || w.Header().Get("Sett-Revision") != "4" {
+		if w.Code != 200 || !strings.Contains(w.Body.String(), `"revision":4`) || w.Header().Get("Sett-Revision") != "4" {
 			t.Errorf("%q: %d %s, %s", body, w.Code, w.Body, w.Header().Get("Sett-Revision"))
 		}
 	}

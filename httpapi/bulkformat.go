@@ -1,10 +1,10 @@
 package httpapi
 
 import (
-	"errors"
 	"io"
 
-	"github.com/settkv/sett/internal/transfer/format"
+	"github.com/settkv/sett/internal/format"
+	"github.com/settkv/sett/kv"
 )
 
 // formatCheck fails if the first bytes that arrive begin a binary format, which would pass for invalid text.
@@ -19,7 +19,7 @@ func (f *formatCheck) Read(p []byte) (int, error) {
 	if !f.checked && n > 0 {
 		f.checked = true
 		if k := format.OfBytes(p[:n]); k.Binary() {
-			f.err = errors.New("it is " + k.Advice())
+			f.err = kv.Errorf(kv.CodeInvalidArgument, "the body can't be read: it is %s", k.Advice())
 		}
 	}
 	if f.err != nil {

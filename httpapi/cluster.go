@@ -16,7 +16,7 @@ func (s *Server) getCluster(ctx context.Context, x *exchange) error {
 	if x.params.flag("health") {
 		wg.Go(func() { c.Health = x.session.Health(ctx) })
 	}
-	c.ClusterInfo = s.cfg.Store.Cluster(ctx)
+	c.ClusterInfo = s.gate.Store().Cluster(ctx)
 	wg.Wait()
 	c.Settings = wire.NewSettings(c.ClusterInfo.Settings)
 	return x.writeJSON(http.StatusOK, c)

@@ -68,7 +68,7 @@ func TestMembers(t *testing.T) {
 		t.Errorf("calls %s\nwant  %s", got, want)
 	}
 	f.store.calls = nil
-	f.store.fail = kv.Errorf(kv.CodeConflict, "it would lose the quorum")
+	f.store.failLate = kv.Errorf(kv.CodeConflict, "it would lose the quorum")
 	for _, req := range []string{"DELETE /v1/cluster/members/n4", "POST /v1/cluster/members/n4/demote", "POST /v1/cluster/members/n4/promote", "POST /v1/cluster/transfer"} {
 		runSteps(t, f, []step{{req: req, status: 409, code: kv.CodeConflict}})
 	}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/kv/input"
 	"github.com/settkv/sett/wire"
 )
 

@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"cmp"
 	"net/http"
 	"regexp"
 	"strconv"
@@ -51,7 +50,7 @@ func parseIfMatch(h http.Header, key string) ([]kv.Cond, error) {
 		return nil, kv.Errorf(kv.CodeInvalidArgument, `If-Match takes * or one revision in quotes, as ETag shows it, `+
 			`for example If-Match: "42"; a list is not taken`)
 	}
-	at := kv.Cond{Key: key, Target: kv.CondModRevision, Op: kv.CmpEqual, Number: uint64(r)}
+	at := r.Unchanged(key)
 	if r == 0 {
 		// An absent key compares as mod revision 0. Without the condition exists, If-Match: "0" would create a key.
 		return []kv.Cond{exists, at}, nil
@@ -59,18 +58,19 @@ func parseIfMatch(h http.Header, key string) ([]kv.Cond, error) {
 	return []kv.Cond{at}, nil
 }
 
-// preconditions returns the conditions of a write of key. Only a PUT takes If-None-Match, and only *.
+// preconditions returns the conditions of a write of key. If-None-Match takes only *.
 func (x *exchange) preconditions(key string) ([]kv.Cond, error) {
 	ifMatch, err := parseIfMatch(x.r.Header, key)
-	if err != nil || x.r.Method != http.MethodPut {
-		return ifMatch, cmp.Or(err, x.rejectHeaders("If-None-Match"))
+	if err != nil {
+		return nil, err
 	}
 	v, ok, err := singleHeader(x.r.Header, "If-None-Match")
 	if err != nil || !ok {
 		return ifMatch, err
 	}
 	if v != "*" {
-		return nil, kv.Errorf(kv.CodeInvalidArgument, "If-None-Match of a PUT takes * only (create, never replace); to replace a known revision use If-Match")
+		return nil, kv.Errorf(kv.CodeInvalidArgument,
+			"If-None-Match of a write takes * only (create, never replace); to replace a known revision use If-Match")
 	}
 	return append(ifMatch, kv.Cond{Key: key, Target: kv.CondExists, Op: kv.CmpEqual, Number: 0}), nil
 }

@@ -19,10 +19,10 @@ import (
 
 	"golang.org/x/net/http2/hpack"
 
-	"github.com/settkv/sett/internal/front/listener"
-	"github.com/settkv/sett/internal/testing/long"
-	"github.com/settkv/sett/internal/testing/testnode"
+	"github.com/settkv/sett/httpapi/listener"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/long"
+	"github.com/settkv/sett/test/testnode"
 )
 
 // testTLS returns the settings of a server with a certificate for loopback, and those of its clients.

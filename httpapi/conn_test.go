@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/settkv/sett/httpapi"
-	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/long"
 )
 
 // rejectedRequest is a request with a body that the server rejects.

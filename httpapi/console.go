@@ -7,7 +7,7 @@ import (
 
 	"github.com/gorilla/mux"
 
-	"github.com/settkv/sett/internal/front/console"
+	"github.com/settkv/sett/httpapi/console"
 )
 
 const (

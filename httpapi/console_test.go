@@ -64,7 +64,7 @@ func TestConsoleObeysAllowedHosts(t *testing.T) {
 // client adds to the connection's share of memory, so this also fails if the console gets too many files.
 func TestConsoleLoadsOnOneHTTP2Connection(t *testing.T) {
 	t.Parallel()
-	files, err := os.ReadDir("../internal/front/console/static")
+	files, err := os.ReadDir("console/static")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,10 @@
 // Package httpapi is the HTTP front end of a node: routes, parsing, problem+json, metrics. It uses the kv vocabulary and
 // knows nothing of Raft, the storage engine or other nodes. Every node offers every operation.
 //
+// The folder has all that clients reach. listener accepts their connections, and gate applies the rules of both front
+// ends. etcdapi is the second front end, locks and queues are protocols on top of the gate, console is the web console,
+// and tracing exports spans. They reach the data only through cluster/replica.
+//
 // A handler parses a request, calls the gate's session once, and maps the result to a status. The gate applies all limits and
 // rules, and writes the audit log. Handlers check only what must be rejected before the body takes memory.
 //

@@ -14,12 +14,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/settkv/sett/internal/base/deadline"
-	"github.com/settkv/sett/internal/front/gate"
-	"github.com/settkv/sett/internal/front/httprules"
-	"github.com/settkv/sett/internal/front/listener"
-	"github.com/settkv/sett/internal/transfer/json/dump"
+	"github.com/settkv/sett/httpapi/gate"
+	"github.com/settkv/sett/httpapi/listener"
+	"github.com/settkv/sett/internal/feature"
+	"github.com/settkv/sett/internal/request"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/snapshot/jsonfile"
 )
 
 // Names of Sett's own headers.
@@ -27,6 +28,7 @@ const (
 	headerRevision       = "Sett-Revision"
 	headerNode           = "Sett-Node"
 	headerCluster        = "Sett-Cluster"
+	headerFingerprint    = "Sett-Fingerprint"
 	headerServedBy       = "Sett-Served-By"
 	headerLeader         = "Sett-Leader"
 	headerLevel          = "Sett-Feature-Level"
@@ -63,20 +65,22 @@ func commonHeaders(cfg *Config) http.Header {
 const maxRequestIDBytes = 128
 
 // exchange is one request and its response. Handlers use it as their http.ResponseWriter. WriteHeader adds the headers that
-// all responses share. Only the goroutine that serves the request may use it.
+// all responses share. Only the goroutine that serves the request may use it, except for the Write of a heldBackup.
 type exchange struct {
 	http.ResponseWriter
 	s   *Server
 	r   *http.Request
 	ctl *http.ResponseController
+	// http2 is the connection of a request over HTTP/2. It is nil for other requests, and for the calls of a batch.
+	http2 *listener.Conn
 	// part is the ResponseWriter if the request is a call of a batch, and nil otherwise.
 	part *part
 
 	call     *gate.Call
-	ctx      *deadline.Context // nil until the request is admitted
-	session  gate.Session      // valid once the request is admitted, unless its route is open
-	failure  *kv.Error         // for the audit log
-	allowed  []string          // names of the query parameters that the route knows
+	ctx      *wait.DeadlineContext // nil until the request is admitted
+	session  gate.Session          // valid once the request is admitted, unless its route is open
+	failure  *kv.Error             // for the audit log
+	allowed  []string              // names of the query parameters that the route knows
 	params   params
 	onceKey  string // the request's idempotency key, or empty
 	body     bodyState
@@ -84,7 +88,7 @@ type exchange struct {
 	rejected bool // the response was sent before the body was read
 	// deletesRange is set if the request deletes a range in one transaction, and could do so in pages.
 	deletesRange bool
-	loaded       *dump.Progress // nil unless a bulk load has begun
+	loaded       *jsonfile.Progress // nil unless a bulk load has begun
 
 	// asEvent is set if the client gets 200 and an error event. Logs and metrics have the status of the error.
 	asEvent bool
@@ -94,6 +98,7 @@ type exchange struct {
 	follows bool
 	client  *gate.Transfer // nil unless the response is long, or uses HTTP/2
 	holds   atomic.Bool    // the piece that is written takes counted memory; any goroutine may read it
+	backup  *heldBackup    // if not nil, a Write must ask it for the memory, and not the call's Hold
 
 	armed  bool // the write deadline was moved and nothing was written since
 	cut    bool // the response must end incomplete
@@ -120,20 +125,15 @@ func (x *exchange) setHeader(name, value string) {
 
 // serve serves a request for a route.
 func (s *Server) serve(w http.ResponseWriter, r *http.Request, rt *route) {
-	if r.ProtoMajor > 1 {
-		release, ok := s.gate.Conns.HoldHeaders(listener.RequestHeaderBytes(r))
-		defer release()
-		if !ok {
-			panic(http.ErrAbortHandler) // a client that doesn't read could keep a response, and so the headers, waiting
-		}
-	}
-	x := &exchange{ResponseWriter: w, s: s, r: r, ctl: http.NewResponseController(w)}
+	defer s.gate.Conns.HoldHeaders(r)()
+	x := &exchange{ResponseWriter: w, s: s, r: r, ctl: http.NewResponseController(w), http2: listener.HTTP2Conn(r)}
 	x.body.src = r.Body
 	x.body.eof.Store(r.Body == nil || r.Body == http.NoBody || r.ContentLength == 0)
-	client, proxy := httprules.Client(s.gate, r.RemoteAddr, r.Header.Values)
+	client, proxy := gate.ClientAddress(s.gate, r.RemoteAddr, r.Header.Values)
 	x.serve(rt, gate.Request{
-		Remote: client, Proxy: proxy, Token: httprules.Bearer(r.Header.Values("Authorization")),
-		Rejection: s.site.CheckHost(r), Impatient: http2Conn(r).Crowded(), Conn: http2Conn(r),
+		Remote: client, Proxy: proxy, Token: gate.Bearer(r.Header.Values("Authorization")),
+		Relayed: gate.Relayed(r.Header.Values),
+		Host:    r.Host, Impatient: x.http2.Crowded(), Conn: x.http2,
 	})
 }
 
@@ -181,7 +181,7 @@ func (x *exchange) finish() {
 	if x.rejected {
 		x.linger()
 	}
-	http2Conn(x.r).Finish(x.admitted)
+	x.http2.Finish(x.admitted)
 	status, took := cmp.Or(x.status, http.StatusOK), time.Since(x.call.Start)
 	x.s.metrics.observe(x.call.Route, x.r.Method, status, took)
 	if x.s.log.Enabled(context.Background(), slog.LevelDebug) {
@@ -241,11 +241,11 @@ func (x *exchange) WriteHeader(status int) {
 			h[name] = value
 		}
 	}
-	httprules.MarkStandby(x.s.gate, h, x.r)
+	gate.MarkStandby(x.s.gate, h, x.r)
 	x.s.site.AddCORSHeaders(h, x.r)
 	if x.mayDescribe(status) {
 		x.describe()
-	} else if x.call.Route != routeConsoleFile && http2Conn(x.r).ShouldClose() {
+	} else if x.call.Route != routeConsoleFile && x.http2.ShouldClose() {
 		h.Set("Connection", "close") // the server sends GOAWAY, and the client goes on with a new connection
 	}
 	if x.asEvent {
@@ -262,14 +262,13 @@ func (x *exchange) describe() {
 	if id := x.s.clusterID(); id != "" {
 		x.setHeader(headerCluster, id)
 	}
-	x.describeOldSites()
-	if leader, _ := x.s.cfg.Store.Leader(); leader.ID != "" {
+	if leader, _ := x.s.gate.Store().Leader(); leader.ID != "" {
 		x.setHeader(headerLeader, leader.ID)
 	}
 	if isRead(x.r) {
 		return
 	}
-	if level := x.s.gate.Store().FeatureLevel(); level != 0 {
+	if level := x.s.gate.Store().FeatureLevel(); level >= feature.Floor { // else the node is catching up
 		x.setHeader(headerLevel, strconv.FormatUint(level, 10))
 	}
 }
@@ -278,7 +277,7 @@ func (x *exchange) describe() {
 func (x *exchange) describeCall() {
 	rev := x.call.Revision
 	if rev == 0 {
-		rev = x.s.cfg.Store.Revision()
+		rev = x.s.gate.Store().Revision()
 	}
 	if x.call.Replayed {
 		x.setHeader(headerReplayed, "true")
@@ -322,14 +321,16 @@ func (x *exchange) awaitClient(n int) {
 	}
 	x.armed = false
 	if x.client == nil && (x.follows || x.r.ProtoMajor > 1 || x.sent+int64(n) >= ProgressBytes) {
-		link := http2Conn(x.r).Responses()
+		link := x.http2.Responses()
 		cfg := gate.TransferConfig{Evict: x.evict, Link: link, Watch: x.follows}
 		if x.follows {
 			cfg.Holds = x.holds.Load
 		}
 		x.client = x.s.gate.NewTransfer(cfg)
 	}
-	if x.client != nil {
+	if x.client != nil && x.backup != nil {
+		x.client.WaitToSend(n, x.backup.bytes.Load())
+	} else if x.client != nil {
 		x.holds.Store(x.call.Hold.Counted())
 		x.client.WaitToSend(n, x.call.Hold.Bytes())
 	}
@@ -338,7 +339,7 @@ func (x *exchange) awaitClient(n int) {
 // evict makes the current write fail. Over HTTP/2 it ends only the stream, unless the client reads nothing of the
 // connection.
 func (x *exchange) evict() {
-	http2Conn(x.r).CloseIfStalled(time.Second)
+	x.http2.CloseIfStalled(time.Second)
 	_ = x.ctl.SetWriteDeadline(time.Unix(1, 0)) // an error has no effect, as in extendWrite
 }
 
@@ -373,7 +374,7 @@ func (x *exchange) progressTimeout() time.Duration {
 	if !x.admitted {
 		return x.s.cfg.ProgressTimeout
 	}
-	return x.s.cfg.ProgressTimeout * time.Duration(http2Conn(x.r).Streams())
+	return x.s.cfg.ProgressTimeout * time.Duration(x.http2.Streams())
 }
 
 // writeBytes responds with a complete body.
@@ -404,7 +405,7 @@ func (x *exchange) mayDescribe(status int) bool {
 }
 
 // serverTiming formats the stages as the value of a Server-Timing header, in milliseconds.
-func serverTiming(t kv.Trace) string {
+func serverTiming(t request.Trace) string {
 	ms := func(d time.Duration) float64 { return d.Seconds() * 1000 }
 	return fmt.Sprintf("forward;dur=%.3f, queue;dur=%.3f, replicate;dur=%.3f, apply;dur=%.3f, read;dur=%.3f",
 		ms(t.Forward), ms(t.Queue), ms(t.Replicate), ms(t.Apply), ms(t.Read))

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/internal/budget"
 )
 
 // slowLink is a connection that takes 5 µs to read a byte.

@@ -10,10 +10,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/settkv/sett/internal/base/backend"
-	"github.com/settkv/sett/internal/testing/faultnet"
+	"github.com/settkv/sett/cluster/replica"
+	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
+	"github.com/settkv/sett/test/faultnet"
+	"github.com/settkv/sett/test/testnode"
 )
 
 // The addresses of a simulation. They exist only in memory.
@@ -90,7 +92,7 @@ func (s *simulation) http2() *http.Transport {
 
 // value returns the value of a key at the node, or the error of the read.
 func (s *simulation) value(key string) string {
-	it, _, err := s.bridge.Get(context.Background(), key, kv.ReadOptions{}, nil, new(kv.Trace))
+	it, _, err := s.bridge.Get(context.Background(), key, kv.ReadOptions{}, nil, new(request.Trace))
 	if err != nil {
 		return err.Error()
 	}
@@ -108,7 +110,7 @@ type bridge struct {
 
 func (b *bridge) install(c *Config) {
 	b.store = c.Store.(*store)
-	c.Store, c.Login = b, func(context.Context, string) (Session, error) { return b, nil }
+	c.Store, c.Operations = b, b
 }
 
 func (b *bridge) run() {
@@ -130,11 +132,11 @@ func (b *bridge) Now(context.Context) (now time.Time, err error) {
 	return now, err
 }
 
-func (b *bridge) Begin(_ *backend.Call, t kv.Txn, w *kv.Trace) backend.Write {
-	return backend.WriteFunc(func(ctx context.Context) (kv.TxnResult, error) { return b.Txn(ctx, t, w) })
+func (b *bridge) Begin(_ *replica.Call, t kv.Txn, w *request.Trace) replica.Write {
+	return testnode.WriteFunc(func(ctx context.Context) (kv.TxnResult, error) { return b.Txn(ctx, t, w) })
 }
 
-func (b *bridge) Txn(ctx context.Context, t kv.Txn, w *kv.Trace) (r kv.TxnResult, err error) {
+func (b *bridge) Txn(ctx context.Context, t kv.Txn, w *request.Trace) (r kv.TxnResult, err error) {
 	if b.onTxn != nil {
 		if r, err = b.onTxn(ctx, t); !errors.Is(err, errGoOn) {
 			return r, err
@@ -144,7 +146,7 @@ func (b *bridge) Txn(ctx context.Context, t kv.Txn, w *kv.Trace) (r kv.TxnResult
 	return r, err
 }
 
-func (b *bridge) Get(_ context.Context, key string, o kv.ReadOptions, admit kv.Admit, w *kv.Trace) (it kv.Item, rev kv.Revision, err error) {
+func (b *bridge) Get(_ context.Context, key string, o kv.ReadOptions, admit request.Admit, w *request.Trace) (it kv.Item, rev kv.Revision, err error) {
 	b.outside(func() { it, rev, err = b.session.Get(context.Background(), key, o, nil, w) })
 	if err == nil && admit != nil {
 		err = admit(len(it.Value))

@@ -12,10 +12,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/base/backend"
+	"github.com/settkv/sett/cluster/replica"
+	"github.com/settkv/sett/internal/request"
+	"github.com/settkv/sett/internal/roster"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
-	"github.com/settkv/sett/replica"
+	"github.com/settkv/sett/test/testnode"
 )
 
 // errGoOn makes a hook of a store pass its call on to the node.
@@ -35,18 +37,19 @@ type store struct {
 	// The result of a hook replaces the node's, unless the hook returns errGoOn.
 	onTxn   func(ctx context.Context, t kv.Txn) (kv.TxnResult, error)
 	onGet   func(ctx context.Context, key string, o kv.ReadOptions) (kv.Item, kv.Revision, error)
-	onScan  func(ctx context.Context, q kv.Scan, o kv.ReadOptions) (kv.Scanner, error)
-	onWatch func(ctx context.Context, w kv.Watch) (kv.Watcher, error)
+	onScan  func(ctx context.Context, q kv.Scan, o kv.ReadOptions) (request.Scanner, error)
+	onWatch func(ctx context.Context, w kv.Watch) (request.Watcher, error)
 	// wrapWrite decorates the node's writes.
-	wrapWrite func(backend.Write, kv.Txn) backend.Write
+	wrapWrite func(replica.Write, kv.Txn) replica.Write
 
 	// The zero value of each of these leaves the node's behaviour as it is.
 	fail         error // of every operation
+	failLate     error // of the changes of the members and the standby, after the gate has passed them on
 	breakBackup  error // ends backups after their last entry
 	live, absent error
 	checks       []kv.Check
 	panics       bool // Status, StorageStats and Cluster panic
-	leader       *kv.LeaderInfo
+	leader       *roster.LeaderInfo
 	behind       kv.Revision // revisions that n1 has not applied yet
 	level        uint64      // the feature level in Status
 	caller       string
@@ -67,7 +70,7 @@ type store struct {
 // write executes ops at the node, past the server and the hooks.
 func (s *store) write(ops ...kv.Op) {
 	s.t.Helper()
-	if _, err := s.session.Txn(context.Background(), kv.Txn{Then: ops}, new(kv.Trace)); err != nil {
+	if _, err := s.session.Txn(context.Background(), kv.Txn{Then: ops}, new(request.Trace)); err != nil {
 		s.t.Errorf("write to the node: %v", err)
 	}
 }
@@ -88,7 +91,7 @@ func (s *store) reset() { s.write(kv.Op{Kind: kv.OpDeleteRange}) }
 // compact removes the history before rev.
 func (s *store) compact(rev kv.Revision) {
 	s.t.Helper()
-	if _, err := s.session.Compact(s.t.Context(), rev, new(kv.Trace)); err != nil {
+	if _, err := s.session.Compact(s.t.Context(), rev, new(request.Trace)); err != nil {
 		s.t.Fatal(err)
 	}
 }
@@ -96,7 +99,7 @@ func (s *store) compact(rev kv.Revision) {
 // item returns a key from the node. The value of a missing key is "(none)".
 func (s *store) item(key string) kv.Item {
 	s.t.Helper()
-	it, _, err := s.session.Get(s.t.Context(), key, kv.ReadOptions{}, nil, new(kv.Trace))
+	it, _, err := s.session.Get(s.t.Context(), key, kv.ReadOptions{}, nil, new(request.Trace))
 	if errors.Is(err, kv.ErrNotFound) {
 		return kv.Item{Value: []byte("(none)")}
 	}
@@ -111,7 +114,7 @@ func (s *store) value(key string) string { return string(s.item(key).Value) }
 // pins returns the node's pins.
 func (s *store) pins() []kv.Pin {
 	s.t.Helper()
-	pins, err := s.session.Pins(s.t.Context(), kv.ReadOptions{}, new(kv.Trace))
+	pins, err := s.session.Pins(s.t.Context(), kv.ReadOptions{}, new(request.Trace))
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -145,27 +148,27 @@ func (s *store) txnCount() int {
 func (s *store) watching() int { return int(s.watchers.Load()) }
 
 // lead makes n1 report another leader; "" means that there is none.
-func (s *store) lead(id, addr string) { s.leader = &kv.LeaderInfo{ID: id, HTTPAddr: addr} }
+func (s *store) lead(id, addr string) { s.leader = &roster.LeaderInfo{ID: id, HTTPAddr: addr} }
 
 // relabel credits the leader of lead with the work that the node did as the leader.
-func (s *store) relabel(w *kv.Trace) {
+func (s *store) relabel(w *request.Trace) {
 	if s.leader != nil && w.By != "" {
 		w.By = s.leader.ID
 	}
 }
 
-func (s *store) Leader() (kv.LeaderInfo, bool) {
+func (s *store) Leader() (roster.LeaderInfo, bool) {
 	if s.leader == nil {
 		return s.Replica.Leader()
 	}
-	return *s.leader, *s.leader != kv.LeaderInfo{}
+	return *s.leader, *s.leader != roster.LeaderInfo{}
 }
 
-func (s *store) AwaitLeader(context.Context) (kv.LeaderInfo, error) {
+func (s *store) AwaitLeader(context.Context) (roster.LeaderInfo, error) {
 	if l, ok := s.Leader(); ok {
 		return l, nil
 	}
-	return kv.LeaderInfo{}, kv.NotApplied(kv.CodeNoLeader, "there is no leader")
+	return roster.LeaderInfo{}, kv.NotApplied(kv.CodeNoLeader, "there is no leader")
 }
 
 func (s *store) Revision() kv.Revision { return s.Replica.Revision() - s.behind }
@@ -206,7 +209,7 @@ func (s *store) StorageStats() kv.StorageStats {
 }
 
 // Begin returns the node's own write, unless a fault or onTxn may replace the result.
-func (s *store) Begin(call *backend.Call, t kv.Txn, w *kv.Trace) backend.Write {
+func (s *store) Begin(call *replica.Call, t kv.Txn, w *request.Trace) replica.Write {
 	own := recordedWrite{s.session.Begin(call, t, w), s, t, w}
 	switch {
 	case s.wrapWrite != nil:
@@ -214,7 +217,7 @@ func (s *store) Begin(call *backend.Call, t kv.Txn, w *kv.Trace) backend.Write {
 	case s.fail == nil && s.onTxn == nil:
 		return own
 	}
-	return backend.WriteFunc(func(ctx context.Context) (kv.TxnResult, error) {
+	return testnode.WriteFunc(func(ctx context.Context) (kv.TxnResult, error) {
 		if s.fail != nil {
 			return kv.TxnResult{}, s.fail
 		}
@@ -226,13 +229,13 @@ func (s *store) Begin(call *backend.Call, t kv.Txn, w *kv.Trace) backend.Write {
 }
 
 type recordedWrite struct {
-	backend.Write
+	replica.Write
 	s     *store
 	txn   kv.Txn
-	trace *kv.Trace
+	trace *request.Trace
 }
 
-func (w recordedWrite) Stage() backend.Staged {
+func (w recordedWrite) Stage() replica.Staged {
 	staged := w.Write.Stage()
 	if staged != nil {
 		w.s.staged.Add(1)
@@ -246,7 +249,7 @@ func (w recordedWrite) Result(ctx context.Context) (kv.TxnResult, error) {
 	return w.Write.Result(ctx)
 }
 
-func (s *store) Get(ctx context.Context, key string, o kv.ReadOptions, admit kv.Admit, w *kv.Trace) (kv.Item, kv.Revision, error) {
+func (s *store) Get(ctx context.Context, key string, o kv.ReadOptions, admit request.Admit, w *request.Trace) (kv.Item, kv.Revision, error) {
 	if s.fail != nil {
 		return kv.Item{}, 0, s.fail
 	}
@@ -260,7 +263,7 @@ func (s *store) Get(ctx context.Context, key string, o kv.ReadOptions, admit kv.
 	return s.session.Get(ctx, key, o, admit, w)
 }
 
-func (s *store) View(ctx context.Context, t kv.Txn, o kv.ReadOptions, admit kv.Admit, w *kv.Trace) (kv.TxnResult, error) {
+func (s *store) View(ctx context.Context, t kv.Txn, o kv.ReadOptions, admit request.Admit, w *request.Trace) (kv.TxnResult, error) {
 	if s.fail != nil {
 		return kv.TxnResult{}, s.fail
 	}
@@ -269,7 +272,7 @@ func (s *store) View(ctx context.Context, t kv.Txn, o kv.ReadOptions, admit kv.A
 	return s.session.View(ctx, t, o, admit, w)
 }
 
-func (s *store) Scan(ctx context.Context, q kv.Scan, o kv.ReadOptions, w *kv.Trace) (kv.Scanner, error) {
+func (s *store) Scan(ctx context.Context, q kv.Scan, o kv.ReadOptions, w *request.Trace) (request.Scanner, error) {
 	if s.fail != nil {
 		return nil, s.fail
 	}
@@ -283,13 +286,13 @@ func (s *store) Scan(ctx context.Context, q kv.Scan, o kv.ReadOptions, w *kv.Tra
 	return s.session.Scan(ctx, q, o, w)
 }
 
-func (s *store) Watch(ctx context.Context, q kv.Watch) (kv.Watcher, error) {
+func (s *store) Watch(ctx context.Context, q kv.Watch) (replica.Dozer, error) {
 	if s.fail != nil {
 		return nil, s.fail
 	}
 	if s.onWatch != nil {
 		if r, err := s.onWatch(ctx, q); !errors.Is(err, errGoOn) {
-			return r, err
+			return plainWatcher{Watcher: r}, err
 		}
 	}
 	w, err := s.session.Watch(ctx, q)
@@ -300,52 +303,25 @@ func (s *store) Watch(ctx context.Context, q kv.Watch) (kv.Watcher, error) {
 	return countedWatcher{w, sync.OnceFunc(func() { s.watchers.Add(-1) })}, nil
 }
 
-func (s *store) Grant(ctx context.Context, id kv.LeaseID, ttl time.Duration, once kv.Idempotency, w *kv.Trace) (kv.Lease, kv.Revision, bool, error) {
-	if s.fail != nil {
-		return kv.Lease{}, 0, false, s.fail
-	}
-	return s.session.Grant(ctx, id, ttl, once, w)
+// plainWatcher is a request.Watcher as a replica.Dozer. The HTTP API calls none of the other methods.
+type plainWatcher struct {
+	request.Watcher
+	withoutDozing
 }
 
-func (s *store) Renew(ctx context.Context, id kv.LeaseID, w *kv.Trace) (kv.Lease, kv.Revision, error) {
-	if s.fail != nil {
-		return kv.Lease{}, 0, s.fail
-	}
-	return s.session.Renew(ctx, id, w)
-}
-
-func (s *store) Revoke(ctx context.Context, id kv.LeaseID, once kv.Idempotency, w *kv.Trace) (kv.Revision, bool, error) {
-	if s.fail != nil {
-		return 0, false, s.fail
-	}
-	return s.session.Revoke(ctx, id, once, w)
-}
-
-func (s *store) Lease(ctx context.Context, id kv.LeaseID, keys bool, admit kv.Admit, w *kv.Trace) (kv.Lease, kv.Revision, error) {
-	if s.fail != nil {
-		return kv.Lease{}, 0, s.fail
-	}
-	return s.session.Lease(ctx, id, keys, admit, w)
-}
-
-func (s *store) Leases(ctx context.Context, after kv.LeaseID, limit int, w *kv.Trace) ([]kv.Lease, bool, kv.Revision, error) {
-	if s.fail != nil {
-		return nil, false, 0, s.fail
-	}
-	return s.session.Leases(ctx, after, limit, w)
-}
+type withoutDozing struct{ replica.Dozer }
 
 type countedWatcher struct {
-	kv.Watcher
+	replica.Dozer
 	closed func()
 }
 
 func (w countedWatcher) Close() {
-	w.Watcher.Close()
+	w.Dozer.Close()
 	w.closed()
 }
 
-func (s *store) Backup(ctx context.Context, q kv.BackupQuery, w *kv.Trace) (kv.Backup, error) {
+func (s *store) Backup(ctx context.Context, q kv.BackupQuery, w *request.Trace) (kv.Backup, error) {
 	if s.fail != nil {
 		return nil, s.fail
 	}
@@ -357,25 +333,11 @@ func (s *store) Backup(ctx context.Context, q kv.BackupQuery, w *kv.Trace) (kv.B
 	return b, err
 }
 
-func (s *store) Restores(context.Context, *kv.Trace) (kv.Restores, error) {
-	return kv.Restores{Last: kv.LastRestore{Revision: 1}}, s.fail
-}
-
-func (s *store) RecordRolling(context.Context, kv.RollingRecord, *kv.Trace) error { return s.fail }
-
-func (s *store) BackupNow(context.Context, time.Time, *kv.Trace) (kv.SavedBackup, error) {
+func (s *store) BackupNow(context.Context, time.Time, *request.Trace) (kv.SavedBackup, error) {
 	if s.fail != nil {
 		return kv.SavedBackup{}, s.fail
 	}
 	return kv.SavedBackup{File: "sett-c1-20300301T000004Z.backup", Revision: 1}, nil
-}
-
-func (s *store) WholeBackupAt(ctx context.Context, c kv.Consistency, w *kv.Trace) (kv.Backup, kv.AccessState, error) {
-	if s.fail != nil {
-		return nil, kv.AccessState{}, s.fail
-	}
-	defer s.relabel(w)
-	return s.session.WholeBackupAt(ctx, c, w)
 }
 
 type brokenBackup struct {
@@ -385,39 +347,7 @@ type brokenBackup struct {
 
 func (b brokenBackup) Err() error { return b.err }
 
-func (s *store) Restore(ctx context.Context, b kv.BackupFiles, w *kv.Trace) (kv.Restored, error) {
-	if s.fail != nil {
-		return kv.Restored{}, s.fail
-	}
-	defer s.relabel(w)
-	return s.session.Restore(ctx, b, w)
-}
-
-func (s *store) Compact(ctx context.Context, rev kv.Revision, w *kv.Trace) (kv.Compaction, error) {
-	if s.fail != nil {
-		return kv.Compaction{}, s.fail
-	}
-	defer s.relabel(w)
-	return s.session.Compact(ctx, rev, w)
-}
-
-func (s *store) Pin(ctx context.Context, rev kv.Revision, ttl time.Duration, once kv.Idempotency, w *kv.Trace) (kv.Pin, bool, error) {
-	if s.fail != nil {
-		return kv.Pin{}, false, s.fail
-	}
-	defer s.relabel(w)
-	return s.session.Pin(ctx, rev, ttl, once, w)
-}
-
-func (s *store) Unpin(ctx context.Context, id string, once kv.Idempotency, w *kv.Trace) (bool, error) {
-	if s.fail != nil {
-		return false, s.fail
-	}
-	defer s.relabel(w)
-	return s.session.Unpin(ctx, id, once, w)
-}
-
-func (s *store) Pins(ctx context.Context, o kv.ReadOptions, w *kv.Trace) ([]kv.Pin, error) {
+func (s *store) Pins(ctx context.Context, o kv.ReadOptions, w *request.Trace) ([]kv.Pin, error) {
 	if s.fail != nil {
 		return nil, s.fail
 	}
@@ -426,74 +356,11 @@ func (s *store) Pins(ctx context.Context, o kv.ReadOptions, w *kv.Trace) ([]kv.P
 	return s.session.Pins(ctx, o, w)
 }
 
-func (s *store) SetSettings(ctx context.Context, c kv.SettingsChange, w *kv.Trace) (kv.ClusterSettings, error) {
-	if s.fail != nil {
-		return kv.ClusterSettings{}, s.fail
-	}
-	defer s.relabel(w)
-	return s.session.SetSettings(ctx, c, w)
-}
-
-func (s *store) Queues(ctx context.Context, q kv.QueuesQuery, w *kv.Trace) (kv.QueueList, kv.Revision, error) {
-	if s.fail != nil {
-		return kv.QueueList{}, 0, s.fail
-	}
-	return s.session.Queues(ctx, q, w)
-}
-
-func (s *store) Usage(ctx context.Context, q kv.UsageQuery, w *kv.Trace) ([]kv.Usage, string, kv.Revision, error) {
-	if s.fail != nil {
-		return nil, "", 0, s.fail
-	}
-	defer s.relabel(w)
-	return s.session.Usage(ctx, q, w)
-}
-
-func (s *store) Quotas(ctx context.Context, w *kv.Trace) ([]kv.DirectoryQuota, error) {
-	if s.fail != nil {
-		return nil, s.fail
-	}
-	defer s.relabel(w)
-	return s.session.Quotas(ctx, w)
-}
-
-func (s *store) SetQuota(ctx context.Context, q kv.DirectoryQuota, w *kv.Trace) error {
-	if s.fail != nil {
-		return s.fail
-	}
-	defer s.relabel(w)
-	return s.session.SetQuota(ctx, q, w)
-}
-
-func (s *store) Access(ctx context.Context, w *kv.Trace) ([]kv.Policy, []kv.Token, error) {
-	if s.fail != nil {
-		return nil, nil, s.fail
-	}
-	defer s.relabel(w)
-	return s.session.Access(ctx, w)
-}
-
-func (s *store) AccessState(ctx context.Context, w *kv.Trace) (kv.AccessState, error) {
-	if s.fail != nil {
-		return kv.AccessState{}, s.fail
-	}
-	defer s.relabel(w)
-	return s.session.AccessState(ctx, w)
-}
-
-func (s *store) ChangeAccess(ctx context.Context, c kv.AccessChange, once kv.Idempotency, w *kv.Trace) (bool, error) {
-	if s.fail != nil {
-		return false, s.fail
-	}
-	defer s.relabel(w)
-	return s.session.ChangeAccess(ctx, c, once, w)
-}
-
-func (s *store) Snapshot(ctx context.Context) (uint64, error) {
+func (s *store) RevisionAt(ctx context.Context, at time.Time, o kv.ReadOptions, w *request.Trace) (kv.Revision, error) {
 	if s.fail != nil {
 		return 0, s.fail
 	}
-	return s.session.Snapshot(ctx)
+	return s.session.RevisionAt(ctx, at, o, w)
 }
 
 func (s *store) May(ctx context.Context, p kv.Permission) error {
@@ -504,32 +371,32 @@ func (s *store) May(ctx context.Context, p kv.Permission) error {
 }
 
 // changeMembers records a change of the membership instead of making it, because there is no second node.
-func (s *store) changeMembers(w *kv.Trace, what ...any) error {
+func (s *store) changeMembers(w *request.Trace, what ...any) error {
 	l, _ := s.Leader()
 	w.By = l.ID
 	record(s, &s.calls, strings.TrimSuffix(fmt.Sprintln(what...), "\n"))
-	return s.fail
+	return s.failLate
 }
 
-func (s *store) AddMember(_ context.Context, spec kv.MemberSpec, w *kv.Trace) (kv.Member, bool, error) {
+func (s *store) AddMember(_ context.Context, spec kv.MemberSpec, w *request.Trace) (kv.Member, bool, error) {
 	added := !slices.Contains(s.added, spec.ID)
 	s.added = append(s.added, spec.ID)
 	return kv.Member{ID: spec.ID, RaftAddr: spec.RaftAddr, HTTPAddr: spec.HTTPAddr, Voter: spec.Voter}, added, s.changeMembers(w, "add", spec.ID, spec.Voter)
 }
 
-func (s *store) RemoveMember(_ context.Context, id string, force bool, w *kv.Trace) error {
+func (s *store) RemoveMember(_ context.Context, id string, force bool, w *request.Trace) error {
 	return s.changeMembers(w, "remove", id, force)
 }
 
-func (s *store) Promote(_ context.Context, id string, w *kv.Trace) (kv.Member, error) {
+func (s *store) Promote(_ context.Context, id string, w *request.Trace) (kv.Member, error) {
 	return kv.Member{ID: id, Voter: true}, s.changeMembers(w, "promote", id)
 }
 
-func (s *store) Demote(_ context.Context, id string, force bool, w *kv.Trace) (kv.Member, error) {
+func (s *store) Demote(_ context.Context, id string, force bool, w *request.Trace) (kv.Member, error) {
 	return kv.Member{ID: id}, s.changeMembers(w, "demote", id, force)
 }
 
-func (s *store) Transfer(_ context.Context, to string, w *kv.Trace) (string, error) {
+func (s *store) Transfer(_ context.Context, to string, w *request.Trace) (string, error) {
 	return cmp.Or(to, "n2"), s.changeMembers(w, "transfer", to)
 }
 
@@ -539,11 +406,4 @@ func backupFile(t testing.TB) string {
 	f := newFixture(t)
 	put(t, f, "a")
 	return f.do(t, "GET", "/v1/snapshot", "").Body.String()
-}
-
-func (s *store) Init(context.Context, int) (bool, error) {
-	if s.fail != nil {
-		return false, s.fail
-	}
-	return true, nil
 }

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -30,7 +31,7 @@ func (s *Server) getHistory(ctx context.Context, x *exchange) error {
 		}
 		opts.Revision = kv.Revision(rev)
 	}
-	h, err := x.session.History(ctx, kv.HistoryQuery{Key: x.params.get("key"), Limit: limit, ReadOptions: opts})
+	h, err := x.session.History(ctx, request.HistoryQuery{Key: x.params.get("key"), Limit: limit, ReadOptions: opts})
 	if err != nil {
 		return err
 	}

@@ -1,7 +1,6 @@
 package httpapi_test
 
 import (
-	"context"
 	"net/http"
 	"strings"
 	"testing"
@@ -9,20 +8,6 @@ import (
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
-
-func (s *store) History(ctx context.Context, q kv.HistoryQuery, admit kv.Admit, w *kv.Trace) (kv.History, error) {
-	if s.fail != nil {
-		return kv.History{}, s.fail
-	}
-	return s.session.History(ctx, q, admit, w)
-}
-
-func (s *store) Identity(ctx context.Context) (kv.Identity, error) {
-	if s.fail != nil {
-		return kv.Identity{}, s.fail
-	}
-	return s.session.Identity(ctx)
-}
 
 func TestHistoryCursorContinuesOnlyItsOwnCluster(t *testing.T) {
 	t.Parallel()

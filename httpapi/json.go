@@ -4,9 +4,10 @@ import (
 	"bytes"
 	"errors"
 	"net/http"
+	"unicode/utf8"
 
-	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
 	"github.com/settkv/sett/wire"
 )
 
@@ -52,9 +53,14 @@ func (x *exchange) readSmallBody() ([]byte, error) {
 	if !x.body.unread() { // an administrator gets through while bodies have no memory
 		return nil, nil
 	}
-	body, err := x.readBody("body", MaxAdminBodyBytes, 0)
+	return x.readJSON(MaxAdminBodyBytes, "the body of this request may have at most 64 KiB")
+}
+
+// readJSON returns the jsonText of a body of at most limit bytes. A longer one is rejected with the formatted message.
+func (x *exchange) readJSON(limit uint64, format string, args ...any) ([]byte, error) {
+	body, err := x.readBody("body", limit, 0)
 	if errors.Is(err, kv.ErrTooLarge) {
-		return nil, kv.NotApplied(kv.CodeTooLarge, "the body of this request may have at most 64 KiB")
+		return nil, kv.NotApplied(kv.CodeTooLarge, format, args...)
 	}
 	if err != nil {
 		return nil, err
@@ -64,8 +70,7 @@ func (x *exchange) readSmallBody() ([]byte, error) {
 
 // jsonText returns a JSON body as UTF-8 without a byte order mark.
 func (x *exchange) jsonText(body []byte) ([]byte, error) {
-	body = bytes.TrimPrefix(body, []byte(byteOrderMark))
-	if !bytes.Contains(body[:min(len(body), 4)], []byte{0}) { // JSON begins with ASCII, which has a zero byte in UTF-16
+	if len(body) == 0 || body[0] < utf8.RuneSelf { // without a mark, the decoder would only copy it
 		return body, nil
 	}
 	size := len(body) / 2 * 3 // two bytes of UTF-16 become at most three
@@ -73,14 +78,8 @@ func (x *exchange) jsonText(body []byte) ([]byte, error) {
 		return nil, err
 	}
 	text := bytes.NewBuffer(make([]byte, 0, size+bytes.MinRead))
-	if _, err := text.ReadFrom(input.Text(bytes.NewReader(body))); err != nil {
-		return nil, errEncoding(err)
-	}
-	return text.Bytes(), nil
+	_, err := text.ReadFrom(input.Text(bytes.NewReader(body)))
+	return text.Bytes(), err
 }
 
 const byteOrderMark = "\uFEFF"
-
-func errEncoding(err error) error {
-	return kv.Errorf(kv.CodeInvalidArgument, "the body can't be read: %v", err)
-}

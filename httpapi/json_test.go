@@ -5,14 +5,15 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/internal/budget"
+	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/kv"
 )
 
 // manyPins is a session with more pins than a test can create quickly.
 type manyPins struct{ *store }
 
-func (manyPins) Pins(context.Context, kv.ReadOptions, *kv.Trace) ([]kv.Pin, error) {
+func (manyPins) Pins(context.Context, kv.ReadOptions, *request.Trace) ([]kv.Pin, error) {
 	return make([]kv.Pin, 10_000), nil
 }
 
@@ -20,7 +21,7 @@ func TestLongListsAreAdmitted(t *testing.T) {
 	t.Parallel()
 	f := sharedFixture(t, func(c *Config) {
 		c.MaxInflightBytes = 1 << 20
-		c.Login = func(context.Context, string) (Session, error) { return manyPins{c.Store.(*store)}, nil }
+		c.Operations = manyPins{c.Store.(*store)}
 	})
 	hog := f.budget.Hold("")
 	if err := hog.Await(t.Context(), budget.Value{Bytes: 1 << 20, Shared: [32]byte{1}}); err != nil {

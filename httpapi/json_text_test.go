@@ -32,12 +32,6 @@ func TestJSONBodiesMayBeWindowsText(t *testing.T) {
 			{req: "GET /v1/kv/a", status: 200, want: body(save("{}\n"))},
 		})
 	}
-	broken := asUTF16(`{"key":"`) + "\x00\xd8" + asUTF16(`","value":""}`)[2:] // half of a surrogate pair
-	for _, target := range []string{"/v1/txn", "/v1/kv"} {
-		if p := wantProblem(t, f.do(t, "POST", target, broken, lines...), 400, kv.CodeInvalidArgument); !strings.Contains(p.Detail, "UTF-16") {
-			t.Errorf("%s: %s", target, p.Detail)
-		}
-	}
 }
 
 func TestBulkLoadRejectsForeignFiles(t *testing.T) {

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/httpapi/gate"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
 	"github.com/settkv/sett/wire"
 )
 
@@ -20,13 +20,15 @@ const (
 	keyPrefix = rangePath + "/"
 )
 
+const adviceStore = "to store a value, send it as the body of PUT /v1/kv/KEY"
+
 // key returns the key that the request names. It rejects an empty key and one that is longer than the cluster allows.
 func (x *exchange) key() (string, error) {
 	key := x.params.get("key")
 	if x.call.Route == routeKey {
 		key = x.pathName()
 	}
-	return key, x.s.cfg.Store.Settings().CheckKey(key)
+	return key, x.s.gate.Store().Settings().CheckKey(key)
 }
 
 func (s *Server) getKey(ctx context.Context, x *exchange) error {
@@ -229,7 +231,7 @@ func (x *exchange) finishKey(ctx context.Context, w *keyWrite) error {
 
 // readValue reads a body that is the value of key.
 func (x *exchange) readValue(key string) ([]byte, error) {
-	limits := x.s.cfg.Store.Settings()
+	limits := x.s.gate.Store().Settings()
 	what, limit := "value", limits.MaxValueBytes
 	if limits.MaxRequestBytes < limit {
 		what, limit = "request", limits.MaxRequestBytes
@@ -239,7 +241,9 @@ func (x *exchange) readValue(key string) ([]byte, error) {
 
 // writeItem responds with the JSON form of an item, or null if it is nil.
 func (x *exchange) writeItem(it *kv.Item) error {
-	return x.writeParts(func(buf []byte, next func([]byte) []byte) []byte { return wire.AppendItem(buf, it, next) })
+	return x.writeParts(func(buf []byte, next func([]byte) []byte) []byte {
+		return wire.MarkItem(wire.AppendItem(buf, it, next), it != nil && x.call.HasToken())
+	})
 }
 
 // rejectHeaders rejects a request with headers that it would have to ignore.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/settkv/sett/internal/testing/check"
-	"github.com/settkv/sett/internal/testing/testnode"
+	"github.com/settkv/sett/test/check"
+	"github.com/settkv/sett/test/testnode"
 )
 
 // BenchmarkPut sends puts to a node's own server. Its figures include the client.

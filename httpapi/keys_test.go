@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/httpapi"
-	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
 )
 
@@ -130,7 +130,7 @@ func TestConditions(t *testing.T) {
 		runSteps(t, sharedFixture(t), []step{{req: "PUT /v1/kv/a", headers: []string{h}, status: 400, code: kv.CodeInvalidArgument}})
 	}
 	for _, req := range []string{"DELETE /v1/kv/a", "POST /v1/kv/a?op=incr"} {
-		runSteps(t, sharedFixture(t), []step{{req: req, headers: []string{"If-None-Match: *"}, status: 400, code: kv.CodeInvalidArgument}})
+		runSteps(t, sharedFixture(t), []step{{req: req, headers: []string{`If-None-Match: "2"`}, status: 400}})
 	}
 	twice := []step{
 		{req: "PUT /v1/kv/a", headers: []string{"If-Match: *", "If-Match: *"}, status: 400, code: kv.CodeInvalidArgument},

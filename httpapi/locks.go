@@ -7,10 +7,10 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/front/gate"
-	"github.com/settkv/sett/internal/front/locks"
+	"github.com/settkv/sett/httpapi/gate"
+	"github.com/settkv/sett/httpapi/locks"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
 	"github.com/settkv/sett/wire"
 )
 

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/testing/testnode"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/testnode"
 )
 
 // echoingNetwork is a transport that keeps a copy of each write to an election, to deliver it late.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/httpapi/gate"
 	"github.com/settkv/sett/kv"
 )
 

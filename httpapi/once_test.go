@@ -159,7 +159,7 @@ func TestStoreDecidesTheOutcome(t *testing.T) {
 				return kv.TxnResult{}, c.err
 			}
 			if strings.Contains(req, "cluster") {
-				f.store.fail = c.err
+				f.store.failLate = c.err
 			}
 			method, target, _ := strings.Cut(req, " ")
 			p := wantProblem(t, f.do(t, method, target, "", "Idempotency-Key: k"), c.status, c.err.Code)

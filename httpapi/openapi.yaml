@@ -7,15 +7,18 @@ info:
     Any node serves any request, and asks the leader if necessary. Every resource with GET also supports HEAD. Every response under /v1 carries Sett-Revision, Sett-Node, Sett-Served-By,
     Sett-Leader and Sett-Cluster (if known) and Sett-Request-Id, and those to writes Sett-Feature-Level; an unauthenticated client gets only Sett-Node and Sett-Request-Id. Every error is application/problem+json; a method that a resource does
     not have is 405 with Allow. The schema of application/x-ndjson is that of each of its lines. Unknown query parameters and unknown JSON fields are errors (400).
+    A stored value may be JSON itself, so a generated client should read keys with Accept: application/json.
     On a standby and on a fenced source, every response has the phase in Sett-Standby.
-    A request can name a cluster in Sett-Only-Cluster; any other cluster that takes writes rejects it, and adds Sett-Other-Cluster to a 401.
-    After a switch, Sett-Old-Sites has the ids of the clusters whose writes this one has taken over.
+    There, writes, watches and all reads without consistency=stale fail with 409 and the code standby.
   license:
     name: Apache-2.0
     identifier: Apache-2.0
 servers:
   - url: http://127.0.0.1:8080
     description: a node of `sett dev`
+security:
+  - token: []
+  - {} # a cluster that requires no tokens
 tags:
   - {name: keys, description: Single keys}
   - {name: ranges, description: Many keys at once}
@@ -42,17 +45,22 @@ paths:
       tags: [keys]
       operationId: getKey
       summary: Read a key
+      description: >-
+        With `consistency=leader` the other voters are not asked, and `Sett-Served-By` names the leader, whichever node
+        reads the key. A stale read is `503` until the node has caught up once. A condition also accepts a tag with the
+        suffix `-gzip`, `-br`, `-zstd` or `-deflate`.
+        A `Range` header may name one range of bytes. Several ranges and other units are ignored.
       parameters: &readKey
         - {$ref: "#/components/parameters/consistency"}
         - {$ref: "#/components/parameters/max_staleness"}
         - {$ref: "#/components/parameters/min_revision"}
-        - {$ref: "#/components/parameters/revision"}
+        - {$ref: "#/components/parameters/past-revision"}
         - {$ref: "#/components/parameters/at"}
         - {$ref: "#/components/parameters/raw"}
         - {$ref: "#/components/parameters/if-match"}
         - {$ref: "#/components/parameters/if-none-match"}
         - {name: Range, in: header, description: One range of bytes, schema: {type: string}, example: bytes=0-99}
-        - {name: If-Range, in: header, schema: {type: string}}
+        - {name: If-Range, in: header, description: The ETag of the value, schema: {type: string}}
         - {name: Accept, in: header, description: application/json gives the JSON form unless the value's type has a higher weight, schema: {type: string}}
       responses:
         "200": {$ref: "#/components/responses/Value"}
@@ -97,18 +105,20 @@ paths:
       tags: [keys]
       operationId: putKey
       summary: Write a key
+      description: >-
+        A `Content-Range`, or a `Content-Encoding` other than `identity`, is `400`, because Sett does not store them.
       parameters:
         - {$ref: "#/components/parameters/ttl"}
-        - {$ref: "#/components/parameters/lease"}
+        - {$ref: "#/components/parameters/key-lease"}
         - {$ref: "#/components/parameters/previous"}
         - {$ref: "#/components/parameters/if-match"}
-        - {name: If-None-Match, in: header, description: "*: only if there is no such key", schema: {type: string, const: "*"}}
+        - {$ref: "#/components/parameters/if-no-key"}
         - {$ref: "#/components/parameters/idempotency-key"}
       requestBody: &value
         description: The value, byte for byte; its Content-Type is stored with it
         content: {"*/*": {schema: {}}}
       responses:
-        "200": {$ref: "#/components/responses/Previous"}
+        "200": {$ref: "#/components/responses/PreviousItem"}
         "201": {description: The key was created, headers: {ETag: {$ref: "#/components/headers/ETag"}}}
         "204": {description: The key was replaced, headers: {ETag: {$ref: "#/components/headers/ETag"}}}
         "307": {$ref: "#/components/responses/Redirect"}
@@ -129,13 +139,14 @@ paths:
       operationId: changeKey
       summary: Change a key in place
       parameters:
-        - {name: op, in: query, required: true, schema: {enum: [incr, append, touch]}}
-        - {name: by, in: query, description: "for incr, default 1", schema: {type: integer, format: int64}}
+        - {name: op, in: query, required: true, schema: {type: string, enum: [incr, append, touch]}}
+        - {name: by, in: query, description: "for incr, default 1; may be negative", schema: {type: integer, format: int64}}
         - {$ref: "#/components/parameters/min"}
         - {$ref: "#/components/parameters/max"}
         - {$ref: "#/components/parameters/ttl"}
         - {$ref: "#/components/parameters/previous"}
         - {$ref: "#/components/parameters/if-match"}
+        - {$ref: "#/components/parameters/if-no-key"}
         - {$ref: "#/components/parameters/idempotency-key"}
       requestBody: *value
       responses:
@@ -165,9 +176,10 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/previous"}
         - {$ref: "#/components/parameters/if-match"}
+        - {$ref: "#/components/parameters/if-no-key"}
         - {$ref: "#/components/parameters/idempotency-key"}
       responses:
-        "200": {$ref: "#/components/responses/Previous"}
+        "200": {$ref: "#/components/responses/PreviousItem"}
         "204": {description: The key was deleted}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
@@ -200,13 +212,17 @@ paths:
         A page is read at one revision, and its cursor (next) carries that revision, so that the pages of a listing fit
         together. With Accept: application/x-ndjson the whole range is streamed instead, a line an item. The stream's
         last line has "end", or "error" if the stream is incomplete; the connection is then aborted.
+        An empty `after` asks for the first page. `count_only` takes no `limit`. A page whose only item has more than 8
+        MiB in JSON has no `Content-Length`.
+        JSON writes a control character as six bytes. So in a stream, a text whose JSON would exceed 16 MiB comes as
+        `value_base64` if that is shorter. A bulk load then accepts the line.
       parameters: &readMany
         - {$ref: "#/components/parameters/key"}
         - {$ref: "#/components/parameters/prefix"}
         - {$ref: "#/components/parameters/start"}
-        - {$ref: "#/components/parameters/end"}
+        - {$ref: "#/components/parameters/range-end"}
         - {$ref: "#/components/parameters/patterns"}
-        - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 10000, default: 1000}}
+        - {name: limit, in: query, description: default 1000, schema: {type: integer, minimum: 1, maximum: 10000}}
         - {name: after, in: query, description: "the previous page's next, unchanged; of the listing's parameters only limit may differ", schema: {type: string}}
         - {name: reverse, in: query, schema: {$ref: "#/components/schemas/Switch"}}
         - {name: keys_only, in: query, schema: {$ref: "#/components/schemas/Switch"}}
@@ -215,7 +231,7 @@ paths:
         - {$ref: "#/components/parameters/consistency"}
         - {$ref: "#/components/parameters/max_staleness"}
         - {$ref: "#/components/parameters/min_revision"}
-        - {$ref: "#/components/parameters/revision"}
+        - {$ref: "#/components/parameters/past-revision"}
         - {$ref: "#/components/parameters/at"}
         - {$ref: "#/components/parameters/raw"}
         - {name: Accept, in: header, schema: {type: string}}
@@ -274,14 +290,14 @@ paths:
       parameters:
         - {name: key, in: query, required: true, schema: {type: string, minLength: 1}}
         - {$ref: "#/components/parameters/ttl"}
-        - {$ref: "#/components/parameters/lease"}
+        - {$ref: "#/components/parameters/key-lease"}
         - {$ref: "#/components/parameters/previous"}
         - {$ref: "#/components/parameters/if-match"}
-        - {name: If-None-Match, in: header, schema: {type: string, const: "*"}}
+        - {$ref: "#/components/parameters/if-no-key"}
         - {$ref: "#/components/parameters/idempotency-key"}
       requestBody: *value
       responses:
-        "200": {$ref: "#/components/responses/Previous"}
+        "200": {$ref: "#/components/responses/PreviousItem"}
         "201": {description: The key was created}
         "204": {description: The key was replaced}
         "307": {$ref: "#/components/responses/Redirect"}
@@ -304,16 +320,37 @@ paths:
       description: |
         Lines are applied in large batches, in their order. A bad line stops the load: the problem has its number as line,
         and the number of applied lines. An Idempotency-Key is rejected without key.
+        The load keeps `expires_at` to the millisecond.
+        A first line that looks like etcd's base64 is rejected, unless `{"begin":true}` precedes it.
       parameters:
         - {$ref: "#/components/parameters/key"}
-        - {name: op, in: query, schema: {enum: [incr, append, touch]}}
+        - {name: op, in: query, schema: {type: string, enum: [incr, append, touch]}}
         - {name: by, in: query, schema: {type: integer, format: int64}}
         - {$ref: "#/components/parameters/min"}
         - {$ref: "#/components/parameters/max"}
         - {$ref: "#/components/parameters/ttl"}
         - {$ref: "#/components/parameters/previous"}
         - {$ref: "#/components/parameters/if-match"}
+        - {$ref: "#/components/parameters/if-no-key"}
         - {$ref: "#/components/parameters/idempotency-key"}
+        - name: Sett-Force
+          in: header
+          description: Loads jobs that the cluster may have finished. Without it, jobs need the permission read, and their batch may get 409.
+          schema: {type: string, enum: ["true", "false"]}
+        - name: Sett-Partial
+          in: header
+          description: Accepts an export without its last line. Without it, the response is 400, after the lines were applied.
+          schema: {type: string, enum: ["true", "false"]}
+        - name: Sett-Keys-Only
+          in: header
+          description: Loads the JSON output of a cluster that required tokens into one that requires none. Without it, the response is 409.
+          schema: {type: string, enum: ["true", "false"]}
+        - name: Sett-Skip-Equal
+          in: header
+          description: >-
+            Skips a put without a ttl whose key has the same value, content type, lease and expiry, and counts it in
+            skipped_equal. It needs the permission to read all keys of the load.
+          schema: {type: string, enum: ["true", "false"]}
       requestBody:
         content:
           application/x-ndjson: {schema: {$ref: "#/components/schemas/LoadLine"}}
@@ -345,16 +382,18 @@ paths:
       tags: [ranges]
       operationId: deleteRange
       summary: Delete a range of keys, or a key
+      description: prefix, start and end must not be empty.
       parameters:
         - {$ref: "#/components/parameters/key"}
         - {$ref: "#/components/parameters/prefix"}
         - {$ref: "#/components/parameters/start"}
-        - {$ref: "#/components/parameters/end"}
+        - {$ref: "#/components/parameters/range-end"}
         - {$ref: "#/components/parameters/patterns"}
         - {name: all, in: query, description: all keys, schema: {$ref: "#/components/schemas/Switch"}}
         - {name: atomic, in: query, description: "0: in pages, each of which is atomic; default 1, and 0 with all", schema: {$ref: "#/components/schemas/Switch"}}
         - {$ref: "#/components/parameters/previous"}
         - {$ref: "#/components/parameters/if-match"}
+        - {$ref: "#/components/parameters/if-no-key"}
         - {$ref: "#/components/parameters/idempotency-key"}
       responses:
         "200":
@@ -396,12 +435,13 @@ paths:
         A later operation sees the earlier ones. If one fails, such as incr of a text, the whole transaction fails.
         A transaction that has only get and range is a read: the node that is asked serves it, it takes the read parameters
         (400 for any other), and its Idempotency-Key has no effect.
+        With `redirect`, the node reads the body first, because it does not redirect a transaction that only reads.
       parameters:
         - {$ref: "#/components/parameters/idempotency-key"}
         - {$ref: "#/components/parameters/consistency"}
         - {$ref: "#/components/parameters/max_staleness"}
         - {$ref: "#/components/parameters/min_revision"}
-        - {$ref: "#/components/parameters/revision"}
+        - {$ref: "#/components/parameters/past-revision"}
         - {$ref: "#/components/parameters/at"}
       requestBody:
         required: true
@@ -440,6 +480,8 @@ paths:
         revision, outcome, idempotency key, timeout and permission check. A take needs timeout=0.
         A batch has at most 256 lines and 1 MiB. Results are sent as calls end.
         A call without a result has an unknown outcome. If the batch is rejected, no call was executed.
+        A call's request id is that of the batch, a dot and its position. Compare the names of a result's headers
+        without case.
       requestBody:
         required: true
         content: {application/x-ndjson: {schema: {$ref: "#/components/schemas/BatchCall"}}}
@@ -470,11 +512,18 @@ paths:
         Accept: text/event-stream the lines come as server-sent events; else as application/x-ndjson. With
         Cache-Control: no-cache or Last-Event-ID, as an EventSource sends them, server-sent events report a temporary
         failure (429, 5xx) as 200 with an error event, so that it reconnects.
+        Such a response has `retry:`, and the audit log and the metrics have the failure's own status. A server-sent
+        event has an `id` if the watch can resume after it.
+        Without a start, server-sent events begin with `progress`, so that the client has an id. They have
+        `Cache-Control: no-transform`, because a compressing proxy would hold events back.
+        Without `from`, a watch begins after the response's `Sett-Revision`, which includes every write that was
+        acknowledged before the request. A watch that begins at the revision of a restore goes on after `restored`. A
+        reader may pause for any time, unless the node stops or needs its memory.
       parameters:
         - {$ref: "#/components/parameters/key"}
-        - {name: prefix, in: query, description: the keys with one of these prefixes, schema: {type: array, maxItems: 100, items: {type: string}}}
+        - {name: prefix, in: query, description: the keys with one of up to 100 prefixes, schema: {type: array, maxItems: 100, items: {type: string}}}
         - {$ref: "#/components/parameters/start"}
-        - {$ref: "#/components/parameters/end"}
+        - {$ref: "#/components/parameters/range-end"}
         - {$ref: "#/components/parameters/patterns"}
         - name: initial
           in: query
@@ -672,7 +721,9 @@ paths:
       tags: [history]
       operationId: getChanges
       summary: The revisions with their times and authors, the newest first
-      description: It has only keys that the token may read. The search for a page is bounded, so even an empty page may have next.
+      description: >-
+        It has only keys that the token may read. The search for a page is bounded, so even an empty page may have next.
+        The bound is about 200 000 changes. If a page has `next`, send that as `to`, without `until`.
       parameters:
         - {$ref: "#/components/parameters/only-revision"}
         - {$ref: "#/components/parameters/first-revision"}
@@ -724,6 +775,7 @@ paths:
         - {$ref: "#/components/parameters/patterns"}
         - {$ref: "#/components/parameters/author"}
         - {$ref: "#/components/parameters/overwrite"}
+        - {$ref: "#/components/parameters/partial"}
         - {$ref: "#/components/parameters/strict"}
       responses:
         "200":
@@ -732,7 +784,9 @@ paths:
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
         "410": {$ref: "#/components/responses/Compacted"}
+        "412": {$ref: "#/components/responses/PreconditionFailed"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "500": {$ref: "#/components/responses/Internal"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -744,6 +798,7 @@ paths:
       description: |
         It needs revision, from or since. Up to 33333 keys and 32 MiB are one transaction. timeout bounds the start, and each
         transaction. An undo that has ended without the line end continues when it is sent again.
+        An error after the start comes as a line with `error`, and the connection breaks off.
       parameters:
         - {$ref: "#/components/parameters/only-revision"}
         - {$ref: "#/components/parameters/first-revision"}
@@ -754,6 +809,7 @@ paths:
         - {$ref: "#/components/parameters/patterns"}
         - {$ref: "#/components/parameters/author"}
         - {$ref: "#/components/parameters/overwrite"}
+        - {$ref: "#/components/parameters/partial"}
         - {$ref: "#/components/parameters/strict"}
         - {$ref: "#/components/parameters/ignored-key"}
       responses:
@@ -764,8 +820,10 @@ paths:
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
         "409": {$ref: "#/components/responses/Conflict"}
         "410": {$ref: "#/components/responses/Compacted"}
+        "412": {$ref: "#/components/responses/PreconditionFailed"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "500": {$ref: "#/components/responses/Internal"}
         "503": {$ref: "#/components/responses/Unavailable"}
@@ -785,7 +843,7 @@ paths:
         - {$ref: "#/components/parameters/consistency"}
         - {$ref: "#/components/parameters/max_staleness"}
         - {$ref: "#/components/parameters/min_revision"}
-        - {$ref: "#/components/parameters/revision"}
+        - {$ref: "#/components/parameters/past-revision"}
         - {$ref: "#/components/parameters/at"}
       responses:
         "200":
@@ -985,7 +1043,11 @@ paths:
       tags: [coordination]
       operationId: lock
       summary: Wait for a lock
-      description: A request whose lease is in the queue keeps that place. The response is 409 with the reason lock-held after the timeout, and 404 with no-lease if the lease ends.
+      description: >-
+        A request whose lease is in the queue keeps that place. The response is 409 with the reason lock-held after the
+        timeout, and 404 with no-lease if the lease ends. A holder that asks again gets the same response. Each request
+        reads the keys directly below `NAME/`, so keep no data there. A switch to a standby ends the wait, and the lease
+        may stay in the queue.
       parameters:
         - {$ref: "#/components/parameters/holder"}
         - {$ref: "#/components/parameters/wait"}
@@ -1039,6 +1101,8 @@ paths:
       tags: [coordination]
       operationId: listQueues
       summary: List the work queues that have jobs, and that the caller may read
+      description: >-
+        Of the names with several slashes or more than 121 bytes, the list has only the 1024 that were added last.
       parameters:
         - {$ref: "#/components/parameters/timeout"}
         - {name: prefix, in: query, description: the beginning of their names, schema: {type: string}}
@@ -1062,6 +1126,8 @@ paths:
       tags: [coordination]
       operationId: getQueue
       summary: Count the jobs of a work queue, and show the taken and the dead ones
+      description: >-
+        For a job with an id of your own, `oldest_age_ms` reaches back only as far as the history.
       parameters:
         - {$ref: "#/components/parameters/timeout"}
         - name: limit
@@ -1086,6 +1152,9 @@ paths:
       tags: [coordination]
       operationId: addJob
       summary: Add a job, whose value is the body
+      description: >-
+        The id begins with the cluster's time, so it does not repeat in a cluster that imports the data. A delay also
+        survives a switch to a standby.
       parameters:
         - {$ref: "#/components/parameters/job-delay"}
         - {name: ttl, in: query, description: "deletes the job after this time, which includes the delay", schema: {type: string}}
@@ -1114,6 +1183,10 @@ paths:
       tags: [coordination]
       operationId: takeJob
       summary: Wait for the oldest free job, and claim it
+      description: >-
+        Without `attempts`, a job can be taken any number of times. A retry gives the claim its full time again. If the
+        response is lost and you don't retry, revoke the lease to free the job. An undo, a restore and an import treat
+        the claim like that of a lock.
       parameters:
         - {$ref: "#/components/parameters/wait"}
         - {$ref: "#/components/parameters/job-ttl"}
@@ -1125,7 +1198,7 @@ paths:
         - name: attempts
           in: query
           description: sets aside the jobs that were taken so many times already
-          schema: {type: integer, minimum: 1}
+          schema: {type: integer, format: int64, minimum: 1}
         - name: worker
           in: query
           description: the name in the queue's status; by default the client's address
@@ -1155,7 +1228,7 @@ paths:
       operationId: finishJob
       summary: Delete a job that is done
       parameters:
-        - {$ref: "#/components/parameters/job"}
+        - {$ref: "#/components/parameters/job-id"}
         - {$ref: "#/components/parameters/job-fence"}
         - {$ref: "#/components/parameters/timeout"}
         - {$ref: "#/components/parameters/idempotency-key"}
@@ -1183,7 +1256,7 @@ paths:
         - {$ref: "#/components/parameters/job-delay"}
         - {name: dead, in: query, description: sets the job aside instead, schema: {type: boolean}}
         - {name: reason, in: query, description: "with dead, why the job is given up", schema: {type: string, maxLength: 1024}}
-        - {$ref: "#/components/parameters/job"}
+        - {$ref: "#/components/parameters/job-id"}
         - {$ref: "#/components/parameters/job-fence"}
         - {$ref: "#/components/parameters/timeout"}
         - {$ref: "#/components/parameters/idempotency-key"}
@@ -1195,8 +1268,10 @@ paths:
       tags: [coordination]
       operationId: extendJob
       summary: Keep a job for longer
+      description: >-
+        The claim gets `ttl` from now on, in place of its former time or its lease.
       parameters:
-        - {$ref: "#/components/parameters/job"}
+        - {$ref: "#/components/parameters/job-id"}
         - {$ref: "#/components/parameters/job-fence"}
         - {$ref: "#/components/parameters/timeout"}
         - {$ref: "#/components/parameters/idempotency-key"}
@@ -1209,6 +1284,10 @@ paths:
       tags: [coordination]
       operationId: retryJob
       summary: Return a job that was set aside, or all of them
+      description: >-
+        The job keeps its content type and its expiry, and its lease if the caller may use that. The response is `404`
+        if there is no dead job to return. `all` works in several transactions.
+        It skips a dead job while the queue has another one with its id.
       parameters:
         - {name: id, in: query, description: the id of the dead job, schema: {type: string}}
         - {name: all, in: query, description: "instead of id, returns all jobs that are dead now", schema: {type: boolean}}
@@ -1355,6 +1434,8 @@ paths:
       tags: [coordination]
       operationId: observe
       summary: Follow the leader of an election
+      description: >-
+        It takes `Accept: text/event-stream` like a watch, but is never resumed.
       parameters:
         - {$ref: "#/components/parameters/timeout"}
         - {name: Accept, in: header, schema: {type: string}}
@@ -1416,7 +1497,7 @@ paths:
       summary: The busiest prefixes, keys and clients of the cluster
       description: Needs the permission debug, and names only prefixes and keys that the token may read. A first request takes a second.
       parameters:
-        - {name: by, in: query, schema: {enum: [requests, bytes], default: requests}}
+        - {name: by, in: query, schema: {type: string, enum: [requests, bytes], default: requests}}
         - {name: depth, in: query, description: levels of a prefix, schema: {type: integer, minimum: 1, maximum: 3, default: 2}}
         - {name: limit, in: query, description: rows of each list, schema: {type: integer, minimum: 1, maximum: 100, default: 10}}
       responses:
@@ -1434,7 +1515,7 @@ paths:
                   prefixes: {type: array, items: {$ref: "#/components/schemas/TopRow"}}
                   keys: {type: array, items: {$ref: "#/components/schemas/TopRow"}}
                   clients: {type: array, items: {$ref: "#/components/schemas/TopRow"}}
-                  missing: {type: array, description: members that did not respond or have an older version, items: {type: string}}
+                  missing: {type: array, description: members that did not respond, items: {type: string}}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -1476,7 +1557,9 @@ paths:
       tags: [ranges]
       operationId: setQuota
       summary: Replace the quota of a directory
-      description: With If-Match or If-None-Match, an Idempotency-Key counts, and a retry gets the first response.
+      description: >-
+        For a removal, and with If-Match or If-None-Match, an Idempotency-Key counts, and a retry gets the first
+        response. Removing a quota that does not exist is `404`. The check of a condition and the change are one step.
       parameters:
         - {$ref: "#/components/parameters/if-tag"}
         - {$ref: "#/components/parameters/if-absent"}
@@ -1490,6 +1573,7 @@ paths:
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
         "409": {$ref: "#/components/responses/Conflict"}
         "412": {$ref: "#/components/responses/TagFailed"}
         "413": {$ref: "#/components/responses/TooLarge"}
@@ -1552,6 +1636,9 @@ paths:
       tags: [access]
       operationId: putPolicy
       summary: Create or replace a policy
+      description: >-
+        All policies together have at most about 125 000 prefixes; beyond that the response is `409`. The check of a
+        condition and the change are one step.
       parameters:
         - {$ref: "#/components/parameters/if-tag"}
         - {$ref: "#/components/parameters/if-absent"}
@@ -1576,15 +1663,18 @@ paths:
       tags: [access]
       operationId: deletePolicy
       summary: Remove a policy
+      description: >-
+        The response is `409` while a token has the policy.
       parameters:
         - {$ref: "#/components/parameters/if-tag"}
         - {$ref: "#/components/parameters/idempotency-key"}
       responses:
-        "204": {description: The policy does not exist any more}
+        "204": {description: The policy was deleted}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
         "409": {$ref: "#/components/responses/Conflict"}
         "412": {$ref: "#/components/responses/TagFailed"}
         "429": {$ref: "#/components/responses/Overloaded"}
@@ -1618,6 +1708,8 @@ paths:
       tags: [access]
       operationId: getTokens
       summary: All tokens
+      description: >-
+        The list has no hashes.
       responses:
         "200":
           description: The tokens, by name
@@ -1666,7 +1758,7 @@ paths:
         required: true
         content: {application/json: {schema: {$ref: "#/components/schemas/TokenForm"}}}
       responses:
-        "204": {description: The quota is in force}
+        "204": {description: The token is stored}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
@@ -1684,11 +1776,12 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/idempotency-key"}
       responses:
-        "204": {description: The token does not exist any more}
+        "204": {description: The token was revoked}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
         "409": {$ref: "#/components/responses/Conflict"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "500": {$ref: "#/components/responses/Internal"}
@@ -1763,6 +1856,8 @@ paths:
       tags: [access]
       operationId: enableAuth
       summary: Require a token for all requests
+      description: >-
+        The new token is named `admin`, or `admin2` if a user or a weaker token or policy has that name.
       parameters:
         - {$ref: "#/components/parameters/idempotency-key"}
       requestBody:
@@ -1795,6 +1890,9 @@ paths:
       tags: [cluster]
       operationId: getCluster
       summary: The members, as this node sees them, and the settings
+      description: >-
+        A member's `lag` counts the committed log entries that it is not known to have. Without any report, that is the
+        whole log. Only the leader reports the state `suspect`. `last_contact_ms` is -1 if it is unknown.
       parameters:
         - {name: health, in: query, description: "also confirm the quorum and collect the status of every member, within 1.5 s", schema: {$ref: "#/components/schemas/Switch"}}
       responses:
@@ -1852,6 +1950,8 @@ paths:
       tags: [cluster]
       operationId: removeMember
       summary: Remove a member
+      description: >-
+        `404` means that there never was such a member. Percent-encode a slash in the id.
       parameters:
         - {$ref: "#/components/parameters/ignored-key"}
         - {$ref: "#/components/parameters/force"}
@@ -1940,6 +2040,9 @@ paths:
       tags: [cluster]
       operationId: transferLeadership
       summary: Transfer leadership
+      description: >-
+        The response comes once the new leader leads, and is `200` too if the member led already. Without `to`, a retry
+        may move the leadership back, so check first which node leads.
       parameters:
         - {$ref: "#/components/parameters/ignored-key"}
       requestBody:
@@ -1970,7 +2073,7 @@ paths:
       summary: The role of the cluster, as its leader sees it
       description: The causes of problems need the permission snapshots.
       responses:
-        "200": {$ref: "#/components/responses/Standby"}
+        "200": {$ref: "#/components/responses/Role"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -1989,7 +2092,7 @@ paths:
         required: true
         content: {application/json: {schema: {$ref: "#/components/schemas/StandbySource"}}}
       responses:
-        "200": {$ref: "#/components/responses/Standby"}
+        "200": {$ref: "#/components/responses/Role"}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
@@ -2009,7 +2112,9 @@ paths:
       summary: Take a step of a switch
       description: >-
         It needs the permission auth. A step goes on after a timeout, and the same request waits for it again.
-        See docs/reference/standby.md.
+        See docs/run/standby.md.
+        With a source of Sett, the steps `check` and `drain` need `back`, which describes this cluster as a source. The
+        step `promote` advances only while a request waits.
       parameters:
         - {$ref: "#/components/parameters/ignored-key"}
       requestBody:
@@ -2021,11 +2126,11 @@ paths:
               required: [step]
               additionalProperties: false
               properties:
-                step: {enum: [check, drain, promote, abort, force, unfence, forget, confirm, restored]}
+                step: {type: string, enum: [check, drain, promote, abort, force, unfence, forget]}
                 back: {$ref: "#/components/schemas/StandbySource"}
                 allow_unfit: {type: boolean, description: lets a step pass although the standby can't replace its source}
       responses:
-        "200": {$ref: "#/components/responses/Standby"}
+        "200": {$ref: "#/components/responses/Role"}
         "307": {$ref: "#/components/responses/Redirect"}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
@@ -2043,6 +2148,10 @@ paths:
       tags: [cluster]
       operationId: putSettings
       summary: Change any of the cluster's settings
+      description: >-
+        `history_retention` takes up to 100 years. To lower it below `undo_window`, send both, or the response is `409`.
+        A `history_retention_bytes` of 0 is no bound. After you lower `max_key_bytes`, a longer key is still listed. A
+        request that names it is `413`, so only the delete of a range removes it.
       parameters:
         - {$ref: "#/components/parameters/ignored-key"}
       requestBody:
@@ -2098,7 +2207,7 @@ paths:
       operationId: recordRolling
       summary: Record the progress of a rolling restore
       description: >-
-        sett snapshot rolling-restore calls it. It needs the permissions snapshots and members, and feature level 5.
+        sett snapshot rolling-restore calls it. It needs the permissions snapshots and members.
       parameters:
         - {$ref: "#/components/parameters/ignored-key"}
       requestBody:
@@ -2159,11 +2268,10 @@ paths:
       description: >-
         The nodes of a standby call it. The body has backup files with manifests, each in chunks of its own as in
         HTTP/1.1. With the parts keys, copy and changes, it is compressed with zstd. The part changes never ends, and
-        has a journal at least every second. It needs the permission auth and feature level 4. The header
+        has a journal at least every second. It needs the permission auth. The header
         Sett-Feature-Level names the highest level that the standby knows; without it, that is 4.
-        In the header Sett-Sibling a standby names its cluster id and endpoints, which the source stores from feature
-        level 5 on. The response names all standbys that it knows. They probe each other at /readyz with an id in
-        Sett-Expect-Cluster, which only that cluster repeats.
+        In the header Sett-Sibling a standby names its cluster id and endpoints. The source stores the first id,
+        and rejects any other one with 403. If the header Sett-Source names another cluster, the response is 409.
       parameters:
         - name: part
           in: query
@@ -2203,8 +2311,8 @@ paths:
       description: >-
         The nodes of a standby call it. With check the source logs in to the standby, with drain it stops its writes,
         with abort it takes them again, and with promote it becomes the standby. A late or repeated request changes
-        nothing. It needs the permission auth and feature level 4. With drain, the header Sett-Superseded says that the
-        standby has taken the writes already.
+        nothing. It needs the permission auth. With drain, the header Sett-Superseded says that the
+        standby has taken the writes already. With replace, the sender becomes the only standby of the source.
       parameters:
         - {$ref: "#/components/parameters/ignored-key"}
       requestBody:
@@ -2217,7 +2325,7 @@ paths:
               additionalProperties: false
               properties:
                 source: {type: string, description: The id of this cluster}
-                step: {type: string, enum: [check, drain, abort, promote]}
+                step: {type: string, enum: [check, drain, abort, promote, replace]}
                 final: {type: integer, format: int64, description: The revision of the drained standby}
                 fence:
                   type: object
@@ -2256,9 +2364,10 @@ paths:
       operationId: etcdSnapshot
       summary: A snapshot of the newest revision in etcd's format
       description: >-
-        The file has keys, leases, users and roles, and ends with its SHA-256; see docs/etcd/snapshots.md.
+        The file has keys, leases, users and roles, and ends with its SHA-256; see docs/etcd/api.md.
         The response begins once the node has read all data.
         It needs the permission snapshots, and auth too if a token has a password.
+        With `consistency=stale` it needs no quorum.
       parameters:
         - {$ref: "#/components/parameters/consistency"}
       responses:
@@ -2292,12 +2401,12 @@ paths:
             badger gives a file for Badger's DB.Load; see docs/use/badger.md. It takes no since and is not compressed.
             The response begins once the node has read all data, and is complete if it has Content-Length bytes.
           schema: {type: string, enum: [sett, badger], default: sett}
-        - {name: since, in: query, description: only what changed after this revision, schema: {type: integer, minimum: 1}}
-        - {name: replaced, in: query, description: the last revision of data that a restore or a standby's new copy has replaced, schema: {type: integer, minimum: 1}}
+        - {name: since, in: query, description: only what changed after this revision, schema: {type: integer, format: int64, minimum: 1}}
+        - {name: replaced, in: query, description: the last revision of data that a restore or a standby's new copy has replaced, schema: {type: integer, format: int64, minimum: 1}}
         - {$ref: "#/components/parameters/consistency"}
         - {$ref: "#/components/parameters/max_staleness"}
         - {$ref: "#/components/parameters/min_revision"}
-        - {$ref: "#/components/parameters/revision"}
+        - {$ref: "#/components/parameters/past-revision"}
         - {$ref: "#/components/parameters/at"}
         - {name: Accept-Encoding, in: header, schema: {type: string}}
       responses:
@@ -2310,6 +2419,7 @@ paths:
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
+        "409": {$ref: "#/components/responses/Conflict"}
         "410": {$ref: "#/components/responses/Compacted"}
         "429": {$ref: "#/components/responses/Overloaded"}
         "500": {$ref: "#/components/responses/Internal"}
@@ -2323,20 +2433,29 @@ paths:
         The body is a full backup, followed by its incremental backups in order; each may be compressed with zstd. All nodes switch to the new data
         at once. Until then the old data is served, and it stays if the restore fails. An immediate retry of a restore changes nothing.
         An Idempotency-Key is rejected.
+        `access_bytes` takes up to 40 000 lines. They apply even if the keys are `repeated`. A token in them takes no
+        `rotate`, and `enable` needs an administrator. The request gets its response even if it ends its own token, and
+        its audit record lists the changes in `access`.
       parameters:
         - name: access_bytes
           in: query
           description: >-
             This many bytes precede the backup in the body. They are lines of JSON, each one of `{"policy":POLICY}`,
             `{"token":TOKEN}` and `{"enable":true}`, where the policy or token has its `name`. They take effect in their
-            order together with the keys, or nothing changes. This needs the permission auth and feature level 5.
+            order together with the keys, or nothing changes. This needs the permission auth.
           schema: {type: integer, minimum: 0, maximum: 8388608}
-        - name: Sett-Of-Standby
+        - name: Sett-Force
           in: header
           description: >-
-            A standby has saved the backup. From feature level 5 the cluster may then get the finding
-            standby-unconfirmed. A scheduled backup that is sent unchanged needs no header.
-          schema: {type: string, enum: ["true"]}
+            Restores although that ends the undo of an earlier restore, or although the backup is of a cluster that never
+            had a key and this one has some. Without it, the response to such a restore is 409.
+          schema: {type: string, enum: ["true", "false"]}
+        - name: Sett-Keys-Only
+          in: header
+          description: >-
+            Restores the backup of a cluster that required tokens into one that requires none, where every client can
+            read the data. Without it, the response to that restore is 409.
+          schema: {type: string, enum: ["true", "false"]}
         - name: keep_revisions
           in: query
           description: >-
@@ -2356,8 +2475,8 @@ paths:
                 required: [revision, keys, sha256, repeated]
                 additionalProperties: false
                 properties:
-                  revision: {type: integer, minimum: 1, description: "the restored keys have this revision unless they keep theirs, and no older one can be read"}
-                  keys: {type: integer, minimum: 0}
+                  revision: {type: integer, format: int64, minimum: 1, description: "the restored keys have this revision unless they keep theirs, and no older one can be read"}
+                  keys: {type: integer, format: int64, minimum: 0}
                   sha256: {type: string, description: "the file's hash; for several files, the hash of their hashes in order"}
                   repeated: {type: boolean, description: "this backup was already restored"}
                   warnings:
@@ -2384,7 +2503,7 @@ paths:
       responses:
         "200":
           description: The log index that it covers
-          content: {application/json: {schema: {type: object, required: [snapshot_index], additionalProperties: false, properties: {snapshot_index: {type: integer, minimum: 0}}}}}
+          content: {application/json: {schema: {type: object, required: [snapshot_index], additionalProperties: false, properties: {snapshot_index: {type: integer, format: int64, minimum: 0}}}}}
         "400": {$ref: "#/components/responses/Invalid"}
         "401": {$ref: "#/components/responses/Unauthenticated"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -2397,7 +2516,9 @@ paths:
     get:
       tags: [node]
       operationId: livez
+      security: []
       summary: Liveness probe
+      description: The header Sett-Fingerprint has a hash of the cluster's id, also for an unauthenticated client.
       parameters: [{name: verbose, in: query, schema: {$ref: "#/components/schemas/Switch"}}]
       responses:
         "200": {description: The check passed, content: {text/plain: {schema: {type: string}}}}
@@ -2412,12 +2533,14 @@ paths:
     get:
       tags: [node]
       operationId: readyz
+      security: []
       summary: Readiness probe
       description: >-
         With writable, it also fails on a standby and on a fenced source.
-        With active, it fails on those and on a cluster that has never had a key.
+        With active, it fails on those, and on a new or restored cluster until it has a standby or is forced.
         With quorum, it also fails unless a majority of the voters confirms a leader that can commit.
         The header Sett-Findings has the codes of the findings among the checks, separated by spaces.
+        With `verbose` there is a line for each check: `[+]NAME ok`, or `[-]NAME failed: CAUSE`.
       parameters:
         - {name: verbose, in: query, schema: {$ref: "#/components/schemas/Switch"}}
         - {name: active, in: query, schema: {$ref: "#/components/schemas/Switch"}}
@@ -2436,6 +2559,7 @@ paths:
     get:
       tags: [node]
       operationId: healthz
+      security: []
       summary: Liveness and readiness probe
       parameters: [{name: verbose, in: query, schema: {$ref: "#/components/schemas/Switch"}}]
       responses:
@@ -2475,21 +2599,36 @@ paths:
     get:
       tags: [node]
       operationId: openapi
+      security: []
       summary: This description
       responses:
         "200": {description: This description, content: {application/yaml: {schema: {}}}}
         "400": {$ref: "#/components/responses/Invalid"}
 
 components:
+  securitySchemes:
+    token: {type: http, scheme: bearer, description: a token from `sett token create`}
+
   parameters:
     key: {name: key, in: query, description: a key; in a query + is a space, schema: {type: string, minLength: 1}}
     prefix: {name: prefix, in: query, description: all keys that begin with it; not with start or end, schema: {type: string}}
     start: {name: start, in: query, description: the first key of the range, schema: {type: string}}
-    end: {name: end, in: query, description: the first key after the range, schema: {type: string}}
+    range-end: {name: end, in: query, description: the first key after the range, schema: {type: string}}
     timeout: {name: timeout, in: query, description: "bounds the request, waiting for an election included; default 10s, at most 10m", schema: {type: string}, example: 5s}
-    numbered: {name: numbered, in: query, description: "Has no effect. Send it with a numbered Idempotency-Key, so that a node of an older version rejects the request.", schema: {$ref: "#/components/schemas/Switch"}}
-    redirect: {name: redirect, in: query, description: "responds with 307 if the leader executes the request and this node is not the leader", schema: {$ref: "#/components/schemas/Switch"}}
-    timing: {name: timing, in: query, description: adds Server-Timing, schema: {$ref: "#/components/schemas/Switch"}}
+    numbered: {name: numbered, in: query, description: "Has no effect.", schema: {$ref: "#/components/schemas/Switch"}}
+    redirect:
+      name: redirect
+      in: query
+      description: >-
+        responds with 307 if the leader executes the request and this node is not the leader; except for a transaction,
+        it does so before it reads the body
+      schema: {$ref: "#/components/schemas/Switch"}
+    timing:
+      name: timing
+      in: query
+      description: >-
+        adds Server-Timing, with the stages forward, queue, replicate, apply and read
+      schema: {$ref: "#/components/schemas/Switch"}
     previous: {name: previous, in: query, description: asks for the previous item, schema: {$ref: "#/components/schemas/Switch"}}
     force: {name: force, in: query, description: even if the quorum would be lost, schema: {$ref: "#/components/schemas/Switch"}}
     min:
@@ -2503,15 +2642,15 @@ components:
       description: for incr; a greater sum changes nothing, and is 409 with the reason out-of-bounds
       schema: {type: integer, format: int64}
     ttl: {name: ttl, in: query, description: "a duration, or seconds; 100ms to 100 years", schema: {type: string}, example: 30s}
-    lease: {name: lease, in: query, description: the key is deleted when this lease ends; not with ttl, schema: {$ref: "#/components/schemas/LeaseID"}}
+    key-lease: {name: lease, in: query, description: the key is deleted when this lease ends; not with ttl, schema: {$ref: "#/components/schemas/LeaseID"}}
     holder: {name: lease, in: query, required: true, description: the lease that holds the lock or waits for it, schema: {$ref: "#/components/schemas/LeaseID"}}
     fence: {name: fence, in: query, description: only if the lease still has this fence; without it a late request affects a later claim of the lease, schema: {type: integer, format: int64, minimum: 1}}
-    job: {name: id, in: query, required: true, description: the id of the job, schema: {type: string}}
-    job-delay: {name: delay, in: query, description: no worker gets the job before this time has passed, schema: {type: string, default: 0s}}
+    job-id: {name: id, in: query, required: true, description: the id of the job, schema: {type: string}}
+    job-delay: {name: delay, in: query, description: no worker gets the job before this time has passed, schema: {type: string}}
     job-fence: {name: fence, in: query, required: true, schema: {type: integer, format: int64, minimum: 1}}
-    job-ttl: {name: ttl, in: query, description: the job returns after this time, schema: {type: string, default: 30s}}
+    job-ttl: {name: ttl, in: query, description: the job returns after this time; default 30s, schema: {type: string}}
     wait: {name: timeout, in: query, description: "bounds the wait in the queue; default 10s; 0 only tries, and never is no bound", schema: {type: string}, example: 1m}
-    consistency: {name: consistency, in: query, schema: {enum: [linearizable, leader, stale], default: linearizable}}
+    consistency: {name: consistency, in: query, description: default linearizable, schema: {type: string, enum: [linearizable, leader, stale]}}
     max_staleness: {name: max_staleness, in: query, description: with stale, schema: {type: string}, example: 5s}
     min_revision: {name: min_revision, in: query, description: waits until the node has reached it, schema: {type: integer, format: int64, minimum: 0}}
     at: {name: at, in: query, description: a time in place of revision, schema: {$ref: "#/components/schemas/Moment"}}
@@ -2524,31 +2663,37 @@ components:
     patterns: {name: match, in: query, description: "only keys that match one of these patterns, in which * is any bytes", schema: {type: array, items: {type: string, minLength: 1}}}
     author: {name: author, in: query, description: "only changes by this author; needs the permission audit", schema: {type: string, minLength: 1}}
     overwrite: {name: overwrite, in: query, description: also discards later changes of the same keys, schema: {$ref: "#/components/schemas/Switch"}}
+    partial:
+      name: partial
+      in: query
+      description: allows an undo that skips keys, or takes back only a part of a revision
+      schema: {$ref: "#/components/schemas/Switch"}
     strict:
       name: strict
       in: query
-      description: ends with the error precondition-failed instead of skipping keys
+      description: makes a dry run fail where the undo would; not with partial
       schema: {$ref: "#/components/schemas/Switch"}
-    revision: {name: revision, in: query, description: reads the past, schema: {type: integer, format: int64, minimum: 1}}
+    past-revision: {name: revision, in: query, description: reads the past, schema: {type: integer, format: int64, minimum: 1}}
     raw: {name: raw, in: query, description: "the stored bytes of one key, whatever Accept says", schema: {$ref: "#/components/schemas/Switch"}}
     request-id: {name: Sett-Request-Id, in: header, description: is echoed in the response and in the node's log, schema: {type: string, maxLength: 128}}
     if-match: {name: If-Match, in: header, description: "a revision in quotes, also as a weak tag or with a proxy's suffix such as -gzip, or *", schema: {type: string}, example: '"42"'}
     if-none-match: {name: If-None-Match, in: header, description: "ETags in quotes, or *", schema: {type: string}}
+    if-no-key: {name: If-None-Match, in: header, description: "*: only if there is no such key", schema: {type: string, const: "*"}}
     if-listed: {name: If-Match, in: header, description: "ETags in quotes, or *", schema: {type: string}}
     if-tag:
       name: If-Match
       in: header
-      description: the ETag of the policy or the quota, or * for any; needs feature level 4
+      description: the ETag of the policy or the quota, or * for any
       schema: {type: string}
     if-absent:
       name: If-None-Match
       in: header
-      description: creates, and never replaces; needs feature level 4
+      description: creates, and never replaces
       schema: {type: string, enum: ["*"]}
     idempotency-key:
       name: Idempotency-Key
       in: header
-      description: identifies the request; a retry within ten minutes changes nothing and gets the first response, with the header Sett-Replayed. A key of the form sett-seq:ID:NUMBER:FLOOR is a numbered key, which needs feature level 3
+      description: identifies the request; a retry within ten minutes changes nothing and gets the first response, with the header Sett-Replayed. A key of the form sett-seq:ID:NUMBER:FLOOR is a numbered key
       schema: {type: string, minLength: 1, maxLength: 128}
 
     claim-key:
@@ -2566,15 +2711,15 @@ components:
   headers:
     ETag: {description: the key's mod_revision in quotes, schema: {type: string, pattern: '^"[0-9]+"$'}}
     Tag: {description: identifies the content of the policy or the quota, schema: {type: string, pattern: '^"[0-9]+"$'}}
-    RetryAfter: {description: seconds, schema: {type: integer, minimum: 1}}
+    RetryAfter: {description: seconds, schema: {type: integer, format: int64, minimum: 1}}
 
   responses:
     Value:
       description: The value, or its JSON form
       headers:
         ETag: {$ref: "#/components/headers/ETag"}
-        Sett-Create-Revision: {schema: {type: integer}}
-        Sett-Version: {schema: {type: integer}}
+        Sett-Create-Revision: {schema: {type: integer, format: int64}}
+        Sett-Version: {schema: {type: integer, format: int64}}
         Sett-Lease: {schema: {$ref: "#/components/schemas/LeaseID"}}
         Sett-Expires-At: {schema: {type: string, format: date-time}}
       content:
@@ -2584,7 +2729,7 @@ components:
       description: The bytes that Range names
       headers: {Content-Range: {schema: {type: string}}}
       content: {"*/*": {schema: {}}}
-    Previous:
+    PreviousItem:
       description: With previous=1, the previous item
       content: {application/json: {schema: {$ref: "#/components/schemas/ItemOrNull"}}}
     Redirect:
@@ -2600,7 +2745,7 @@ components:
     Conflict: {description: "conflict: the value is not an integer, the lock is not held, the idempotency key belongs to another request, or the quorum would be lost; standby: the cluster takes no writes", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
     Compacted: {description: "compacted: history is kept from oldest_revision on", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
     PreconditionFailed: {description: "precondition-failed: the key is at current_revision, 0 if there is none", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
-    Standby:
+    Role:
       description: The role of the cluster
       content: {application/json: {schema: {$ref: "#/components/schemas/Standby"}}}
     TagFailed:
@@ -2616,8 +2761,8 @@ components:
       description: "no-leader or not-ready: nothing was applied"
       headers: {Retry-After: {$ref: "#/components/headers/RetryAfter"}}
       content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}
-    Internal: {description: "internal or corruption: the node's log has the cause", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
-    Timeout: {description: "timeout: the read could not be confirmed in time", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
+    Internal: {description: "internal or corruption: the node's log has the cause, under the request id", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
+    Timeout: {x-go-name: TimedOut, description: "timeout: the read could not be confirmed in time, or the body came too slowly", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
     OutcomeUnknown: {description: "outcome-unknown: the write was proposed and may have been applied; or timeout: it was not applied", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
     DiskFull: {description: "quota-exceeded: a directory would grow beyond its quota; disk-full: writes are rejected; reads and deletes are served, except an atomic delete that needs more than the free space", content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}}}
 
@@ -2653,8 +2798,8 @@ components:
       not: {required: [body, body_base64]}
       additionalProperties: false
       properties:
-        call: {type: integer, minimum: 0, description: the position of the call in the batch}
-        status: {type: integer}
+        call: {type: integer, format: int64, minimum: 0, description: the position of the call in the batch}
+        status: {type: integer, format: int64}
         headers: {type: object, additionalProperties: {type: string}}
         body: {type: string}
         body_base64: {$ref: "#/components/schemas/Base64"}
@@ -2672,10 +2817,11 @@ components:
         value_base64: {$ref: "#/components/schemas/Base64"}
         create_revision: {$ref: "#/components/schemas/Revision"}
         mod_revision: {$ref: "#/components/schemas/Revision"}
-        version: {type: integer, minimum: 1}
+        version: {type: integer, format: int64, minimum: 1}
         content_type: {type: string}
         expires_at: {type: string, format: date-time}
         lease: {$ref: "#/components/schemas/LeaseID"}
+        requires_tokens: {const: true, description: "marks protected data: a single item, or a stream's or page's first"}
     ItemOrNull:
       oneOf: [{$ref: "#/components/schemas/Item"}, {type: "null"}]
     Page:
@@ -2687,7 +2833,7 @@ components:
         items: {type: array, items: {$ref: "#/components/schemas/Item"}}
         common_prefixes: {type: array, items: {type: string}}
         common_prefixes_base64: {type: array, items: {$ref: "#/components/schemas/Base64"}}
-        count: {type: integer, minimum: 0, description: items and prefixes of the page; with count_only of the range}
+        count: {type: integer, format: int64, minimum: 0, description: items and prefixes of the page; with count_only of the range}
         more: {type: boolean}
         next: {type: string, description: the cursor, if there is more}
     Deleted:
@@ -2696,16 +2842,18 @@ components:
       additionalProperties: false
       properties:
         pages: {type: array, items: {$ref: "#/components/schemas/Revision"}, description: "the revisions that deleted the keys, if there were several pages"}
-        deleted: {type: integer, minimum: 0}
+        deleted: {type: integer, format: int64, minimum: 0}
         revision: {$ref: "#/components/schemas/Revision"}
     Loaded:
       type: object
       required: [applied, revision]
       additionalProperties: false
       properties:
-        applied: {type: integer, minimum: 0}
+        applied: {type: integer, format: int64, minimum: 0}
         revision: {$ref: "#/components/schemas/Revision"}
-        skipped_leased: {type: integer, minimum: 1, description: 'the leased keys of an export, which count as applied but were not stored'}
+        skipped_leased: {type: integer, format: int64, minimum: 1, description: 'the leased keys of an export, which count as applied but were not stored'}
+        skipped_equal: {type: integer, format: int64, minimum: 1, description: 'the lines of Sett-Skip-Equal, which count as applied but were not stored'}
+        skipped_expired: {type: integer, format: int64, minimum: 1, description: 'the lines whose expires_at has passed, which count as applied but were not stored'}
     Pin:
       type: object
       required: [id, revision, expires_at]
@@ -2731,7 +2879,7 @@ components:
         ttl: {type: string, example: 10s}
         remaining: {type: string, description: the time that is left without a renewal, example: 7.5s}
         owner: {type: string, description: the token that was granted the lease}
-        key_count: {type: integer, minimum: 0}
+        key_count: {type: integer, format: int64, minimum: 0}
         keys: {type: array, description: those that the caller may read, items: {type: string}}
         keys_base64: {type: array, items: {$ref: "#/components/schemas/Base64"}}
     Leases:
@@ -2873,22 +3021,22 @@ components:
     ElectionLine:
       oneOf:
         - allOf: [{$ref: "#/components/schemas/Claim"}, {type: object, required: [type, revision], properties: {type: {const: leader}, revision: {$ref: "#/components/schemas/Revision"}}}]
-        - {type: object, required: [type, revision], additionalProperties: false, properties: {type: {enum: [vacant, progress]}, revision: {$ref: "#/components/schemas/Revision"}}}
+        - {type: object, required: [type, revision], additionalProperties: false, properties: {type: {type: string, enum: [vacant, progress]}, revision: {$ref: "#/components/schemas/Revision"}}}
         - {type: object, required: [type, code], additionalProperties: false, properties: {type: {const: error}, code: {$ref: "#/components/schemas/Code"}, detail: {type: string}, oldest_revision: {$ref: "#/components/schemas/Revision"}}}
     Quota:
       description: the maximum number of keys, and of bytes of keys and values; a missing field is no limit
       type: object
       additionalProperties: false
       properties:
-        keys: {type: integer, minimum: 0}
-        bytes: {type: integer, minimum: 0}
+        keys: {type: integer, format: int64, minimum: 0}
+        bytes: {type: integer, format: int64, minimum: 0}
     DirectoryQuota:
       type: object
       oneOf: [{required: [prefix]}, {required: [prefix_base64]}]
       additionalProperties: false
       properties:
-        keys: {type: integer, minimum: 0}
-        bytes: {type: integer, minimum: 0}
+        keys: {type: integer, format: int64, minimum: 0}
+        bytes: {type: integer, format: int64, minimum: 0}
         prefix: {type: string, description: a directory, example: app/}
         prefix_base64: {type: string, format: byte}
     TopRow:
@@ -2909,47 +3057,47 @@ components:
       properties:
         prefix: {type: string}
         prefix_base64: {type: string, format: byte}
-        keys: {type: integer, minimum: 0}
-        bytes: {type: integer, minimum: 0, description: of keys and values}
+        keys: {type: integer, format: int64, minimum: 0}
+        bytes: {type: integer, format: int64, minimum: 0, description: of keys and values}
         quota: {$ref: "#/components/schemas/Quota"}
     SHA256: {type: string, pattern: '^[0-9a-fA-F]{64}$', description: of the token}
     Rule:
       description: permissions on the keys with a prefix; of several rules the one with the longest prefix decides
       type: object
       required: [rights]
-      oneOf: [{required: [prefix]}, {required: [prefix_base64]}]
+      anyOf: [{required: [prefix]}, {required: [prefix_base64]}, {required: [all]}]
+      not: {required: [prefix, prefix_base64]}
       additionalProperties: false
       properties:
-        prefix: {type: string}
+        prefix: {type: string, description: empty only with all}
         prefix_base64: {$ref: "#/components/schemas/Base64"}
-        rights: {type: array, uniqueItems: true, items: {enum: [read, write, delete, watch]}}
+        all: {type: boolean, description: the rule is for all keys}
+        rights: {type: array, uniqueItems: true, items: {type: string, enum: [read, write, delete, watch]}}
     RangeRules:
-      description: permissions on the keys from start to before end, which add to those of the prefixes; an empty end means no end
+      description: permissions on the keys from start to before end, which add to those of the prefixes
       type: array
       items:
         type: object
         required: [rights]
-        allOf:
-          - oneOf: [{required: [start]}, {required: [start_base64]}]
-          - oneOf: [{required: [end]}, {required: [end_base64]}]
         additionalProperties: false
         properties:
           start: {type: string}
           start_base64: {$ref: "#/components/schemas/Base64"}
           end: {type: string}
           end_base64: {$ref: "#/components/schemas/Base64"}
-          rights: {type: array, uniqueItems: true, items: {enum: [read, write, delete, watch]}}
+          unbounded: {type: boolean, description: "start or end may be empty or missing, which means no bound"}
+          rights: {type: array, uniqueItems: true, items: {type: string, enum: [read, write, delete, watch]}}
     AccessState:
       type: object
       required: [auth_enabled, auth_revision, policies, tokens]
       additionalProperties: false
       properties:
         auth_enabled: {type: boolean}
-        auth_revision: {type: integer, minimum: 1}
-        never_revoked: {type: boolean, description: no token was revoked or got another secret; needs feature level 4}
+        auth_revision: {type: integer, format: int64, minimum: 1}
+        never_revoked: {type: boolean, description: no token was revoked or got another secret}
         policies: {type: array, items: {$ref: "#/components/schemas/Policy"}}
         tokens: {type: array, items: {$ref: "#/components/schemas/Token"}}
-    ClusterRights: {type: array, uniqueItems: true, items: {enum: [members, snapshots, auth, debug, compact, audit]}}
+    ClusterRights: {type: array, uniqueItems: true, items: {type: string, enum: [members, snapshots, auth, debug, compact, audit]}}
     PolicyForm:
       type: object
       additionalProperties: false
@@ -2977,8 +3125,9 @@ components:
         password_hash: {type: string, description: the bcrypt hash of a user's password}
         logins_since:
           type: integer
+          format: int64
           minimum: 0
-          description: the oldest auth_revision of a valid login of another cluster's user; needs feature level 4
+          description: the oldest auth_revision of a valid login of another cluster's user
         rotate: {type: boolean, description: change only the sha256 of an existing token}
         sha256: {$ref: "#/components/schemas/SHA256"}
         expires_at: {type: string, format: date-time}
@@ -2999,7 +3148,7 @@ components:
       additionalProperties: false
       properties:
         end: {const: true}
-        count: {type: integer, minimum: 0}
+        count: {type: integer, format: int64, minimum: 0}
         revision: {$ref: "#/components/schemas/Revision"}
     RangeLine:
       oneOf:
@@ -3027,7 +3176,8 @@ components:
             lease: {$ref: "#/components/schemas/LeaseID"}
             create_revision: {$ref: "#/components/schemas/Revision"}
             mod_revision: {$ref: "#/components/schemas/Revision"}
-            version: {type: integer, minimum: 0}
+            version: {type: integer, format: int64, minimum: 0}
+            requires_tokens: {type: boolean}
         - {type: object, required: [delete], additionalProperties: false, properties: {delete: {type: string, minLength: 1}}}
         - {type: object, required: [delete_base64], additionalProperties: false, properties: {delete_base64: {$ref: "#/components/schemas/Base64"}}}
         - {type: object, required: [begin], properties: {begin: {const: true}}}
@@ -3038,7 +3188,7 @@ components:
       oneOf: [{required: [key]}, {required: [key_base64]}]
       additionalProperties: false
       properties:
-        type: {enum: [put, delete, expire]}
+        type: {type: string, enum: [put, delete, expire]}
         revision: {$ref: "#/components/schemas/Revision"}
         key: {type: string, minLength: 1}
         key_base64: {$ref: "#/components/schemas/Base64"}
@@ -3046,16 +3196,16 @@ components:
         value_base64: {$ref: "#/components/schemas/Base64"}
         create_revision: {$ref: "#/components/schemas/Revision"}
         mod_revision: {$ref: "#/components/schemas/Revision"}
-        version: {type: integer, minimum: 1}
+        version: {type: integer, format: int64, minimum: 1}
         content_type: {type: string}
         expires_at: {type: string, format: date-time}
         lease: {$ref: "#/components/schemas/LeaseID"}
         previous: {$ref: "#/components/schemas/ItemOrNull"}
         last: {const: true, description: this event is the last of its revision}
         time: {type: string, format: date-time, description: time of day by the majority of the voters}
-        approximate: {const: true, description: "the revision was made below feature level 3, up to 5 s before this time"}
+        approximate: {const: true, description: "an early version has made the revision, up to 5 s before this time"}
         author: {type: string, description: "the token, the user or the client's address; needs the permission audit"}
-        cause: {enum: [expiry, lease-end, restore, undo], description: absent for an ordinary write}
+        cause: {type: string, enum: [expiry, lease-end, restore, undo], description: absent for an ordinary write}
     Moment: {type: string, description: "RFC 3339, a time in UTC without a zone, a duration before now, or now", example: 10m}
     RevisionSummary:
       type: object
@@ -3064,13 +3214,13 @@ components:
       properties:
         revision: {$ref: "#/components/schemas/Revision"}
         time: {type: string, format: date-time, description: time of day by the majority of the voters}
-        approximate: {const: true, description: "the revision was made below feature level 3, up to 5 s before this time"}
+        approximate: {const: true, description: "an early version has made the revision, up to 5 s before this time"}
         author: {type: string, description: "the token, the user or the client's address; needs the permission audit"}
-        cause: {enum: [expiry, lease-end, restore, undo], description: absent for an ordinary write}
-        created: {type: integer, minimum: 1}
-        updated: {type: integer, minimum: 1}
-        deleted: {type: integer, minimum: 1}
-        expired: {type: integer, minimum: 1}
+        cause: {type: string, enum: [expiry, lease-end, restore, undo], description: absent for an ordinary write}
+        created: {type: integer, format: int64, minimum: 1}
+        updated: {type: integer, format: int64, minimum: 1}
+        deleted: {type: integer, format: int64, minimum: 1}
+        expired: {type: integer, format: int64, minimum: 1}
         only_claims: {const: true, description: "all keys are claims of locks or elections, which an undo skips"}
         prefix: {type: string, description: the directory that has all keys}
         prefix_base64: {$ref: "#/components/schemas/Base64"}
@@ -3083,7 +3233,7 @@ components:
             properties:
               key: {type: string}
               key_base64: {$ref: "#/components/schemas/Base64"}
-              kind: {enum: [create, update, delete, expire]}
+              kind: {type: string, enum: [create, update, delete, expire]}
     UndoLine:
       type: object
       oneOf: [{required: [begin]}, {required: [action]}, {required: [end]}, {required: [error]}]
@@ -3095,13 +3245,14 @@ components:
         to: {$ref: "#/components/schemas/Revision"}
         key: {type: string}
         key_base64: {$ref: "#/components/schemas/Base64"}
-        action: {enum: [return, revert, remove, skip]}
-        reason: {enum: [changed, lease-ended, foreign-lease, expired, too-large, claim]}
-        state_at: {type: integer, description: "the revision whose state the key gets; default the one before from"}
-        returned: {type: integer, minimum: 1}
-        reverted: {type: integer, minimum: 1}
-        removed: {type: integer, minimum: 1}
-        skipped: {type: integer, minimum: 1}
+        action: {type: string, enum: [return, revert, remove, skip]}
+        reason: {type: string, enum: [changed, lease-ended, foreign-lease, expired, too-large, claim]}
+        state_at: {type: integer, format: int64, description: "the revision whose state the key gets; default the one before from"}
+        returned: {type: integer, format: int64, minimum: 1}
+        reverted: {type: integer, format: int64, minimum: 1}
+        removed: {type: integer, format: int64, minimum: 1}
+        skipped: {type: integer, format: int64, minimum: 1}
+        torn: {type: integer, format: int64, minimum: 1, description: the first revision of which only a part is selected}
         revisions: {type: array, description: those that the undo has made, items: {$ref: "#/components/schemas/Revision"}}
         error: {$ref: "#/components/schemas/Problem"}
     WatchLine:
@@ -3109,7 +3260,7 @@ components:
         - {$ref: "#/components/schemas/Event"}
         - {type: object, required: [type, revision], additionalProperties: false, properties: {type: {const: progress}, revision: {$ref: "#/components/schemas/Revision"}}}
         - {type: object, required: [type, revision], additionalProperties: false, properties: {type: {const: restored}, revision: {$ref: "#/components/schemas/Revision"}}}
-        - {type: object, required: [type, revision], additionalProperties: false, properties: {type: {enum: [reset, loading, synced]}, revision: {$ref: "#/components/schemas/Revision"}}}
+        - {type: object, required: [type, revision], additionalProperties: false, properties: {type: {type: string, enum: [reset, loading, synced]}, revision: {$ref: "#/components/schemas/Revision"}}}
         - type: object
           required: [type, code]
           additionalProperties: false
@@ -3270,7 +3421,7 @@ components:
             limit: {type: integer, minimum: 1, maximum: 10000, default: 1000}
             reverse: {type: boolean}
             keys_only: {type: boolean}
-            sort: {enum: [key, version, create_revision, mod_revision, value]}
+            sort: {type: string, enum: [key, version, create_revision, mod_revision, value]}
             revision: {$ref: "#/components/schemas/Revision"}
             min_mod_revision: {$ref: "#/components/schemas/Revision"}
             max_mod_revision: {$ref: "#/components/schemas/Revision"}
@@ -3287,12 +3438,13 @@ components:
           properties:
             key: {type: string, minLength: 1}
             key_base64: {$ref: "#/components/schemas/Base64"}
-            prefix: {type: string}
+            prefix: {type: string, minLength: 1}
             prefix_base64: {$ref: "#/components/schemas/Base64"}
-            start: {type: string}
+            start: {type: string, minLength: 1}
             start_base64: {$ref: "#/components/schemas/Base64"}
-            end: {type: string}
+            end: {type: string, minLength: 1}
             end_base64: {$ref: "#/components/schemas/Base64"}
+            all: {type: boolean, description: all keys}
     TxnResult:
       type: object
       required: [succeeded, revision, results]
@@ -3327,9 +3479,9 @@ components:
           additionalProperties: false
           properties:
             items: {type: array, items: {$ref: "#/components/schemas/Item"}}
-            count: {type: integer, minimum: 0}
+            count: {type: integer, format: int64, minimum: 0}
             more: {type: boolean}
-        delete: {type: object, required: [deleted], additionalProperties: false, properties: {deleted: {type: integer, minimum: 0}}}
+        delete: {type: object, required: [deleted], additionalProperties: false, properties: {deleted: {type: integer, format: int64, minimum: 0}}}
     Written:
       type: object
       required: [created, mod_revision]
@@ -3338,6 +3490,7 @@ components:
         created: {type: boolean}
         mod_revision: {$ref: "#/components/schemas/Revision"}
     Code:
+      type: string
       enum: [invalid-argument, unauthenticated, forbidden, not-found, method-not-allowed, conflict, standby, compacted, precondition-failed, too-large, overloaded, outcome-unknown, timeout, no-leader, not-ready, disk-full, quota-exceeded, internal, corruption]
     Problem:
       type: object
@@ -3350,18 +3503,18 @@ components:
         detail: {type: string, description: for people; says what to do}
         instance: {type: string}
         code: {$ref: "#/components/schemas/Code"}
-        reason: {type: string, description: "tells errors with the same code apart: no-lease, lease-exists, lock-held, not-holder, vacant, out-of-bounds, future-revision, forgotten, no-token, bad-login"}
-        hint: {type: string, description: "the remedy or parameter that the detail mentions: token, retry-later, readiness, same-key, timeout, pages, force, limits, parameter, unknown-parameter, unknown-route, json"}
+        reason: {type: string, description: "tells errors with the same code apart: no-lease, lease-exists, lock-held, not-holder, vacant, out-of-bounds, future-revision, forgotten, no-token, bad-login; from a probe, the name of the first failed check"}
+        hint: {type: string, description: "the remedy or parameter that the detail mentions: token, retry-later, readiness, same-key, timeout, pages, partial, force, limits, parameter, unknown-parameter, unknown-route, json"}
         hint_text: {type: string, description: "the part of the detail that words the hint, for clients that replace it by their own words; absent if that is the whole detail"}
         param: {type: string, description: "the parameter of the hint, or the JSON pointer of a bad value"}
-        outcome: {enum: [not-applied, unknown], description: "of a write: not-applied is certain; unknown means that it may have been applied"}
+        outcome: {type: string, enum: [not-applied, unknown], description: "of a write: not-applied is certain; unknown means that it may have been applied"}
         request_id: {type: string}
         leader: {type: string}
         current_revision: {$ref: "#/components/schemas/Revision"}
         oldest_revision: {$ref: "#/components/schemas/Revision"}
-        restored_at: {type: integer, minimum: 1, description: the revision of a restore that has replaced the history}
-        line: {type: integer, minimum: 1, description: the bad line of a bulk load}
-        applied: {type: integer, minimum: 0, description: how many lines of a bulk load were applied}
+        restored_at: {type: integer, format: int64, minimum: 1, description: the revision of a restore that has replaced the history}
+        line: {type: integer, format: int64, minimum: 1, description: the bad line of a bulk load}
+        applied: {type: integer, format: int64, minimum: 0, description: how many lines of a bulk load were applied}
     Member:
       type: object
       required: [id, server_id, raft_addr, http_addr, gossip_addr, voter, state, role, last_contact_ms, applied_index, lag, version]
@@ -3373,11 +3526,11 @@ components:
         http_addr: {type: string}
         gossip_addr: {type: string}
         voter: {type: boolean}
-        state: {enum: [alive, suspect, gone, unstarted, ""]}
-        role: {enum: [leader, follower, candidate, ""]}
-        last_contact_ms: {type: integer, minimum: -1}
-        applied_index: {type: integer, minimum: 0}
-        lag: {type: integer, minimum: 0}
+        state: {type: string, enum: [alive, suspect, gone, unstarted, ""]}
+        role: {type: string, enum: [leader, follower, candidate, ""]}
+        last_contact_ms: {type: integer, format: int64, minimum: -1}
+        applied_index: {type: integer, format: int64, minimum: 0}
+        lag: {type: integer, format: int64, minimum: 0}
         version: {type: string}
         install:
           description: progress of the snapshot that the member is receiving; absent if there is none
@@ -3385,8 +3538,8 @@ components:
           required: [received_bytes, total_bytes]
           additionalProperties: false
           properties:
-            received_bytes: {type: integer, minimum: 0}
-            total_bytes: {type: integer, minimum: 1}
+            received_bytes: {type: integer, format: int64, minimum: 0}
+            total_bytes: {type: integer, format: int64, minimum: 1}
     Cluster:
       type: object
       required: [id, name, leader, term, feature_level, members, settings]
@@ -3395,8 +3548,8 @@ components:
         id: {type: string}
         name: {type: string}
         leader: {type: string}
-        term: {type: integer, minimum: 0}
-        feature_level: {type: integer, minimum: 0, description: "which commands and formats all members know; it rises by itself once every member's version has a higher one"}
+        term: {type: integer, format: int64, minimum: 0}
+        feature_level: {type: integer, format: int64, minimum: 0, description: "which commands and formats all members know; it rises by itself once every member's version has a higher one"}
         members: {type: array, items: {$ref: "#/components/schemas/Member"}}
         unstarted: {type: array, items: {$ref: "#/components/schemas/Member"}, description: members that wait for their nodes and don't count for the quorum}
         settings: {$ref: "#/components/schemas/Settings"}
@@ -3415,18 +3568,18 @@ components:
           required: [voters, ready, may_fail]
           additionalProperties: false
           properties:
-            voters: {type: integer}
-            ready: {type: integer, description: the voters that respond and pass their readiness checks}
-            may_fail: {type: integer, description: how many more voters may fail}
+            voters: {type: integer, format: int64}
+            ready: {type: integer, format: int64, description: the voters that respond and pass their readiness checks}
+            may_fail: {type: integer, format: int64, description: how many more voters may fail}
             gone: {type: array, items: {type: string}, description: "the voters that don't respond"}
             cuts:
               type: array
-              description: the broken links between ready voters, which lower may_fail
+              description: the links between ready voters that have failed their test, which lower may_fail
               items:
                 type: object
                 required: [from, to]
                 additionalProperties: false
-                properties: {from: {type: string}, to: {type: string}}
+                properties: {from: {type: string}, to: {type: string}, timed_out: {type: boolean, description: the test has only run out of time}}
         nodes:
           type: array
           items:
@@ -3442,10 +3595,11 @@ components:
               other_cluster: {type: string, description: "the cluster of the node at the member's address, if that is another one"}
               seceded: {type: boolean, description: "that node has the member's name or server id, and knows a leader"}
               unreached: {type: array, items: {type: string}, description: the server ids of the voters that did not respond to this voter}
+              timed_out: {type: array, items: {type: string}, description: those of them whose test has only run out of time}
               status: {$ref: "#/components/schemas/Status"}
               checks:
                 type: array
-                description: its readiness checks; a member with an older version reports only that of its disk, and no status
+                description: its readiness checks
                 items: {type: object, required: [name, ok], additionalProperties: false, properties: {name: {type: string}, ok: {type: boolean}, detail: {type: string}, finding: {type: string}}}
               activity:
                 type: object
@@ -3477,28 +3631,28 @@ components:
       additionalProperties: false
       properties:
         history_retention: {type: string, example: 1h}
-        history_retention_bytes: {type: integer, minimum: 0}
+        history_retention_bytes: {type: integer, format: int64, minimum: 0}
         max_key_bytes: {type: integer, minimum: 64, maximum: 28672}
         max_value_bytes: {type: integer, minimum: 64, maximum: 33554432}
         max_request_bytes: {type: integer, minimum: 1048576, maximum: 67108864}
-        max_revision_keys: {type: integer, minimum: 100000, maximum: 10000000, description: absent below feature level 3}
-        undo_window: {type: string, example: 24h, description: absent below feature level 3}
-        undo_window_bytes: {type: integer, minimum: 1048576, description: absent below feature level 3}
+        max_revision_keys: {type: integer, minimum: 100000, maximum: 10000000}
+        undo_window: {type: string, example: 24h}
+        undo_window_bytes: {type: integer, format: int64, minimum: 1048576}
         preferred_leaders: {type: string, example: "node1,node2", description: absent if no node is preferred}
     SettingsChange:
       type: object
       additionalProperties: false
       properties:
         history_retention: {type: [string, number], description: a duration or seconds, example: 7d}
-        history_retention_bytes: {type: [integer, string], minimum: 0, description: 'bytes, a size with a unit, or none'}
+        history_retention_bytes: {type: [integer, string], format: int64, minimum: 0, description: 'bytes, a size with a unit, or none'}
         max_key_bytes: {type: [integer, string], pattern: '^[0-9.]+[KM]i?B?$', minimum: 64, maximum: 28672}
         max_value_bytes: {type: [integer, string], pattern: '^[0-9.]+[KM]i?B?$', minimum: 64, maximum: 33554432, example: 8MiB}
         max_request_bytes: {type: [integer, string], pattern: '^[0-9.]+[KM]i?B?$', minimum: 1048576, maximum: 67108864}
         max_revision_keys: {type: integer, minimum: 100000, maximum: 10000000}
         undo_window: {type: [string, number], description: "a duration or seconds; 0 turns it off", example: 3d}
-        undo_window_bytes: {type: [integer, string], minimum: 1048576, example: 8GiB}
+        undo_window_bytes: {type: [integer, string], format: int64, minimum: 1048576, example: 8GiB}
         preferred_leaders: {type: string, example: "", description: "ids of voters, separated by commas; empty for none"}
-    StandbyPhase: {enum: [following, draining, drained, promoting, aborting, fenced]}
+    StandbyPhase: {type: string, enum: [following, draining, drained, promoting, aborting, fenced]}
     Restores:
       type: object
       required: [in_flight, last_undo, version]
@@ -3510,25 +3664,25 @@ components:
           required: [revision, keys, sha256]
           additionalProperties: false
           properties:
-            revision: {type: integer, minimum: 1}
-            keys: {type: integer, minimum: 0}
+            revision: {type: integer, format: int64, minimum: 1}
+            keys: {type: integer, format: int64, minimum: 0}
             sha256: {type: string}
             origin:
               type: object
               description: the cluster that made the backup, and the revision there
               required: [cluster_id, revision]
               additionalProperties: false
-              properties: {cluster_id: {type: string}, revision: {type: integer}}
+              properties: {cluster_id: {type: string}, revision: {type: integer, format: int64}}
         in_flight: {type: boolean, description: "the cluster loads a backup, to which it may still switch"}
-        last_undo: {type: integer, minimum: 0, description: the newest revision of an undo at feature level 5 or above}
-        version: {type: integer, minimum: 0, description: counts the changes of rolling}
+        last_undo: {type: integer, format: int64, minimum: 0, description: the newest revision of an undo}
+        version: {type: integer, format: int64, minimum: 0, description: counts the changes of rolling}
         rolling: {$ref: "#/components/schemas/RollingRestore"}
     RollingRecord:
       type: object
       required: [version]
       additionalProperties: false
       properties:
-        version: {type: integer, minimum: 1, description: "one above the cluster's"}
+        version: {type: integer, format: int64, minimum: 1, description: "one above the cluster's"}
         rolling: {$ref: "#/components/schemas/RollingRestore"}
     RollingRestore:
       type: object
@@ -3538,8 +3692,8 @@ components:
         runner: {type: string, description: changes when another machine takes the work over}
         backup: {type: string}
         began: {type: string, format: date-time}
-        base: {type: integer, minimum: 0, description: the revision of the last restore that the run has seen}
-        undo: {type: integer, minimum: 0, description: last_undo before the restore}
+        base: {type: integer, format: int64, minimum: 0, description: the revision of the last restore that the run has seen}
+        undo: {type: integer, format: int64, minimum: 0, description: last_undo before the restore}
         restored: {type: boolean}
         done: {type: array, items: {type: string}}
         left:
@@ -3549,13 +3703,13 @@ components:
             required: [id]
             additionalProperties: false
             properties: {id: {type: string}, server_id: {type: string}, voter: {type: boolean}}
-        step: {enum: ["", removing, replaced], description: the progress of the first node in left}
+        step: {type: string, enum: ["", removing, replaced], description: the progress of the first node in left}
     StandbySource:
       type: object
       required: [kind, endpoints]
       additionalProperties: false
       properties:
-        kind: {enum: [etcd, sett]}
+        kind: {type: string, enum: [etcd, sett]}
         endpoints: {type: array, minItems: 1, items: {type: string}}
         ca: {type: string, description: PEM}
         cert: {type: string, description: PEM}
@@ -3564,6 +3718,7 @@ components:
         password: {type: string}
         token: {type: string}
         discard: {type: boolean, description: replace the copy although the source went back in time}
+        replace: {type: boolean, description: take the place of the present standby of a source of Sett}
     Standby:
       type: object
       description: A cluster that takes writes has no phase. After a switch it still names the other cluster.
@@ -3575,12 +3730,13 @@ components:
           description: where the last forced switch has parted this cluster from its source
           required: [common_revision, resumed_revision]
           additionalProperties: false
-          properties: {common_revision: {type: integer}, resumed_revision: {type: integer}}
+          properties: {common_revision: {type: integer, format: int64}, resumed_revision: {type: integer, format: int64}}
         phase: {$ref: "#/components/schemas/StandbyPhase"}
-        kind: {enum: [etcd, sett]}
+        kind: {type: string, enum: [etcd, sett]}
         source_id: {type: string}
         endpoints: {type: array, items: {type: string}}
         members: {type: array, items: {type: string}, description: the other endpoints that the standby has learned}
+        inactive: {type: boolean, description: "the cluster takes writes, but fails /readyz?active"}
         fences_on_return: {type: boolean, description: the source would be fenced if it returned after a forced switch}
         copied: {type: boolean, description: the standby has a complete copy}
         copy:
@@ -3588,11 +3744,10 @@ components:
           description: the progress of a copy
           required: [keys, all, bytes]
           additionalProperties: false
-          properties: {reason: {type: string}, keys: {type: integer}, all: {type: integer}, bytes: {type: integer}}
+          properties: {reason: {type: string}, keys: {type: integer, format: int64}, all: {type: integer, format: int64}, bytes: {type: integer, format: int64}}
         revision: {$ref: "#/components/schemas/Revision"}
         source_revision: {$ref: "#/components/schemas/Revision"}
         lag_seconds: {type: number, description: the age of the oldest change that the standby may lack}
-        writer_id: {type: string, description: the cluster that takes the writes}
         findings: {$ref: "#/components/schemas/Findings"}
         comparison:
           type: object
@@ -3601,7 +3756,7 @@ components:
           properties:
             time: {type: string, format: date-time}
             revision: {$ref: "#/components/schemas/Revision"}
-            keys: {type: integer}
+            keys: {type: integer, format: int64}
             difference: {type: string, description: absent if both sides were equal}
         problem: {type: string, description: why the standby needs attention}
     Status:
@@ -3611,16 +3766,16 @@ components:
       properties:
         id: {type: string}
         server_id: {type: string}
-        role: {enum: [leader, follower, candidate]}
-        term: {type: integer, minimum: 0}
+        role: {type: string, enum: [leader, follower, candidate]}
+        term: {type: integer, format: int64, minimum: 0}
         leader: {type: string}
-        commit_index: {type: integer, minimum: 0}
-        applied_index: {type: integer, minimum: 0}
-        last_log_index: {type: integer, minimum: 0}
-        snapshot_index: {type: integer, minimum: 0}
+        commit_index: {type: integer, format: int64, minimum: 0}
+        applied_index: {type: integer, format: int64, minimum: 0}
+        last_log_index: {type: integer, format: int64, minimum: 0}
+        snapshot_index: {type: integer, format: int64, minimum: 0}
         revision: {$ref: "#/components/schemas/Revision"}
         oldest_revision: {$ref: "#/components/schemas/Revision"}
-        keys: {type: integer, minimum: 0}
+        keys: {type: integer, format: int64, minimum: 0}
         digest:
           type: object
           required: [revision, hash, content_hash]
@@ -3635,19 +3790,19 @@ components:
           required: [data_bytes, wal_bytes, log_bytes, other_bytes, live_bytes, history_bytes, free_bytes, full]
           additionalProperties: false
           properties:
-            data_bytes: {type: integer, minimum: 0, description: the data store}
-            wal_bytes: {type: integer, minimum: 0, description: "the data store's write-ahead log, which data_bytes includes"}
-            log_bytes: {type: integer, minimum: 0, description: the Raft log}
-            other_bytes: {type: integer, minimum: 0, description: "a snapshot that is being installed, and data that was set aside"}
-            live_bytes: {type: integer, minimum: 0, description: "size of the current keys with their values, without overhead"}
-            history_bytes: {type: integer, minimum: 0, description: "size of the old revisions, without overhead"}
-            free_bytes: {type: integer, minimum: 0}
+            data_bytes: {type: integer, format: int64, minimum: 0, description: the data store}
+            wal_bytes: {type: integer, format: int64, minimum: 0, description: "the data store's write-ahead log, which data_bytes includes"}
+            log_bytes: {type: integer, format: int64, minimum: 0, description: the Raft log}
+            other_bytes: {type: integer, format: int64, minimum: 0, description: "a snapshot that is being installed, and data that was set aside"}
+            live_bytes: {type: integer, format: int64, minimum: 0, description: "size of the current keys with their values, without overhead"}
+            history_bytes: {type: integer, format: int64, minimum: 0, description: "size of the old revisions, without overhead"}
+            free_bytes: {type: integer, format: int64, minimum: 0}
             full: {type: boolean}
-            replaced_bytes: {type: integer, minimum: 0, description: the data that is kept for the undo of restores}
-            undo_bytes: {type: integer, minimum: 0, description: "the part of history_bytes that is compacted for etcd's clients"}
+            replaced_bytes: {type: integer, format: int64, minimum: 0, description: the data that is kept for the undo of restores}
+            undo_bytes: {type: integer, format: int64, minimum: 0, description: "the part of history_bytes that is compacted for etcd's clients"}
         version: {type: string}
-        feature_level: {type: integer, minimum: 0, description: "the cluster's value, as far as this node has applied the log"}
-        uptime_s: {type: integer, minimum: 0}
+        feature_level: {type: integer, format: int64, minimum: 0, description: "the cluster's value, as far as this node has applied the log"}
+        uptime_s: {type: integer, format: int64, minimum: 0}
         erased_revision: {type: integer, format: int64, description: the revision of the last compaction that erased values}
         features:
           type: object
@@ -3667,7 +3822,7 @@ components:
           required: [bootstrap_expect, has_join]
           additionalProperties: false
           properties:
-            bootstrap_expect: {type: integer, minimum: 0}
+            bootstrap_expect: {type: integer, format: int64, minimum: 0}
             has_join: {type: boolean}
             join_leads_to: {type: array, items: {type: string}, description: the other running nodes that join names}
             hosts: {type: object, additionalProperties: {type: string}, description: the hosts of join by node}
@@ -3681,7 +3836,7 @@ components:
             phase: {$ref: "#/components/schemas/StandbyPhase"}
             kind: {type: string}
             source_id: {type: string}
-            lag_ms: {type: integer}
+            lag_ms: {type: integer, format: int64}
             compared_at: {type: string, format: date-time, description: when both sides were last equal}
             warning: {type: string}
         backup:
@@ -3710,17 +3865,18 @@ components:
           node: {type: string, description: absent if the finding is about the whole cluster}
           message: {type: string}
           remedy: {type: string}
+          group: {type: string, description: the same in findings that differ only in their node}
     DatabaseStats:
       description: "counters begin at 0 when the node starts; those of the data store also when it installs a snapshot"
       type: object
       required: [lsm_size, vlog_size, pending_writes, num_reads, num_writes, vlog_files_collected]
       properties:
-        lsm_size: {type: integer, minimum: 0, description: bytes of the tables}
-        vlog_size: {type: integer, minimum: 0, description: bytes of the value log}
-        pending_writes: {type: integer, minimum: 0, description: writes in progress}
-        num_reads: {type: integer, minimum: 0, description: "reads of single keys, or of log entries that were not in memory"}
-        num_writes: {type: integer, minimum: 0, description: write transactions}
-        vlog_files_collected: {type: integer, minimum: 0, description: value-log files deleted}
+        lsm_size: {type: integer, format: int64, minimum: 0, description: bytes of the tables}
+        vlog_size: {type: integer, format: int64, minimum: 0, description: bytes of the value log}
+        pending_writes: {type: integer, format: int64, minimum: 0, description: writes in progress}
+        num_reads: {type: integer, format: int64, minimum: 0, description: "reads of single keys, or of log entries that were not in memory"}
+        num_writes: {type: integer, format: int64, minimum: 0, description: write transactions}
+        vlog_files_collected: {type: integer, format: int64, minimum: 0, description: value-log files deleted}
     StorageStats:
       description: the data store, and under log the Raft log
       allOf: [{$ref: "#/components/schemas/DatabaseStats"}]

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
@@ -24,8 +25,10 @@ import (
 	v3 "github.com/pb33f/libopenapi/datamodel/high/v3"
 
 	"github.com/settkv/sett/httpapi"
-	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/internal/budget"
+	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/check"
 )
 
 // description is openapi.yaml, with a record of the parts that the tests have seen.
@@ -38,6 +41,8 @@ type description struct {
 	seen     map[string]bool     // "GET /v1/kv 200"
 	query    map[string][]string // the query parameters of an operation, sorted
 	once     map[string]bool     // the operations that take an Idempotency-Key
+	// fillsDefaults makes each request have all parameters with a default, as some tools send them.
+	fillsDefaults bool
 }
 
 func readDescription(t *testing.T) *description {
@@ -112,6 +117,9 @@ func (d *description) see1(t *testing.T, f *fixture, s step) {
 		}
 		r := httptest.NewRequest(method, target, body)
 		addHeaders(t, r, s.headers)
+		if d.fillsDefaults && s.status < 400 {
+			d.fillDefaults(r)
+		}
 		if slots := f.srv.Requests(); slots.Used() >= slots.Capacity() { // it would wait for a slot
 			ctx, cancel := context.WithCancel(t.Context())
 			cancel()
@@ -125,12 +133,7 @@ func (d *description) see1(t *testing.T, f *fixture, s step) {
 		t.Errorf("%s: status %d, want %d; body %.300s", s.req, w.Code, s.status, w.Body)
 		return
 	}
-	path := ""
-	for p, re := range d.paths {
-		if re.MatchString(request().URL.EscapedPath()) {
-			path = p
-		}
-	}
+	path := d.pathOf(request())
 	op := d.ops[method+" "+path]
 	if op == nil {
 		t.Errorf("%s: %s %s is not described", s.req, method, path)
@@ -168,6 +171,29 @@ func (d *description) see1(t *testing.T, f *fixture, s step) {
 			}
 		}
 	}
+}
+
+// pathOf returns the described path of r, or "".
+func (d *description) pathOf(r *http.Request) string {
+	for p, re := range d.paths {
+		if re.MatchString(r.URL.EscapedPath()) {
+			return p
+		}
+	}
+	return ""
+}
+
+func (d *description) fillDefaults(r *http.Request) {
+	query, op := r.URL.Query(), d.ops[r.Method+" "+d.pathOf(r)]
+	if op == nil { // the caller reports it
+		return
+	}
+	for _, p := range op.Parameters {
+		if value := p.Schema.Schema().Default; p.In == "query" && value != nil && !query.Has(p.Name) {
+			query.Set(p.Name, value.Value)
+		}
+	}
+	r.URL.RawQuery = query.Encode()
 }
 
 // parts returns the documents in a body: its lines for ndjson, otherwise the whole body.
@@ -232,6 +258,50 @@ func TestOpenAPI(t *testing.T) {
 	}
 }
 
+func TestDescribedDefaultsMayBeSent(t *testing.T) {
+	t.Parallel()
+	d := readDescription(t)
+	d.requests, d.fillsDefaults = theRequests(backupFile(t)), true
+	d.seeSuccess(t)
+	queues := withLeases(t)
+	for _, s := range queueSteps() {
+		d.see(t, queues, s)
+	}
+}
+
+// Generators make an integer without a format 32 bits wide, and offer a token only for a security scheme.
+func TestDescriptionFitsGenerators(t *testing.T) {
+	t.Parallel()
+	doc, err := libopenapi.NewDocument(sharedFixture(t).do(t, "GET", "/openapi.yaml", "").Body.Bytes())
+	check.Must(t, err)
+	model, err := doc.BuildV3Model()
+	check.Must(t, err)
+	api := model.Model
+	name := api.Security[0].Requirements.First().Key()
+	if s := api.Components.SecuritySchemes.GetOrZero(name); s == nil || s.Type != "http" || s.Scheme != "bearer" {
+		t.Errorf("the scheme %s is %+v", name, s)
+	}
+	integers := 0
+	for _, ref := range model.Index.GetAllSchemas() {
+		var s struct {
+			Type    any // a name, or several
+			Format  string
+			Maximum *int64
+		}
+		check.Must(t, ref.Node.Decode(&s))
+		if !strings.Contains(fmt.Sprint(s.Type), "integer") {
+			continue
+		}
+		integers++
+		if s.Format != "int64" && (s.Maximum == nil || *s.Maximum > math.MaxInt32) {
+			t.Errorf("line %d: the integer needs the format int64, or a maximum", ref.Node.Line)
+		}
+	}
+	if integers < 150 {
+		t.Errorf("only %d integers were checked", integers)
+	}
+}
+
 // seeSuccess makes every operation succeed, in each of its forms.
 func (d *description) seeSuccess(t *testing.T) {
 	f := newFixture(t, func(c *Config) { c.WatchProgress = time.Millisecond })
@@ -255,6 +325,11 @@ func (d *description) seeSuccess(t *testing.T) {
 		{req: "GET /v1/revision?at=now", status: 200}, {req: "GET /v1/kv?at=1h", status: 200}, {req: "GET /v1/watch?since=1h&attributed=1", status: 200},
 		{req: "GET /v1/changes?since=1h&kind=create,delete&limit=2&key_limit=5", status: 200}, {req: "GET /v1/changes?prefix=t/&prefix=b&match=*", status: 200},
 		{req: "GET /v1/undo?from=4&overwrite=1", status: 200}, {req: "POST /v1/undo?revision=4&prefix=t/", status: 200},
+		{req: "GET /v1/undo?from=2&prefix=none", status: 404}, {req: "POST /v1/undo?from=2&prefix=none", status: 404},
+		{req: "PUT /v1/kv/b", body: "later", status: 201},
+		{req: "GET /v1/undo?from=2&to=4&strict=1", status: 412}, {req: "POST /v1/undo?from=2&to=4", status: 412},
+		{req: "DELETE /v1/auth/tokens/none", status: 404}, {req: "DELETE /v1/auth/policies/none", status: 404},
+		{req: "PUT /v1/quotas", headers: []string{"Content-Type: application/json"}, body: `{"prefix":"none/"}`, status: 404},
 		{req: "GET /v1/history?key=b", status: 200}, {req: "GET /v1/history?key=%ff&limit=1&consistency=stale", status: 200}, {req: "GET /v1/auth/whoami", status: 200},
 		{req: "POST /v1/pins", headers: []string{"Content-Type: application/json"}, body: `{"revision":3,"ttl":"1h"}`, status: 200},
 		{req: "POST /v1/compact", headers: []string{"Content-Type: application/json"}, body: `{"revision":4}`, status: 200},
@@ -328,6 +403,7 @@ func (d *description) seeSuccess(t *testing.T) {
 		step{req: "GET /v1/kv?revision=2", status: 410}, step{req: "GET /v1/watch?from=2", status: 410}, step{req: "GET /v1/snapshot?since=2", status: 410}, step{req: "POST /v1/pins", body: `{"revision":2,"ttl":"1h"}`, status: 410}, step{req: "DELETE /v1/pins/none", status: 404},
 		step{req: "POST /v1/pins", body: `{"revision":2,"ttl":"1h"}`, headers: []string{"Idempotency-Key: t"}, status: 409}, step{req: "DELETE /v1/pins/none", headers: []string{"Idempotency-Key: t"}, status: 409},
 		step{req: "POST /v1/txn?revision=2", body: `{"then":[{"get":{"key":"a"}}]}`, status: 410},
+		step{req: "PUT /v1/kv/!badger!head", status: 201}, step{req: "GET /v1/snapshot?format=badger", status: 409},
 		step{req: "PUT /v1/snapshot", headers: []string{"Content-Type: application/octet-stream"}, body: backupFile(t), status: 200},
 		step{req: "POST /v1/auth/enable", headers: []string{"Content-Type: application/json"}, body: anAdmin, status: 204},
 	)
@@ -393,7 +469,7 @@ func coordinationSteps() []step {
 func (d *description) seeWatch(t *testing.T, f *fixture, s step) {
 	t.Helper()
 	other := fixtureOf(t, f.store.node, func(c *Config) { c.WatchProgress = time.Millisecond })
-	other.store.onWatch = func(ctx context.Context, q kv.Watch) (kv.Watcher, error) {
+	other.store.onWatch = func(ctx context.Context, q kv.Watch) (request.Watcher, error) {
 		w, err := other.store.session.Watch(ctx, q)
 		if err != nil {
 			return nil, err
@@ -405,7 +481,7 @@ func (d *description) seeWatch(t *testing.T, f *fixture, s step) {
 
 // drainingWatcher calls drain after its third batch, so a watch has shown its events and its progress by then.
 type drainingWatcher struct {
-	kv.Watcher
+	request.Watcher
 	drain   func()
 	batches int
 }

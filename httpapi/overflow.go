@@ -6,7 +6,7 @@ import (
 	"io"
 	"net/http"
 
-	"github.com/settkv/sett/internal/front/listener"
+	"github.com/settkv/sett/httpapi/listener"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -31,7 +31,7 @@ func overflow(respond func(r *http.Request, why *kv.Error) *http.Response) func(
 // clients to the next one. /readyz is rejected like other requests: a full node should get no further clients.
 func (s *Server) respondWhenFull(r *http.Request, why *kv.Error) *http.Response {
 	if isRead(r) && r.URL.EscapedPath() == "/livez" {
-		return probeResponse(r, s.cfg.ID, liveChecks(s.cfg.Store.Live()))
+		return probeResponse(r, s.cfg.ID, liveChecks(s.gate.Store().Live()))
 	}
 	p := wire.NewProblem(why)
 	if !failsAsEvent(r, p.Status) {

@@ -34,7 +34,7 @@ func wantOnNewConn(t *testing.T, addr, head string, status int, text string) {
 
 func TestFullNodeServesLivezAndKeepsEventSourcesAlive(t *testing.T) {
 	t.Parallel()
-	addr := sharedFixture(t, func(c *httpapi.Config) { c.MaxConns = 1 }).listen(t)
+	addr := sharedFixture(t, func(c *Config) { c.MaxConns = 1 }).listen(t)
 	held := dial(t, addr)
 	send(t, held, "GET /livez HTTP/1.1\r\nHost: h\r\n\r\n")
 	readResponse(t, bufio.NewReader(held))

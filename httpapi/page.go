@@ -4,12 +4,15 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
+	"fmt"
 	"net/http"
 	"strconv"
 	"time"
 	"unicode/utf8"
 
-	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/internal/budget"
+	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -81,7 +84,7 @@ type draft struct {
 	// common_prefixes_base64.
 	body, prefixes, binary text
 	count                  int
-	items                  bool
+	items, protected       bool
 	// last is the last entry, and next the one after the page, if there is one. Both have only their names.
 	last kv.ScanEntry
 	next *kv.ScanEntry
@@ -91,8 +94,11 @@ type draft struct {
 
 // sendPage responds with a page of l. The page is read completely before it is sent, so that an error has its own status.
 func (x *exchange) sendPage(ctx context.Context, l *listing) error {
+	if l.countOnly && l.scan.Match == nil && l.scan.Delimiter == "" && l.opts.Revision == 0 {
+		return x.sendCount(ctx, l)
+	}
 	empty := text{hold: &x.call.Hold}
-	p := &draft{l: l, scan: l.rest, body: empty, prefixes: empty, binary: empty}
+	p := &draft{l: l, scan: l.rest, body: empty, prefixes: empty, binary: empty, protected: x.call.HasToken()}
 	p.scan.KeysOnly = p.scan.KeysOnly || l.countOnly
 	sc, err := x.session.Scan(ctx, p.scan, l.opts)
 	if err != nil {
@@ -121,7 +127,7 @@ func (x *exchange) sendPage(ctx context.Context, l *listing) error {
 	if p.lone != nil {
 		return x.writeParts(func(buf []byte, next func([]byte) []byte) []byte {
 			buf = wire.AppendItem(append(buf, bytes.Join(p.body.parts[:head], nil)...), p.lone, next)
-			return append(buf, bytes.TrimSpace(bytes.Join(p.body.parts[head:], nil))...)
+			return append(wire.MarkItem(buf, p.protected), bytes.TrimSpace(bytes.Join(p.body.parts[head:], nil))...)
 		})
 	}
 	sc.Close()
@@ -137,8 +143,26 @@ func (x *exchange) sendPage(ctx context.Context, l *listing) error {
 	return nil
 }
 
+// sendCount responds with the number of keys in a range, from the counters of the directories where they help. It is
+// only for the newest revision: a listing rejects one that is compacted for etcd's clients, even if a pin keeps it.
+func (x *exchange) sendCount(ctx context.Context, l *listing) error {
+	list, err := x.session.List(ctx, kv.Scan{Range: l.scan.Range, KeysOnly: true}, l.opts, false)
+	if err != nil {
+		return err
+	}
+	defer list.Close()
+	began := time.Now()
+	n, err := list.Count(ctx)
+	x.call.Trace.Read += time.Since(began)
+	if err != nil {
+		return err
+	}
+	const page = `{"revision":%d,"items":[],"count":%d,"more":false}`
+	return x.writeJSON(http.StatusOK, json.RawMessage(fmt.Appendf(nil, page, list.Revision(), n)))
+}
+
 // read adds the results of sc until the page is full.
-func (p *draft) read(ctx context.Context, sc kv.Scanner) error {
+func (p *draft) read(ctx context.Context, sc request.Scanner) error {
 	p.body.buf = append(strconv.AppendUint(append(p.body.buf, `{"revision":`...), uint64(p.rev), 10), `,"items":[`...)
 	for seen, skipped := 0, 0; p.lone == nil && sc.Next(); seen++ {
 		if seen%checkEvery == 0 && ctx.Err() != nil {
@@ -206,12 +230,12 @@ func (p *draft) add(e *kv.ScanEntry) {
 	if p.items {
 		buf = append(buf, ',')
 	}
-	p.items = true
 	if p.scan.KeysOnly {
 		p.body.spill(wire.AppendBareItem(buf, &e.Item))
 	} else {
-		p.body.spill(wire.AppendItem(buf, &e.Item, p.body.spill))
+		p.body.spill(wire.MarkItem(wire.AppendItem(buf, &e.Item, p.body.spill), p.protected && !p.items))
 	}
+	p.items = true
 }
 
 // finish adds all that follows the items to the parts of body.

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
 	"github.com/settkv/sett/wire"
 )
 
@@ -28,7 +28,7 @@ func parseParams(p params, raw string, allowed []string) (params, error) {
 		if piece == "" {
 			continue
 		}
-		name, value, _ := strings.Cut(piece, "=")
+		name, value, assigned := strings.Cut(piece, "=")
 		name, err := url.QueryUnescape(name)
 		if err == nil {
 			value, err = url.QueryUnescape(value)
@@ -41,6 +41,9 @@ func parseParams(p params, raw string, allowed []string) (params, error) {
 		}
 		if repeats := name == "match" || name == "prefix" && slices.Contains(allowed, "match"); !repeats && p.has(name) {
 			return nil, kv.Errorf(kv.CodeInvalidArgument, "query parameter %s is given twice", quote(name))
+		}
+		if assigned && value == "" && slices.Contains(consentParams, name) {
+			return nil, badParam(name, "it is empty (is a variable unset?); write %s=true, or leave it out", name)
 		}
 		if name == "after" && value == "" { // a loop has no cursor for its first page
 			continue
@@ -113,8 +116,11 @@ func (p params) flag(name string) bool {
 var flagParams = []string{
 	"timing", "redirect", "numbered", "previous", "reverse", "keys_only", "count_only", "all", "atomic",
 	"keys", "force", "health", "keep_revisions", "verbose", "raw", "attributed", "overwrite", "strict", "initial",
-	"writable", "active", "quorum", "dead",
+	"writable", "active", "quorum", "dead", "partial",
 }
+
+// consentParams are the boolean parameters that lift a guard. An unset variable must not turn them on.
+var consentParams = []string{"all", "force", "overwrite", "partial"}
 
 // checkFlags verifies the values of the boolean parameters.
 func (p params) checkFlags() error {

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/settkv/sett/internal/base/backend"
-	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/cluster/replica"
+	"github.com/settkv/sett/httpapi/gate"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -66,7 +66,7 @@ type part struct {
 	// passed the gate. staged is its first attempt, if the leader has admitted one.
 	inTurn bool
 	write  keyWrite
-	staged backend.Staged
+	staged replica.Staged
 }
 
 // begin executes a call. If inTurn is set, it stops before a write would wait for the leader, and returns the part to resume.
@@ -87,7 +87,9 @@ func (b *envelope) begin(l *line, inTurn bool) (unfinished *part) {
 	p.r.Method, p.r.URL, p.r.Header, p.r.ContentLength = l.Method, l.url, header, int64(len(l.Body))
 	p.x.ResponseWriter, p.x.ctl, p.x.s, p.x.r, p.x.part = p, &p.ctl, s, &p.r, p
 	p.x.body.eof.Store(len(l.Body) == 0)
-	p.x.serve(l.route, gate.Request{Remote: batch.Remote, Proxy: batch.Proxy, Token: batch.Token, Within: batch})
+	p.x.serve(l.route, gate.Request{
+		Remote: batch.Remote, Proxy: batch.Proxy, Relayed: batch.Relayed, Token: batch.Token, Within: batch,
+	})
 	if !p.postponed() {
 		return nil
 	}

@@ -15,8 +15,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/base/backend"
-	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/cluster/replica"
+	"github.com/settkv/sett/httpapi/gate"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -97,12 +97,12 @@ func TestLeaderStagesTheWritesOfABatch(t *testing.T) {
 
 // heldWrite is a write of the node whose result is withheld until done is closed.
 type heldWrite struct {
-	backend.Write
-	backend.Staged
+	replica.Write
+	replica.Staged
 	done <-chan struct{}
 }
 
-func (h *heldWrite) Stage() backend.Staged {
+func (h *heldWrite) Stage() replica.Staged {
 	h.Staged = h.Write.Stage()
 	if h.Staged == nil {
 		return nil
@@ -134,7 +134,7 @@ func holdWrites(held context.Context, t *testing.T, audit *slog.Logger) *fixture
 	t.Helper()
 	f := newFixture(t, func(c *Config) { c.Audit = audit })
 	f.store.set(kv.Item{Key: "quick"}, kv.Item{Key: "slow"})
-	f.store.wrapWrite = func(w backend.Write, txn kv.Txn) backend.Write {
+	f.store.wrapWrite = func(w replica.Write, txn kv.Txn) replica.Write {
 		if txn.Then[0].Key == "quick" {
 			return w
 		}

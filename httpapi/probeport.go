@@ -10,9 +10,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"github.com/settkv/sett/internal/base/signpost"
-	"github.com/settkv/sett/internal/front/httprules"
-	"github.com/settkv/sett/internal/front/listener"
+	"github.com/settkv/sett/httpapi/gate"
+	"github.com/settkv/sett/httpapi/listener"
+	"github.com/settkv/sett/internal/network"
 	"github.com/settkv/sett/kv"
 )
 
@@ -23,16 +23,10 @@ const (
 	maxProbeScrapes     = 4
 )
 
-// Health tells a ProbeServer how a node is. The methods have the meaning of those of Store.
-type Health interface {
-	Live() error
-	Ready() []kv.Check
-}
-
 // Probed is a node as a ProbeServer shows it at one moment.
 type Probed struct {
 	ID      string
-	Health  Health
+	Health  gate.Health
 	Metrics prometheus.Gatherer
 }
 
@@ -54,7 +48,7 @@ func NewProbeServer(l net.Listener, node func() *Probed, log *slog.Logger) *Prob
 		Reject: writeRejection, Overflow: overflow(s.respondWhenFull), Stopping: func() bool { return false },
 	}
 	s.http = &http.Server{
-		Handler: http.HandlerFunc(s.serve), MaxHeaderBytes: maxProbeHeaderBytes, ConnState: noteState,
+		Handler: http.HandlerFunc(s.serve), MaxHeaderBytes: maxProbeHeaderBytes, ConnState: listener.NoteState,
 		ReadHeaderTimeout: listener.DefaultHeaderTimeout, ReadTimeout: listener.DefaultProgressTimeout, WriteTimeout: listener.DefaultProgressTimeout,
 		DisableGeneralOptionsHandler: true, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
@@ -71,7 +65,7 @@ func (s *ProbeServer) Close() error { return s.http.Close() }
 func (s *ProbeServer) serve(w http.ResponseWriter, r *http.Request) {
 	maps.Copy(w.Header(), protection)
 	node := s.node()
-	if signpost.Asked([]byte(r.Method)) {
+	if network.AsksForSign([]byte(r.Method)) {
 		w.Header().Set(headerNode, node.ID) // so that a joining node knows that this is a port of Sett
 	}
 	respond := node.probe(r)
@@ -95,9 +89,9 @@ func (s *ProbeServer) serve(w http.ResponseWriter, r *http.Request) {
 
 // probe returns the function that responds to r, or nil if r is not a probe.
 func (p *Probed) probe(r *http.Request) func() *http.Response {
-	if httprules.IsEtcdProbe(r.URL) {
+	if gate.IsEtcdProbe(r.URL) {
 		return func() *http.Response {
-			text, ok := httprules.EtcdProbe(p.Health, r.URL)
+			text, ok := gate.EtcdProbe(p.Health, r.URL)
 			if !ok {
 				return lastResponse(http.StatusServiceUnavailable, plainText, []byte(text))
 			}

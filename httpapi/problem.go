@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/settkv/sett/internal/front/listener"
+	"github.com/settkv/sett/httpapi/listener"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -60,7 +60,6 @@ func (x *exchange) problemOf(err error) (*wire.Problem, *kv.Error) {
 	if hint, text, name := x.advice(e); hint != "" && x.status == 0 && !strings.Contains(e.Msg, name) {
 		e = e.Advise(hint, text)
 	}
-	x.nameRightRequest(e)
 	if x.loaded != nil && e.Outcome != kv.OutcomeUnknown {
 		e.Outcome = kv.OutcomeNone // some lines may have been applied
 	}
@@ -72,7 +71,7 @@ func (x *exchange) problemOf(err error) (*wire.Problem, *kv.Error) {
 	if !x.mayDescribe(p.Status) {
 		p.Leader = ""
 	} else if p.Leader == "" {
-		leader, _ := x.s.cfg.Store.Leader()
+		leader, _ := x.s.gate.Store().Leader()
 		p.Leader = leader.ID
 	}
 	return p, e
@@ -96,7 +95,7 @@ func (x *exchange) writeProblem(err error) {
 	if p.Status == http.StatusTooManyRequests || p.Status == http.StatusServiceUnavailable || counterExpires {
 		h.Set("Retry-After", strconv.Itoa(int(max(1, math.Ceil(e.RetryAfter.Seconds())))))
 	}
-	if p.Status == http.StatusServiceUnavailable && x.s.cfg.Store.Absent() != nil {
+	if p.Status == http.StatusServiceUnavailable && x.s.gate.Store().Absent() != nil {
 		h.Set("Connection", "close") // behind a load balancer, only a new connection can reach another node
 	}
 	if p.Status == http.StatusTooManyRequests && x.part == nil && x.r.ProtoMajor == 1 &&

@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/settkv/sett/internal/base/jobkey"
-	"github.com/settkv/sett/internal/front/gate"
-	"github.com/settkv/sett/internal/front/queues"
+	"github.com/settkv/sett/httpapi/gate"
+	"github.com/settkv/sett/httpapi/queues"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/jobkey"
 	"github.com/settkv/sett/wire"
 )
 
@@ -169,11 +169,7 @@ func (s *Server) releaseJob(ctx context.Context, x *exchange) error {
 	if err := x.params.reject("only a job that is given up has a reason; add dead=true", "reason"); err != nil {
 		return err
 	}
-	t, err := queues.Delay(x.session, job, delay)
-	if err != nil {
-		return err
-	}
-	return x.asHolder(ctx, job, t)
+	return x.asHolder(ctx, job, queues.Delay(job, delay))
 }
 
 func (x *exchange) giveUp(ctx context.Context, job kv.Job) error {

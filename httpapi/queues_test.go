@@ -100,7 +100,7 @@ func TestUndoReturnsAFinishedJobWithoutItsClaim(t *testing.T) {
 		{req: "PUT /v1/kv/q/_jobs/own", status: 201},
 		{req: "POST /v1/queues/q/take?ttl=1h", status: 200},
 		{req: "POST /v1/queues/q/finish?id=own&fence=3", status: 204},
-		{req: "POST /v1/undo?revision=4", status: 200},
+		{req: "POST /v1/undo?revision=4&partial=1", status: 200},
 		{req: "POST /v1/queues/q/take?timeout=0", status: 200},
 		// The claim of a deleted job hides no other job.
 		{req: "DELETE /v1/kv/q/_jobs/own", status: 204},

@@ -7,7 +7,8 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/httpapi/gate"
+	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -115,6 +116,9 @@ func (x *exchange) parseListing(ctx context.Context, stream bool) (*listing, err
 	if p.has("delimiter") && p.get("delimiter") == "" {
 		return nil, badParam("delimiter", "it has at least one byte, for example delimiter=/")
 	}
+	if l.countOnly && p.has("limit") {
+		return nil, badParam("limit", "count_only counts all of the range; leave it out")
+	}
 	if stream {
 		const why = "it is for pages; a stream of application/x-ndjson has all of the range"
 		if err := p.reject(why, "limit", "after", "count_only"); err != nil {
@@ -154,8 +158,12 @@ func (s *Server) deleteRange(ctx context.Context, x *exchange) error {
 		// Advice names one parameter only, because a shell cuts a URL without quotes at its first &.
 		return badParam("match", "it could match anywhere; begin all patterns with the same text, as in match=logs/*.tmp")
 	case !all && r == (kv.Range{}):
-		// An empty prefix is more likely an unset variable than the wish to delete every key.
 		return kv.Errorf(kv.CodeInvalidArgument, "name what to delete: key=K or prefix=P (is a shell variable unset?)")
+	}
+	for _, name := range []string{"prefix", "start", "end"} {
+		if value, given := p.lookup(name); given && value == "" {
+			return badParam(name, "it is empty (is a shell variable unset?); give it a value, or leave it out")
+		}
 	}
 	if err := x.call.Grow(gate.RequestBytes + int64(len(r.Start)+len(r.End))); err != nil {
 		return err
@@ -173,7 +181,7 @@ func (s *Server) deleteRange(ctx context.Context, x *exchange) error {
 	result, err := x.session.Txn(ctx, kv.Txn{Then: []kv.Op{{Kind: kv.OpDeleteRange, Range: r}}, Once: x.once(nil)})
 	if errors.Is(err, kv.ErrTooLarge) {
 		return kv.Errorf(kv.CodeTooLarge, "the range has more keys, or keys with more bytes, than one transaction may change "+
-			"(%d keys, the setting max_revision_keys); narrow it", s.cfg.Store.Settings().RevisionKeys())
+			"(%d keys, the setting max_revision_keys); narrow it", s.gate.Store().Settings().RevisionKeys())
 	}
 	if err != nil {
 		return err
@@ -223,7 +231,8 @@ func (p *pieces) end(last []byte, err error) {
 }
 
 // lines sends the results of sc and returns their number.
-func (p *pieces) lines(sc kv.Scanner, bare bool) (count uint64, err error) {
+func (p *pieces) lines(sc request.Scanner, bare bool) (count uint64, err error) {
+	mark := p.x.call.HasToken() // the next item with a value
 	for sc.Next() {
 		e, before := sc.Entry(), len(p.buf)
 		switch {
@@ -237,7 +246,8 @@ func (p *pieces) lines(sc kv.Scanner, bare bool) (count uint64, err error) {
 		case bare:
 			p.buf = wire.AppendBareItem(p.buf, &e.Item)
 		default:
-			p.buf = wire.AppendStreamItem(p.buf, &e.Item, p.spill)
+			p.buf = wire.MarkItem(wire.AppendStreamItem(p.buf, &e.Item, p.spill), mark)
+			mark = false
 		}
 		p.spill(append(p.buf, '\n'))
 		count++

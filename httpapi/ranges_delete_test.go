@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/settkv/sett/httpapi"
-	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/long"
 )
 
 func TestDeleteRange(t *testing.T) {

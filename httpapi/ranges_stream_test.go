@@ -12,9 +12,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/settkv/sett/internal/testing/long"
-	"github.com/settkv/sett/internal/testing/testnode"
+	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/long"
+	"github.com/settkv/sett/test/testnode"
 	"github.com/settkv/sett/wire"
 )
 
@@ -90,7 +91,7 @@ func TestFailedStreamAbortsTheConnection(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := sharedFixture(t)
-			f.store.onScan = func(context.Context, kv.Scan, kv.ReadOptions) (kv.Scanner, error) {
+			f.store.onScan = func(context.Context, kv.Scan, kv.ReadOptions) (request.Scanner, error) {
 				return &failingScanner{endlessScanner{[]byte("some value")}, c.entries, c.fail}, nil
 			}
 			req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+f.listen(t)+"/v1/kv", nil)
@@ -122,7 +123,7 @@ func TestStreamEnds(t *testing.T) {
 	t.Parallel()
 	closed := make(chan struct{}, 4)
 	f := sharedFixture(t)
-	f.store.onScan = func(context.Context, kv.Scan, kv.ReadOptions) (kv.Scanner, error) {
+	f.store.onScan = func(context.Context, kv.Scan, kv.ReadOptions) (request.Scanner, error) {
 		return &closingScanner{endlessScanner{bytes.Repeat([]byte("x"), 1000)}, closed}, nil
 	}
 	addr := f.listen(t)
@@ -171,7 +172,7 @@ func BenchmarkStream(b *testing.B) {
 			f := newFixture(b)
 			n := (64 << 20) / size
 			value := bytes.Repeat([]byte("0123456789abcde "), size/16+1)[:size]
-			f.store.onScan = func(context.Context, kv.Scan, kv.ReadOptions) (kv.Scanner, error) {
+			f.store.onScan = func(context.Context, kv.Scan, kv.ReadOptions) (request.Scanner, error) {
 				return &countedScanner{endlessScanner: endlessScanner{value}, n: n}, nil
 			}
 			addr := f.listen(b)

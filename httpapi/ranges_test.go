@@ -3,7 +3,6 @@ package httpapi_test
 import (
 	"bytes"
 	"context"
-	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
@@ -15,11 +14,12 @@ import (
 	"testing"
 
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/base/budget"
-	"github.com/settkv/sett/internal/testing/long"
-	"github.com/settkv/sett/internal/testing/testnode"
+	"github.com/settkv/sett/internal/budget"
+	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
+	"github.com/settkv/sett/test/long"
+	"github.com/settkv/sett/test/testnode"
 )
 
 // page is one page of a listing as a client parses it.
@@ -124,7 +124,8 @@ func TestListings(t *testing.T) {
 		}
 	}
 	for query, want := range map[string]int{
-		"count_only=1": 7, "count_only=1&prefix=a/": 5, "count_only=1&delimiter=/": 3, "count_only=1&limit=2": 7, "count_only=1&reverse=1&keys_only=1": 7, "count_only=1&prefix=z": 0,
+		"count_only=1": 7, "count_only=1&prefix=a/": 5, "count_only=1&delimiter=/": 3,
+		"count_only=1&reverse=1&keys_only=1": 7, "count_only=1&prefix=z": 0,
 	} {
 		if p := f.list(t, query); p.Count != want || len(p.Items) != 0 || p.More {
 			t.Errorf("%s: %+v, want %d", query, p, want)
@@ -336,28 +337,28 @@ func TestListingErrors(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	put(t, f, "a", "b", "c")
-	f.store.onScan = func(ctx context.Context, q kv.Scan, o kv.ReadOptions) (kv.Scanner, error) {
-		s, err := f.store.session.Scan(ctx, q, o, new(kv.Trace))
+	f.store.onScan = func(ctx context.Context, q kv.Scan, o kv.ReadOptions) (request.Scanner, error) {
+		s, err := f.store.session.Scan(ctx, q, o, new(request.Trace))
 		return &failingScanner{s, 2, &kv.Error{Code: kv.CodeCompacted, Msg: "took too long", OldestRevision: 9}}, err
 	}
 	if p := wantProblem(t, f.do(t, "GET", "/v1/kv", ""), 410, kv.CodeCompacted); *p.OldestRevision != 9 {
 		t.Errorf("problem %+v", p)
 	}
 	f.list(t, "limit=1")
-	f.store.onScan = func(ctx context.Context, q kv.Scan, o kv.ReadOptions) (kv.Scanner, error) {
+	f.store.onScan = func(ctx context.Context, q kv.Scan, o kv.ReadOptions) (request.Scanner, error) {
 		return nil, errSecret
 	}
 	wantProblem(t, f.do(t, "GET", "/v1/kv", ""), 500, kv.CodeInternal)
 	// A count that takes too long ends at the request's timeout.
-	f.store.onScan = func(ctx context.Context, q kv.Scan, o kv.ReadOptions) (kv.Scanner, error) {
+	f.store.onScan = func(ctx context.Context, q kv.Scan, o kv.ReadOptions) (request.Scanner, error) {
 		return endlessScanner{}, nil
 	}
-	wantProblem(t, f.do(t, "GET", "/v1/kv?count_only=1&timeout=20ms", ""), 504, kv.CodeTimeout)
+	wantProblem(t, f.do(t, "GET", "/v1/kv?count_only=1&match=*a&timeout=20ms", ""), 504, kv.CodeTimeout)
 }
 
 // failingScanner fails with err after left entries.
 type failingScanner struct {
-	kv.Scanner
+	request.Scanner
 	left int
 	err  error
 }
@@ -440,10 +441,26 @@ func TestCursorWithoutSpaceForAStampNamesItsCluster(t *testing.T) {
 			t.Errorf("%s: status %d at another cluster", query, w.Code)
 		}
 	}
+}
 
-	ours.store.level = 2
-	b, err := base64.RawURLEncoding.DecodeString(ours.list(t, "prefix=a&limit=1").Next)
-	if err != nil || b[0] != 1 {
-		t.Errorf("older members can't read the cursor %q: %v", b, err)
+func TestCountScansOnlyWhereNoCounterHelps(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	put(t, f, "a/1", "a/2")
+	earlier := f.list(t, "").Revision
+	put(t, f, "a/3", "b")
+	scans := 0
+	f.store.onScan = func(ctx context.Context, q kv.Scan, o kv.ReadOptions) (request.Scanner, error) {
+		scans++
+		return f.store.session.Scan(ctx, q, o, new(request.Trace))
+	}
+	for query, want := range map[string]struct{ count, scans int }{
+		"prefix=": {4, 0}, "prefix=a/": {3, 0}, "start=a/2&end=a0": {2, 0}, "prefix=a/&match=a/*3": {1, 1},
+		"prefix=a/&revision=" + strconv.Itoa(int(earlier)): {2, 1},
+	} {
+		scans = 0
+		if p := f.list(t, "count_only=1&"+query); p.Count != want.count || scans != want.scans || p.Revision < earlier {
+			t.Errorf("%s: %+v after %d scans, want %+v", query, p, scans, want)
+		}
 	}
 }

@@ -15,7 +15,7 @@ func (x *exchange) redirect(ctx context.Context) (done bool, err error) {
 	if !x.params.flag("redirect") {
 		return false, nil
 	}
-	leader, err := x.s.cfg.Store.AwaitLeader(ctx)
+	leader, err := x.s.gate.Store().AwaitLeader(ctx)
 	if err != nil || leader.ID == x.s.cfg.ID {
 		return false, err
 	}

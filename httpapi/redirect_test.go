@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/httpapi"
+	"github.com/settkv/sett/internal/roster"
 	"github.com/settkv/sett/kv"
 )
 
@@ -53,7 +54,7 @@ func TestServedBy(t *testing.T) {
 		{req: "POST /v1/txn", body: `{"then":[{"put":`, status: 400, code: kv.CodeInvalidArgument, has: by("n1")},
 	})
 	// There is no leader, or the leader's name is not known yet.
-	for _, leader := range []kv.LeaderInfo{{}, {ServerID: "uuid"}} {
+	for _, leader := range []roster.LeaderInfo{{}, {ServerID: "uuid"}} {
 		f.store.leader = &leader
 		h := f.do(t, "GET", "/v1/kv/a?consistency=stale", "").Header()
 		if got, ok := h["Sett-Leader"]; ok || h.Get("Sett-Served-By") != "n1" {

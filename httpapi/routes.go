@@ -11,10 +11,9 @@ import (
 	"github.com/gorilla/mux"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"github.com/settkv/sett/internal/base/deadline"
-	"github.com/settkv/sett/internal/base/pair"
-	"github.com/settkv/sett/internal/front/gate"
-	"github.com/settkv/sett/internal/front/httprules"
+	"github.com/settkv/sett/fsm/role"
+	"github.com/settkv/sett/httpapi/gate"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -95,8 +94,8 @@ func (s *Server) routeTable() []route {
 		{name: "revision", path: "/v1/revision", methods: only(http.MethodGet, s.getRevision, "at", "consistency", "max_staleness", "min_revision")},
 		{name: "changes", path: "/v1/changes", methods: only(http.MethodGet, s.getChanges, selectionParams("kind", "limit", "key_limit")...)},
 		{name: "undo", path: "/v1/undo", methods: map[string]endpoint{
-			http.MethodGet:  {handle: s.serveUndo, params: selectionParams("overwrite", "strict")},
-			http.MethodPost: {handle: s.serveUndo, params: selectionParams("overwrite", "strict"), leader: true},
+			http.MethodGet:  {handle: s.serveUndo, params: selectionParams("overwrite", "partial", "strict")},
+			http.MethodPost: {handle: s.serveUndo, params: selectionParams("overwrite", "partial", "strict"), leader: true},
 		}},
 		{name: "leases", path: "/v1/leases", methods: map[string]endpoint{
 			http.MethodGet: {handle: s.getLeases, params: []string{"limit", "after"}}, http.MethodPost: {handle: s.postLease, leader: true},
@@ -175,8 +174,8 @@ func (s *Server) routeTable() []route {
 			http.MethodPost: {handle: s.postSnapshot},
 			http.MethodPut:  {handle: s.putBackup, leader: true, params: []string{"keep_revisions", "access_bytes"}},
 		}},
-		{name: "source_data", path: pair.DataPath, methods: follow(s.getSourceData, "part", "revision", "known")},
-		{name: "source_fence", path: pair.FencePath, reserved: true, methods: only(http.MethodPost, s.postSourceFence)},
+		{name: "source_data", path: role.DataPath, methods: follow(s.getSourceData, "part", "revision", "known")},
+		{name: "source_fence", path: role.FencePath, reserved: true, methods: only(http.MethodPost, s.postSourceFence)},
 		{name: "livez", path: "/livez", probe: true, methods: only(http.MethodGet, s.getProbe, "verbose")},
 		{name: "readyz", path: "/readyz", probe: true,
 			methods: only(http.MethodGet, s.getProbe, "verbose", "writable", "active", "quorum")},
@@ -246,18 +245,17 @@ func (x *exchange) run(rt *route) (err error) {
 	p, badParams := x.parseQuery(e) // first, because the timeout bounds the wait for a slot too
 	x.session, err = x.call.Admit()
 	if x.call.Authenticated() {
-		http2Conn(x.r).Authenticate()
+		x.http2.Authenticate()
 	}
-	err = cmp.Or(x.checkOnlyCluster(), err)
 	switch {
 	case err != nil:
 		return err
 	case x.isPreflight():
-		httprules.AddPreflightHeaders(x.Header())
+		gate.AddPreflightHeaders(x.Header())
 		return x.writeDone(nil)
 	case !rt.open && !rt.probe:
 		x.admitted = true
-		http2Conn(x.r).Admit()
+		x.http2.Admit()
 	}
 	if len(rt.methods) == 0 {
 		return errNoRoute()
@@ -279,7 +277,7 @@ func (x *exchange) run(rt *route) (err error) {
 	if err := cmp.Or(badParams, x.rejectUnusedConditions()); err != nil {
 		return err
 	}
-	ctx := deadline.New(x.r.Context(), x.call.Start.Add(x.call.Timeout))
+	ctx := wait.WithDeadline(x.r.Context(), x.call.Start.Add(x.call.Timeout))
 	x.ctx = ctx
 	x.call.Hold.Within(ctx)
 	if e.leader || p.get("consistency") == kv.Leader.String() {
@@ -292,13 +290,13 @@ func (x *exchange) run(rt *route) (err error) {
 			return err
 		}
 	}
-	if rev, _ := p.revision("min_revision", ""); rev != 0 && rev > x.s.cfg.Store.Revision() { // the handler checks it
+	if rev, _ := p.revision("min_revision", ""); rev != 0 && rev > x.s.gate.Store().Revision() { // the handler checks it
 		if err := x.session.ExpectRevision(); err != nil {
 			return err
 		}
 	}
 	if e.waits || e.follows { // otherwise such requests could keep out the one that they wait for
-		defer http2Conn(x.r).Park()()
+		defer x.http2.Park()()
 	}
 	if x.follows = e.follows; x.follows {
 		defer func() {

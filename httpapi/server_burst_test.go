@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/settkv/sett/httpapi"
-	"github.com/settkv/sett/internal/base/budget"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/internal/budget"
+	"github.com/settkv/sett/test/long"
 )
 
 // oneConn is a client with one connection of HTTP/2. Its requests wait for a stream, as the server's settings demand.

@@ -15,14 +15,15 @@ import (
 	"time"
 
 	"github.com/settkv/sett/httpapi"
-	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/httpapi/gate"
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
 )
 
 func TestCallersAreLimited(t *testing.T) {
 	n := sharedFixture(t).store.node
 	synctest.Test(t, func(t *testing.T) {
-		f := fixtureOf(t, n, func(c *Config) { c.Limits = httpapi.Limits{Requests: 5} })
+		f := fixtureOf(t, n, func(c *Config) { c.Limits = gate.Limits{Requests: 5} })
 		f.store.caller = "a"
 		for range httpapi.Burst * 5 {
 			if w := f.do(t, http.MethodGet, "/v1/status", ""); w.Code != http.StatusOK {
@@ -43,7 +44,7 @@ func TestCallersAreLimited(t *testing.T) {
 }
 
 func TestAddressesOfOneClient(t *testing.T) {
-	f := sharedFixture(t, func(c *Config) { c.Limits = httpapi.Limits{Requests: 1} })
+	f := sharedFixture(t, func(c *Config) { c.Limits = gate.Limits{Requests: 1} })
 	codes := map[int]int{}
 	for i := range 3 * httpapi.Burst {
 		r := httptest.NewRequest(http.MethodGet, "/v1/status", nil)
@@ -139,7 +140,7 @@ func TestAuditOfUnauthenticatedClients(t *testing.T) {
 		f := fixtureOf(t, n, func(c *Config) {
 			c.Audit = slog.New(slog.NewJSONHandler(&out, nil))
 			c.Login = func(context.Context, string) (Session, error) {
-				return (*store)(nil), kv.NotApplied(kv.CodeUnauthenticated, "no")
+				return nil, kv.NotApplied(kv.CodeUnauthenticated, "no")
 			}
 		})
 		long := strings.Repeat("k", 100_000)
@@ -171,7 +172,7 @@ func TestUnknownTokensLeaveSlotsWithoutLeader(t *testing.T) {
 		c.MaxInflightBytes = places * httpapi.WaitingBytes
 		c.Login = func(ctx context.Context, token string) (Session, error) {
 			if token == "valid" {
-				return f.store, nil
+				return f.store.session, nil
 			}
 			if ctx.Err() == nil {
 				waits <- struct{}{}
@@ -239,7 +240,7 @@ type revokedSession struct{ *store }
 func (revokedSession) Err() error { return kv.NotApplied(kv.CodeUnauthenticated, "no") }
 
 func revoked(c *Config) {
-	c.Login = func(context.Context, string) (Session, error) { return revokedSession{c.Store.(*store)}, nil }
+	c.Operations = revokedSession{c.Store.(*store)}
 }
 
 func TestBodyEndsWithItsToken(t *testing.T) {

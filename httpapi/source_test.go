@@ -1,30 +1,17 @@
 package httpapi_test
 
 import (
-	"context"
 	"net/http"
 	"strings"
 	"testing"
 
-	"github.com/settkv/sett/internal/base/pair"
-	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/fsm/role"
 )
 
 const (
 	anOrder   = `{"source":"a","step":"abort","fence":{"standby":"b","number":1}}`
 	orderType = "Content-Type: application/json"
 )
-
-func (s *store) Supply(ctx context.Context, q pair.Query, w *kv.Trace) (pair.Feed, error) {
-	if s.fail != nil {
-		return nil, s.fail
-	}
-	return s.session.Supply(ctx, q, w)
-}
-
-func (s *store) Obey(context.Context, pair.Order, *kv.Trace) (pair.Receipt, error) {
-	return pair.Receipt{Revision: 1}, s.fail
-}
 
 func TestBadRequestsOfAStandbyAreRejected(t *testing.T) {
 	f := sharedFixture(t)
@@ -38,12 +25,12 @@ func TestBadRequestsOfAStandbyAreRejected(t *testing.T) {
 		"part=all": "the part is", "part=changes": "needs a revision", "part=copy&revision=1": "take a revision",
 		"part=setup&known=x": "decimal",
 	} {
-		rejects(http.MethodGet, pair.DataPath+"?"+query, "", want)
+		rejects(http.MethodGet, role.DataPath+"?"+query, "", want)
 	}
 	for want, edit := range map[string][2]string{
 		"the step is": {"abort", "force"}, "way back": {"abort", "drain"}, "needs the id": {`"b"`, `""`},
 		"at least 1": {"1", "0"},
 	} {
-		rejects(http.MethodPost, pair.FencePath, strings.Replace(anOrder, edit[0], edit[1], 1), want)
+		rejects(http.MethodPost, role.FencePath, strings.Replace(anOrder, edit[0], edit[1], 1), want)
 	}
 }

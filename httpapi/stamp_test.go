@@ -8,8 +8,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/settkv/sett/internal/testing/property"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/property"
 )
 
 // A stamp changes no result, so a node that takes it for a part of the bound continues the listing correctly.

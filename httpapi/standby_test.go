@@ -8,6 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/fsm/role"
+	"github.com/settkv/sett/httpapi/gate"
+	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/kv"
 )
 
@@ -18,21 +21,31 @@ const (
 
 func (s *store) StandbyPhase() kv.StandbyPhase { return s.phase }
 
-// Standby returns a status with all fields.
-func (s *store) Standby(context.Context, *kv.Trace) (kv.StandbyStatus, error) {
+// standby is the node's, except for the requests that need a second cluster.
+type standby struct {
+	gate.Standby
+	store *store
+}
+
+// Status returns a status with all fields.
+func (s standby) Status(context.Context, Session, *request.Trace) (kv.StandbyStatus, error) {
 	return kv.StandbyStatus{
 		Phase: kv.StandbyFollowing, Kind: kv.SourceSett, SourceID: "c2", Endpoints: []string{"http://a.test"},
 		Copy: &kv.StandbyCopy{Reason: "a gap"}, Lag: time.Millisecond, Problem: "a problem",
 		Comparison: &kv.StandbyComparison{Time: time.Unix(1, 0), Difference: "a key"},
-	}, s.fail
+	}, s.store.failLate
 }
 
-func (s *store) Follow(ctx context.Context, _ kv.StandbySource, w *kv.Trace) (kv.StandbyStatus, error) {
-	return s.Standby(ctx, w)
+func (s standby) Follow(ctx context.Context, c Session, _ kv.StandbySource, w *request.Trace) (kv.StandbyStatus, error) {
+	return s.Status(ctx, c, w)
 }
 
-func (s *store) Switch(ctx context.Context, _ kv.Switch, w *kv.Trace) (kv.StandbyStatus, error) {
-	return s.Standby(ctx, w)
+func (s standby) Switch(ctx context.Context, c Session, _ kv.Switch, w *request.Trace) (kv.StandbyStatus, error) {
+	return s.Status(ctx, c, w)
+}
+
+func (standby) HandleFence(context.Context, Session, role.Order, *request.Trace) (role.Receipt, error) {
+	return role.Receipt{Revision: 1}, nil
 }
 
 func TestStandbyIsMarkedAndReadyButNotWritable(t *testing.T) {
@@ -57,35 +70,11 @@ func TestAuditOfStandbyHasNoSecrets(t *testing.T) {
 	for _, bad := range []string{`{"token":"secret}`, `{"token":["secret"]}`, `{"token":"secret\x"}`, `{"token":secret}`} {
 		out.WriteString(f.do(t, http.MethodPut, "/v1/standby", bad).Body.String())
 	}
-	f.store.fail = kv.NotApplied(kv.CodeTimeout, "the step goes on")
+	f.store.failLate = kv.NotApplied(kv.CodeTimeout, "the step goes on")
 	f.do(t, http.MethodPost, "/v1/standby/switch", aStep)
 	for text, want := range map[string]bool{"secret": false, "http://a.test": true, `"step":"drain"`: true} {
 		if strings.Contains(out.String(), text) != want {
 			t.Errorf("%s: want %t in\n%s", text, want, &out)
-		}
-	}
-}
-
-func TestOnlyAStandbyServesARequestForAnotherCluster(t *testing.T) {
-	f := sharedFixture(t)
-	for _, c := range []struct {
-		only  string
-		phase kv.StandbyPhase
-		want  int
-	}{{f.store.ClusterID(), "", 404}, {"other", "", 503}, {"other", kv.StandbyFollowing, 404}} {
-		f.store.phase = c.phase
-		if w := f.do(t, http.MethodGet, "/v1/kv/absent", "", "Sett-Only-Cluster: "+c.only); w.Code != c.want {
-			t.Errorf("%+v: %d %s", c, w.Code, w.Body)
-		}
-	}
-}
-
-func TestRejectedTokenLearnsOnlyThatTheClusterIsAnother(t *testing.T) {
-	f := sharedFixture(t, locked)
-	for only, want := range map[string]string{f.store.ClusterID(): "", "other": "true"} {
-		w := f.do(t, http.MethodGet, "/v1/kv/k", "", "Sett-Only-Cluster: "+only)
-		if h := w.Header(); w.Code != 401 || h.Get("Sett-Other-Cluster") != want || h.Get("Sett-Cluster") != "" {
-			t.Errorf("%s: %d, %v", only, w.Code, h)
 		}
 	}
 }

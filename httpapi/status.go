@@ -13,7 +13,7 @@ func (s *Server) getStatus(_ context.Context, x *exchange) error {
 
 // getStorageStats serves GET /badger/stats.
 func (s *Server) getStorageStats(_ context.Context, x *exchange) error {
-	return x.writeJSON(http.StatusOK, s.cfg.Store.StorageStats())
+	return x.writeJSON(http.StatusOK, s.gate.Store().StorageStats())
 }
 
 // postSnapshot serves POST /v1/snapshot. It makes this node take a Raft snapshot.

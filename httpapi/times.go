@@ -4,29 +4,18 @@ import (
 	"context"
 	"time"
 
-	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
 	"github.com/settkv/sett/wire"
 )
 
-// timeParam parses a time, and returns the zero time if the parameter is missing.
-func (x *exchange) timeParam(ctx context.Context, name string) (time.Time, error) {
+// timeParam parses a time, and returns the zero period if the parameter is missing.
+func (x *exchange) timeParam(ctx context.Context, name string) (input.Period, error) {
 	text, ok := x.params.lookup(name)
 	if !ok {
-		return time.Time{}, nil
+		return input.Period{}, nil
 	}
-	p, err := x.parseTime(ctx, text, func(problem string) error { return badParam(name, "%s", problem) })
-	return p.First, err
-}
-
-// untilParam parses the parameter until. If it is the time since, it means the end of that day, minute or second.
-func (x *exchange) untilParam(ctx context.Context, since time.Time) (time.Time, error) {
-	text, ok := x.params.lookup("until")
-	if !ok {
-		return time.Time{}, nil
-	}
-	p, err := x.parseTime(ctx, text, func(problem string) error { return badParam("until", "%s", problem) })
-	return p.Until(since), err
+	return x.parseTime(ctx, text, func(problem string) error { return badParam(name, "%s", problem) })
 }
 
 // parseTime parses a time. A duration counts back from the cluster's time, and a time without a zone is in UTC. bad makes the
@@ -47,14 +36,14 @@ func (x *exchange) parseTime(ctx context.Context, text string, bad func(problem 
 func (x *exchange) revisionAt(ctx context.Context, o kv.ReadOptions) (kv.Revision, error) {
 	at, err := x.timeParam(ctx, "at")
 	switch {
-	case err != nil || at.IsZero():
+	case err != nil || at.First.IsZero():
 		return o.Revision, err
 	case o.Revision != 0:
 		return 0, badParam("at", "it does not go with a revision; give one of them")
 	case x.params.has("after"): // a cursor has the revision of its first page, and a duration would have moved on
 		return 0, nil
 	}
-	return x.session.RevisionAt(ctx, at, o)
+	return x.session.RevisionAt(ctx, at.First, o)
 }
 
 // revisionInBody returns the revision that a body names by one of its fields revision and at.
@@ -86,12 +75,12 @@ func (x *exchange) readOptions(ctx context.Context) (kv.ReadOptions, error) {
 func (x *exchange) revisionSince(ctx context.Context, from kv.Revision) (kv.Revision, error) {
 	since, err := x.timeParam(ctx, "since")
 	switch {
-	case err != nil || since.IsZero():
+	case err != nil || since.First.IsZero():
 		return from, err
 	case from != 0:
 		return 0, badParam("since", "it does not go with from; give one of them")
 	}
-	before, err := x.session.RevisionAt(ctx, since.Add(-time.Millisecond), kv.ReadOptions{})
+	before, err := x.session.RevisionAt(ctx, since.First.Add(-time.Millisecond), kv.ReadOptions{})
 	return before + 1, err
 }
 

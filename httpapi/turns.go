@@ -9,6 +9,7 @@ import (
 const (
 	// beginInTurn is how long one goroutine begins the calls of a batch one after the other, which is cheapest. Calls that
 	// have not begun by then get a goroutine each, so that a slow one doesn't hold them.
+	// One reader for all gets of a batch, or a binary form of its lines, would each save only about 3 % of a get.
 	beginInTurn = 10 * time.Millisecond
 	// writesInTurn is how long after the start of a batch one goroutine waits for its writes. They end in the order of the log,
 	// so none waits for a later one. Writes that are left then get a goroutine each, and so their own timeouts.

@@ -3,7 +3,7 @@ package httpapi
 import (
 	"context"
 
-	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/httpapi/gate"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -12,7 +12,7 @@ func (s *Server) postTxn(ctx context.Context, x *exchange) error {
 	if err := x.rejectEncoding(); err != nil {
 		return err
 	}
-	limits := s.cfg.Store.Settings()
+	limits := s.gate.Store().Settings()
 	body, err := x.readBody("request", limits.MaxRequestBytes, gate.RequestBytes)
 	if err != nil {
 		return err

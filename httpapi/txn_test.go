@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/base/budget"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/long"
 )
 
 func TestTxn(t *testing.T) {
@@ -27,18 +27,21 @@ func TestTxn(t *testing.T) {
 	txn(`{"if":[{"key":"a","mod_revision":{"eq":2}},{"key":"a","version":{"ge":1}},{"key":"a","create_revision":{"lt":3}},{"key":"a","value":{"eq":"1"}},{"key":"none","exists":false},
 		{"key_base64":"/w==","value_base64":{"eq":"AP8="}},{"key":"a","exists":true},{"key":"none","mod_revision":{"eq":0}},{"key":"none","version":{"le":0}},{"key":"a","version":{"ne":2}},{"key":"a","version":{"gt":0}}],
 		"then":[{"incr":{"key":"a"}},{"incr":{"key":"a","by":-7}},{"get":{"key":"a"}},{"get":{"key":"none"}},{"touch":{"key":"l","ttl":60}},{"delete":{"key":"none"}},{"delete":{"key_base64":"/w=="}},{"get":{"key_base64":"/w=="}}],
-		"else":[{"delete":{"prefix":""}}]}`,
+		"else":[{"delete":{"all":true}}]}`,
 		`{"succeeded":true,"revision":3,"results":[{"incr":{"value":2}},{"incr":{"value":-5}},{"get":{"key":"a","value":"-5","create_revision":2,"mod_revision":3,"version":2,"content_type":"text/plain","expires_at":"2030-01-02T03:04:35.678Z"}},{"get":null},`+
 			`{"touch":{"mod_revision":3}},{"delete":{"deleted":0}},{"delete":{"deleted":1}},{"get":null}]}`)
-	txn(`{"if":[{"key":"a","value":{"eq":"2"}}],"then":[{"delete":{"prefix":""}}],"else":[{"get":{"key":"l"}}]}`,
+	txn(`{"if":[{"key":"a","value":{"eq":"2"}}],"then":[{"delete":{"all":true}}],"else":[{"get":{"key":"l"}}]}`,
 		`{"succeeded":false,"revision":3,"results":[{"get":{"key":"l","value":"x","create_revision":2,"mod_revision":3,"version":2,"expires_at":"2030-01-02T03:05:05.678Z"}}]}`)
-	txn(`{"if":[{"key":"none","value":{"eq":""}}],"then":[{"delete":{"prefix":""}}]}`, `{"succeeded":false,"revision":3,"results":[]}`)
+	txn(`{"if":[{"key":"none","value":{"eq":""}}],"then":[{"delete":{"all":true}}]}`,
+		`{"succeeded":false,"revision":3,"results":[]}`)
 	txn(`{}`, `{"succeeded":true,"revision":3,"results":[]}`)
 	txn(` {"then" : [ {"put":{"value":"é\u00e9\ud83d\ude00\\","key":"\u0000\/"}} ] , "if":[], "else":[]} `, `{"succeeded":true,"revision":4,"results":[{"put":{"created":true,"mod_revision":4}}]}`)
 	if got := f.store.value("\x00/"); got != "éé😀\\" {
 		t.Errorf("value %q", got)
 	}
-	txn(`{"then":[{"range":{}},{"range":{"prefix":"a","keys_only":true}},{"range":{"start":"a","end":"m","reverse":true,"limit":1}},{"range":{"start_base64":"/w=="}},{"delete":{"start":"a","end":"b"}},{"delete":{"prefix_base64":""}},{"range":{"end_base64":"/w=="}}]}`,
+	txn(`{"then":[{"range":{}},{"range":{"prefix":"a","keys_only":true}},`+
+		`{"range":{"start":"a","end":"m","reverse":true,"limit":1}},{"range":{"start_base64":"/w=="}},`+
+		`{"delete":{"start":"a","end":"b"}},{"delete":{"all":true}},{"range":{"end_base64":"/w=="}}]}`,
 		`{"succeeded":true,"revision":5,"results":[{"range":{"items":[{"key":"\u0000/","value":"éé😀\\","create_revision":4,"mod_revision":4,"version":1},{"key":"a","value":"-5","create_revision":2,"mod_revision":3,"version":2,"content_type":"text/plain","expires_at":"2030-01-02T03:04:35.678Z"},`+
 			`{"key":"l","value":"x","create_revision":2,"mod_revision":3,"version":2,"expires_at":"2030-01-02T03:05:05.678Z"}],"count":3,"more":false}},`+
 			`{"range":{"items":[{"key":"a","create_revision":2,"mod_revision":3,"version":2,"content_type":"text/plain","expires_at":"2030-01-02T03:04:35.678Z"}],"count":1,"more":false}},`+

@@ -3,10 +3,11 @@ package httpapi
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/http"
 
-	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
 	"github.com/settkv/sett/wire"
 )
 
@@ -29,14 +30,17 @@ func (x *exchange) selection(ctx context.Context) (kv.Selection, error) {
 	from, badFrom := p.revision("from", ifZero)
 	to, badTo := p.revision("to", ifZero)
 	since, badSince := x.timeParam(ctx, "since")
-	until, err := x.untilParam(ctx, since)
+	until, err := x.timeParam(ctx, "until")
 	if only != 0 {
 		from, to, err = only, only, p.reject("it does not go with revision", "from", "to", "since", "until")
 	}
 	if p.has("author") && p.get("author") == "" {
 		err = badParam("author", "it is empty; give it a value (is a shell variable unset?)")
 	}
-	q := kv.Selection{From: from, To: to, Since: since, Until: until, Prefixes: p.all("prefix"), Patterns: p.all("match"), Author: p.get("author")}
+	q := kv.Selection{
+		From: from, To: to, Since: since.First, Until: until.Until(since.First),
+		Prefixes: p.all("prefix"), Patterns: p.all("match"), Author: p.get("author"),
+	}
 	return q, cmp.Or(badOnly, badFrom, badTo, badSince, err)
 }
 
@@ -65,7 +69,7 @@ func (s *Server) serveUndo(ctx context.Context, x *exchange) error {
 	}
 	out := pieces{x: x, size: pieceBytes}
 	q := kv.Undo{Selection: selection, Overwrite: x.params.flag("overwrite"), DryRun: isRead(x.r)}
-	q.Strict = x.params.flag("strict")
+	q.Partial, q.Strict = x.params.flag("partial"), x.params.flag("strict")
 	res, err := x.session.Undo(ctx, q, func(r kv.UndoResult) {
 		x.Header().Set("Content-Type", ndjson)
 		x.WriteHeader(http.StatusOK)
@@ -75,6 +79,9 @@ func (s *Server) serveUndo(ctx context.Context, x *exchange) error {
 		out.spill(appendJSONLine(out.buf, wire.NewUndoKey(k)))
 		return out.err
 	})
+	if errors.Is(err, kv.ErrPreconditionFailed) {
+		err = new(*kv.AsError(err)).Advise(kv.HintPartial, "partial=1 allows a partial undo")
+	}
 	if x.status == 0 {
 		return err
 	}

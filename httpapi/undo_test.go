@@ -13,33 +13,11 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/base/undo"
-	"github.com/settkv/sett/internal/testing/long"
-	"github.com/settkv/sett/internal/testing/testnode"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
+	"github.com/settkv/sett/test/long"
+	"github.com/settkv/sett/test/testnode"
 )
-
-func (s *store) RevisionAt(ctx context.Context, at time.Time, o kv.ReadOptions, w *kv.Trace) (kv.Revision, error) {
-	if s.fail != nil {
-		return 0, s.fail
-	}
-	return s.session.RevisionAt(ctx, at, o, w)
-}
-
-func (s *store) Changes(ctx context.Context, q kv.ChangesQuery, admit kv.Admit, w *kv.Trace) (kv.Changes, error) {
-	if s.fail != nil {
-		return kv.Changes{}, s.fail
-	}
-	return s.session.Changes(ctx, q, admit, w)
-}
-
-func (s *store) PlanUndo(ctx context.Context, q kv.Undo, w *kv.Trace) (undo.Plan, error) {
-	if s.fail != nil {
-		return undo.Plan{}, s.fail
-	}
-	return s.session.PlanUndo(ctx, q, w)
-}
 
 // undoThrough runs an undo with the Go client, and returns a line for each key.
 func undoThrough(t *testing.T, f *fixture, q kv.Undo) (res kv.UndoResult, keys []string, err error) {
@@ -60,6 +38,10 @@ func undoThrough(t *testing.T, f *fixture, q kv.Undo) (res kv.UndoResult, keys [
 
 func undoOf(rev kv.Revision) kv.Undo { return kv.Undo{Selection: kv.Selection{From: rev, To: rev}} }
 
+func partialUndoOf(rev kv.Revision) kv.Undo {
+	return kv.Undo{Selection: undoOf(rev).Selection, Partial: true}
+}
+
 func putOf(key, value string) kv.Op { return kv.Op{Kind: kv.OpPut, Key: key, Value: []byte(value)} }
 
 var deleteAll = kv.Op{Kind: kv.OpDeleteRange}
@@ -75,7 +57,7 @@ func TestUndoKeepsLaterWrites(t *testing.T) {
 		f.store.write(putOf("between", "new"))
 		return kv.TxnResult{}, errGoOn
 	}
-	res, keys, err := undoThrough(t, f, undoOf(3))
+	res, keys, err := undoThrough(t, f, partialUndoOf(3))
 	if want := []string{"before skip changed", "between skip changed", "\xff return"}; err != nil || !slices.Equal(keys, want) || !slices.Equal(res.Revisions, []kv.Revision{6}) {
 		t.Errorf("%+v with %q: %v", res, keys, err)
 	}
@@ -101,7 +83,7 @@ func TestUndoLeavesLocksAlone(t *testing.T) {
 	if got := f.do(t, "GET", "/v1/changes", "").Body.String(); strings.Count(got, `"only_claims":true`) != 2 {
 		t.Errorf("want two revisions with only claims: %s", got)
 	}
-	_, keys, err := undoThrough(t, f, kv.Undo{Selection: kv.Selection{From: 5}, Overwrite: true})
+	_, keys, err := undoThrough(t, f, kv.Undo{Selection: kv.Selection{From: 5}, Overwrite: true, Partial: true})
 	if want := []string{"ended skip lease-ended", "l/a skip claim", "l/b skip claim", "live return"}; err != nil || !slices.Equal(keys, want) {
 		t.Errorf("%q: %v", keys, err)
 	}
@@ -210,15 +192,15 @@ func TestUndoKeepsLaterWritesOfTheSameContent(t *testing.T) {
 	f.store.write(remove, putOf("back", "1"), putOf("undone", "3"))
 	runSteps(t, f, []step{
 		{req: "PUT /v1/kv/foreign", body: "1", status: 204},
-		{req: "POST /v1/undo?revision=5&prefix=undone", status: 200},
+		{req: "POST /v1/undo?revision=5&prefix=undone&partial=1", status: 200},
 	})
-	res, keys, err := undoThrough(t, f, undoOf(3))
+	res, keys, err := undoThrough(t, f, partialUndoOf(3))
 	if err != nil || res.Skipped != 4 {
 		t.Errorf("%q: %v", keys, err)
 	}
 }
 
-func TestStrictUndoChangesAllOrNothing(t *testing.T) {
+func TestUndoChangesAllOrNothing(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	f.store.write(putOf("a", "old"), putOf("b", "old"))
@@ -228,10 +210,9 @@ func TestStrictUndoChangesAllOrNothing(t *testing.T) {
 		return kv.TxnResult{}, errGoOn
 	}
 	q := undoOf(3)
-	q.Strict = true
-	for _, want := range [][]string{nil, {"b skip changed"}} { // the write comes after the plan, and then before it
+	for range 2 { // the write comes after the plan, and then before it
 		_, keys, err := undoThrough(t, f, q)
-		if !errors.Is(err, kv.ErrPreconditionFailed) || !slices.Equal(keys, want) || f.store.Revision() != 4 {
+		if !errors.Is(err, kv.ErrPreconditionFailed) || len(keys) > 0 || f.store.Revision() != 4 {
 			t.Fatalf("%q at revision %d: %v", keys, f.store.Revision(), err)
 		}
 	}

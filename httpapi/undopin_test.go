@@ -6,8 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/check"
 )
 
 func TestOnlyAnUndoThatMayHaveWrittenLeavesAPin(t *testing.T) {
@@ -18,7 +19,7 @@ func TestOnlyAnUndoThatMayHaveWrittenLeavesAPin(t *testing.T) {
 	}
 	f.store.write(deleteAll)
 	pins := func() []kv.Pin {
-		list, err := f.store.session.Pins(t.Context(), kv.ReadOptions{}, new(kv.Trace))
+		list, err := f.store.session.Pins(t.Context(), kv.ReadOptions{}, new(request.Trace))
 		check.Must(t, err)
 		return list
 	}

@@ -4,10 +4,11 @@ import (
 	"cmp"
 	"context"
 	"encoding/base64"
+	"errors"
 	"slices"
 	"strings"
 
-	"github.com/settkv/sett/internal/base/expect"
+	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -20,7 +21,7 @@ func (s *Server) getUsage(ctx context.Context, x *exchange) error {
 	if err := cmp.Or(err, badDepth, badLimit); err != nil {
 		return err
 	}
-	q := kv.UsageQuery{Directory: x.params.get("prefix"), Depth: depth, Limit: limit, ReadOptions: opts}
+	q := request.UsageQuery{Directory: x.params.get("prefix"), Depth: depth, Limit: limit, ReadOptions: opts}
 	if err := kv.CheckDirectory(q.Directory); err != nil {
 		return badParam("prefix", "%s", kv.AsError(err).Msg)
 	}
@@ -46,9 +47,9 @@ func (s *Server) getQuotas(ctx context.Context, x *exchange) error {
 	quotas, err := x.session.Quotas(ctx)
 	if one && err == nil {
 		quotas = slices.DeleteFunc(slices.Clone(quotas), func(q kv.DirectoryQuota) bool { return q.Directory != directory })
-		var tag expect.Tag
+		var tag request.Tag
 		if len(quotas) > 0 {
-			tag = expect.QuotaTag(quotas[0])
+			tag = request.QuotaTag(quotas[0])
 		}
 		return x.writeTagged(tag, wire.NewQuotas(quotas))
 	}
@@ -67,13 +68,19 @@ func (s *Server) putQuota(ctx context.Context, x *exchange) error {
 	if err := cmp.Or(err, badCond); err != nil {
 		return err
 	}
-	if cond != nil {
+	switch {
+	case cond != nil:
 		err = x.session.SetQuotaIf(ctx, *cond, q, x.once(body))
-	} else {
+	case q.Quota == kv.Quota{}:
+		err = x.session.SetQuotaIf(ctx, request.Condition{Kind: request.Present}, q, x.once(body))
+		if errors.Is(err, kv.ErrPreconditionFailed) {
+			err = kv.NotApplied(kv.CodeNotFound, "the directory %s has no quota to remove", quote(q.Directory))
+		}
+	default:
 		err = x.session.SetQuota(ctx, q)
 	}
 	if err == nil {
-		x.setTag(expect.QuotaTag(q))
+		x.setTag(request.QuotaTag(q))
 	}
 	return x.writeDone(err)
 }

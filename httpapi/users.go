@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"context"
-	"errors"
 
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
@@ -13,13 +12,7 @@ const maxLoginBytes = 4 << 10
 
 // postLogin serves POST /v1/auth/login. It exchanges a user's password for a token.
 func (s *Server) postLogin(ctx context.Context, x *exchange) error {
-	body, err := x.readBody("body", maxLoginBytes, 0)
-	if errors.Is(err, kv.ErrTooLarge) {
-		return kv.NotApplied(kv.CodeTooLarge, "the body of a login may have at most %d bytes", maxLoginBytes)
-	}
-	if err == nil {
-		body, err = x.jsonText(body)
-	}
+	body, err := x.readJSON(maxLoginBytes, "the body of a login may have at most %d bytes", maxLoginBytes)
 	if err != nil {
 		return err
 	}

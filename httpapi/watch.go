@@ -10,8 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
 	"github.com/settkv/sett/wire"
 )
 
@@ -130,7 +131,7 @@ func (f *feed) begin() bool {
 
 // run sends the events of w until the watch, the client or the server ends it. from is the revision that the client
 // asked for, or 0 for the newest.
-func (f *feed) run(ctx context.Context, w kv.Watcher, from kv.Revision) {
+func (f *feed) run(ctx context.Context, w request.Watcher, from kv.Revision) {
 	f.marked = time.Now()
 	for f.err == nil {
 		b, err := w.Next(ctx)

@@ -17,8 +17,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/base/backend"
-	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/cluster/replica"
+	"github.com/settkv/sett/internal/budget"
+	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/kv"
 )
 
@@ -281,7 +282,7 @@ func TestWatchEnds(t *testing.T) {
 			for _, accept := range []string{ndjson, eventStream} {
 				f := sharedFixture(t, quiet)
 				sw := newScriptedWatcher()
-				f.store.onWatch = func(context.Context, kv.Watch) (kv.Watcher, error) { return sw, nil }
+				f.store.onWatch = func(context.Context, kv.Watch) (request.Watcher, error) { return sw, nil }
 				w := watch(t, f.listen(t), "", "Accept: "+accept)
 				sw.fail <- c.err
 				if accept == ndjson {
@@ -312,7 +313,7 @@ func TestWatchTellsOfRestore(t *testing.T) {
 		for _, accept := range []string{ndjson, eventStream} {
 			f := sharedFixture(t, quiet)
 			sw := newScriptedWatcher()
-			f.store.onWatch = func(context.Context, kv.Watch) (kv.Watcher, error) { return sw, nil }
+			f.store.onWatch = func(context.Context, kv.Watch) (request.Watcher, error) { return sw, nil }
 			w := watch(t, f.listen(t), from, "Accept: "+accept)
 			sw.batches <- kv.WatchBatch{Restored: true, Revision: 7}
 			if accept == ndjson {
@@ -341,7 +342,7 @@ func TestSlowWatcherStaysUntilItsMemoryIsNeeded(t *testing.T) {
 	n := sharedFixture(t).store.node
 	e := &kv.Event{Type: kv.EventPut, Revision: 2, Item: kv.Item{Key: "a", Value: make([]byte, 100_000)}}
 	serverTLS, clientTLS := testTLS()
-	for name, request := range map[string]string{
+	for name, text := range map[string]string{
 		"HTTP1 over TLS":       "GET /v1/watch HTTP/1.1\r\nHost: h\r\n\r\n",
 		"HTTP1":                "GET /v1/watch HTTP/1.1\r\nHost: h\r\n\r\n",
 		"HTTP2, a full window": getOverHTTP2("/v1/watch", 256),
@@ -355,15 +356,15 @@ func TestSlowWatcherStaysUntilItsMemoryIsNeeded(t *testing.T) {
 			}
 			simulate(t, n, func(t *testing.T, s *simulation) {
 				sw := newScriptedWatcher()
-				s.store.onWatch = func(ctx context.Context, _ kv.Watch) (kv.Watcher, error) {
-					return sw, backend.CallOf(ctx).Hold.Keep(int64(len(e.Item.Value)))
+				s.store.onWatch = func(ctx context.Context, _ kv.Watch) (request.Watcher, error) {
+					return sw, replica.CallOf(ctx).Hold.Keep(int64(len(e.Item.Value)))
 				}
 				s.start(t)
 				c := s.dial(t)
 				if strings.HasSuffix(name, "TLS") {
 					c = tls.Client(c, clientTLS)
 				}
-				send(t, c, request)
+				send(t, c, text)
 				for stuck := false; !stuck; {
 					select {
 					case sw.batches <- kv.WatchBatch{Revision: 2, Events: []*kv.Event{e}}:
@@ -396,7 +397,7 @@ func TestIdleWatchHTTP2(t *testing.T) {
 	const timeout = 20 * time.Millisecond
 	simulate(t, sharedFixture(t).store.node, func(t *testing.T, s *simulation) {
 		sw := newScriptedWatcher()
-		s.store.onWatch = func(context.Context, kv.Watch) (kv.Watcher, error) { return sw, nil }
+		s.store.onWatch = func(context.Context, kv.Watch) (request.Watcher, error) { return sw, nil }
 		s.start(t)
 		tr := s.http2()
 		defer tr.CloseIdleConnections()
@@ -436,7 +437,7 @@ func TestEventsAreRenderedOnce(t *testing.T) {
 	var sws []*scriptedWatcher
 	for i := range 4 {
 		sw := newScriptedWatcher()
-		f.store.onWatch = func(context.Context, kv.Watch) (kv.Watcher, error) { return sw, nil }
+		f.store.onWatch = func(context.Context, kv.Watch) (request.Watcher, error) { return sw, nil }
 		h := "Accept: " + ndjson
 		if i%2 == 1 {
 			h = "Accept: " + eventStream
@@ -566,7 +567,7 @@ func TestWatchInParts(t *testing.T) {
 	for _, accept := range []string{ndjson, eventStream} {
 		f := sharedFixture(t, func(c *Config) { c.WatchProgress = time.Nanosecond })
 		sw := newScriptedWatcher()
-		f.store.onWatch = func(context.Context, kv.Watch) (kv.Watcher, error) { return sw, nil }
+		f.store.onWatch = func(context.Context, kv.Watch) (request.Watcher, error) { return sw, nil }
 		event := func(key string) []*kv.Event {
 			return []*kv.Event{{Type: kv.EventDelete, Revision: 2, Item: kv.Item{Key: key}}}
 		}

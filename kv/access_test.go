@@ -8,7 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/settkv/sett/internal/testing/property"
+	"github.com/settkv/sett/test/property"
 )
 
 func TestPolicy(t *testing.T) {
@@ -88,9 +88,10 @@ func TestPolicyFollowsModel(t *testing.T) {
 func TestRangesAreCheckedWithoutPassingAllRules(t *testing.T) {
 	var rules []Rule
 	for i := range MaxPolicyRules - 1 {
-		rules = append(rules, Rule{fmt.Sprintf("app/%04d/", i), []Permission{PermissionRead}})
+		rules = append(rules, Rule{Prefix: fmt.Sprintf("app/%04d/", i), Rights: []Permission{PermissionRead}})
 	}
-	stored, err := json.Marshal(Policy{Name: "p", Rules: append(rules, Rule{"app/", []Permission{PermissionRead, PermissionWrite}})})
+	rights := []Permission{PermissionRead, PermissionWrite}
+	stored, err := json.Marshal(Policy{Name: "p", Rules: append(rules, Rule{Prefix: "app/", Rights: rights})})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,6 +9,10 @@ import (
 // could name any number.
 const MaxRestoredCount = 1 << 62
 
+// LostRevisions is the least number of revisions that a cluster skips after it may have lost changes. It exceeds the
+// number by which a standby, the survivor of a lost quorum, or the last backup of a lost cluster can be behind.
+const LostRevisions = 1_000_000_000
+
 // BackupHeader describes a backup of the data.
 type BackupHeader struct {
 	ClusterID string
@@ -20,6 +24,8 @@ type BackupHeader struct {
 	Revision Revision
 	// Keys and Bytes estimate the number of entries and the size of their keys and values. They are 0 if nothing is known.
 	Keys, Bytes uint64
+	// RequiresTokens is set if the cluster required tokens. The backups of versions before 0.4.0 don't record that.
+	RequiresTokens bool
 }
 
 // BackupEntry is a key in a backup. If Deleted is set, only the Item's Key and ModRevision are set, and the backup that

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/settkv/sett/internal/base/jobkey"
+	"github.com/settkv/sett/kv/jobkey"
 )
 
 // MinTTL and MaxTTL bound a time to live. MaxTTL is 100 years.

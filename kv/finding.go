@@ -9,6 +9,8 @@ type Finding struct {
 	Node    string `json:"node,omitempty"`
 	Message string `json:"message"`
 	Remedy  string `json:"remedy"`
+	// Group is the same in findings that differ only in their node. It is empty without Node, and from older versions.
+	Group string `json:"group,omitempty"`
 }
 
 // String returns the message and the remedy.

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/kv/input"
 )
 
 // LeaseID identifies a lease. 0 means no lease. The ids that the cluster chooses are positive.

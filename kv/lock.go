@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/settkv/sett/internal/base/jobkey"
+	"github.com/settkv/sett/kv/jobkey"
 )
 
 // Claim is the place of one lease in the queue of a lock or an election.
@@ -20,7 +20,8 @@ type Claim struct {
 
 // Held returns the condition that the claim still exists. A claim that was granted holds its lock as long as it exists.
 func (c Claim) Held() Cond {
-	return Cond{Key: c.Key, Target: CondCreateRevision, Op: CmpEqual, Number: uint64(c.Fence)}
+	fence := max(c.Fence, 1) // no key has revision 1; with 0, the condition would hold for a free lock
+	return Cond{Key: c.Key, Target: CondCreateRevision, Op: CmpEqual, Number: uint64(fence)}
 }
 
 // ClaimKey returns the key by which a lease claims the lock name.

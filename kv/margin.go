@@ -12,21 +12,17 @@ type Margin struct {
 	MayFail int `json:"may_fail"`
 	// Gone has the names of the voters that don't respond. They count for the majority until they are removed.
 	Gone []string `json:"gone,omitempty"`
-	// Cuts has the broken links between ready voters.
+	// Cuts has the failed links between ready voters.
 	Cuts []Cut `json:"cuts,omitempty"`
 }
 
-// Cut is a broken link: the voter named From gets no response from the voter named To.
+// Cut is a link that has failed its test: the voter named From gets no response from the voter named To.
 type Cut struct {
 	From string `json:"from"`
 	To   string `json:"to"`
+	// TimedOut is set if the test has only run out of time. The cause can be an overload, or lost packets.
+	TimedOut bool `json:"timed_out,omitzero"`
 }
-
-// CutRemedy is the advice for a Cut.
-const CutRemedy = "check the firewall and the MTU of the network between their Raft addresses"
-
-// String describes the cut for people.
-func (c Cut) String() string { return c.From + " can't reach " + c.To }
 
 // Connected returns the size of a group of ready voters that all reach each other. It leaves out the voter with the
 // most cuts until no cut remains, so a bigger group may exist if there are many.
@@ -66,7 +62,7 @@ func NewMargin(reports []NodeReport, votes func(serverID string) bool) Margin {
 	for _, from := range ready {
 		for _, to := range ready {
 			if slices.Contains(from.Unreached, to.ServerID) {
-				m.Cuts = append(m.Cuts, Cut{From: from.ID, To: to.ID})
+				m.Cuts = append(m.Cuts, Cut{From: from.ID, To: to.ID, TimedOut: slices.Contains(from.TimedOut, to.ServerID)})
 			}
 		}
 	}

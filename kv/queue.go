@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/settkv/sett/internal/base/jobkey"
+	"github.com/settkv/sett/kv/jobkey"
 )
 
 // ReasonNoJob is the reason of not-found if a queue has no free job.
@@ -42,7 +42,6 @@ func (j Job) Claim() Claim { return Claim{Key: j.Queue + jobkey.Held + j.ID, Fen
 // Invariant (one holder): it succeeds only while the worker's claim exists, and the job was not deleted since the take.
 // It deletes that claim in any case, so that a new job with the same id is free.
 func (j Job) Finish(results ...Op) Txn {
-	j.Fence = max(j.Fence, 1) // with 0, the condition on the claim would hold for a free job
 	is := func(target CondTarget, op CondOp, rev Revision) Cond {
 		return Cond{Key: j.Key(), Target: target, Op: op, Number: uint64(rev)}
 	}

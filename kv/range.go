@@ -1,10 +1,34 @@
 package kv
 
-import "context"
+import (
+	"strings"
+)
 
 // Range is an interval of keys in bytewise order, from Start (inclusive) to End (exclusive).
 // With an empty Start it begins at the first key, and with an empty End it includes the last.
+// The Go client deletes no range with an empty bound: use FirstKey, NoEnd or AllKeys there.
 type Range struct{ Start, End string }
+
+// FirstKey is the smallest key.
+const FirstKey = "\x00"
+
+var (
+	// NoEnd is greater than every key.
+	NoEnd = strings.Repeat("\xff", MaxKeyBytesBound+1)
+	// AllKeys is the range of all keys.
+	AllKeys = Range{Start: FirstKey, End: NoEnd}
+)
+
+// Short returns r with an empty End in place of NoEnd, and the zero Range for AllKeys.
+func (r Range) Short() Range {
+	switch {
+	case r == AllKeys:
+		return Range{}
+	case r.End == NoEnd:
+		return Range{Start: r.Start}
+	}
+	return r
+}
 
 // PrefixRange returns the range of all keys that begin with prefix.
 func PrefixRange(prefix string) Range { return Range{Start: prefix, End: PrefixEnd(prefix)} }
@@ -27,6 +51,10 @@ func (r Range) Contains(key string) bool {
 
 // Empty reports whether no key can lie in r.
 func (r Range) Empty() bool { return r.End != "" && r.Start >= r.End }
+
+// HasEmptyBound reports whether Start or End is empty. The range of a prefix has no empty bound unless the prefix is
+// empty.
+func (r Range) HasEmptyBound() bool { return r.Start == "" || r.End == "" && PrefixEnd(r.Start) != "" }
 
 // Prefix returns the prefix that all keys of r share; ok is false if r is not a prefix range.
 func (r Range) Prefix() (prefix string, ok bool) { return r.Start, PrefixEnd(r.Start) == r.End }
@@ -57,20 +85,6 @@ type ScanEntry struct {
 	Skipped bool
 }
 
-// Scanner iterates over the results of a scan. Only one goroutine may use it.
-type Scanner interface {
-	// Revision returns the revision of all results.
-	Revision() Revision
-	// Next moves to the next result and reports whether there is one.
-	Next() bool
-	// Entry returns the current result. Its value is valid until the next call of Next.
-	Entry() *ScanEntry
-	// Err returns the error that ended the scan, or nil at the end of the range. It returns ErrCompacted if the scan took
-	// so long that its revision is no longer kept.
-	Err() error
-	Close()
-}
-
 // Rest returns the scan that continues s after its entry e. ok is false if no key can
 // follow e.
 func (s Scan) Rest(e ScanEntry) (rest Scan, ok bool) {
@@ -89,15 +103,6 @@ func (s Scan) Rest(e ScanEntry) (rest Scan, ok bool) {
 		rest.Range.Start = e.Item.Key + "\x00"
 	}
 	return rest, !rest.Range.Empty()
-}
-
-// Listing is a Scanner that can also count its range. Unlike those of other scanners, its values stay valid after Next.
-type Listing interface {
-	Scanner
-	// Newest returns the store's revision when the listing began.
-	Newest() Revision
-	// Count returns the number of keys in the whole range. It must be called before Next has returned false.
-	Count(ctx context.Context) (uint64, error)
 }
 
 // SortTarget is the property by which a Query orders keys. The numbers are part of the command format.
@@ -131,15 +136,6 @@ func (q *Query) Admits(create, mod Revision) bool {
 	return within(mod, q.MinModRevision, q.MaxModRevision) && within(create, q.MinCreateRevision, q.MaxCreateRevision)
 }
 
-// HistoryQuery asks for the changes of one key, the newest first.
-type HistoryQuery struct {
-	Key string
-	// Limit is the largest number of changes, from 1 to MaxRangeLimit. Big values make a page end earlier.
-	Limit int
-	// The page begins with the last change at or before ReadOptions.Revision.
-	ReadOptions
-}
-
 // History is a page of the changes of one key.
 type History struct {
 	// Revision is the revision at which the page was read. It has no later change.
@@ -151,4 +147,9 @@ type History struct {
 	// OldestRevision is the oldest revision that can be read. The history has every later change. Of the changes up
 	// to it, only the put that was current at that revision is kept.
 	OldestRevision Revision
+}
+
+// MayHaveEnded reports whether the key is absent at h.Revision, and may have existed before.
+func (h History) MayHaveEnded() bool {
+	return len(h.Changes) == 0 && h.OldestRevision > 1 || len(h.Changes) > 0 && h.Changes[0].Type != EventPut
 }

@@ -16,6 +16,8 @@ const (
 type RangeRule struct {
 	Range  Range
 	Rights []Permission // the permissions
+	// Unbounded allows an empty Start or End. It is for Policy.CheckScope, and is not stored.
+	Unbounded bool
 }
 
 // rangeRuleJSON is part of the log and of the data store.
@@ -34,7 +36,7 @@ func (r RangeRule) MarshalJSON() ([]byte, error) {
 func (r *RangeRule) UnmarshalJSON(b []byte) error {
 	var f rangeRuleJSON
 	err := UnmarshalStrict(b, &f)
-	*r = RangeRule{Range{string(f.Start), string(f.End)}, f.Rights}
+	*r = RangeRule{Range: Range{string(f.Start), string(f.End)}, Rights: f.Rights}
 	return err
 }
 

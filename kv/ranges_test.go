@@ -7,9 +7,11 @@ import (
 
 func TestUnionCoversARangeInPieces(t *testing.T) {
 	read := []Permission{PermissionRead}
+	on := func(start, end string) RangeRule { return RangeRule{Range: Range{start, end}, Rights: read} }
+	rules := []Rule{{Prefix: "a", Rights: read}, {Prefix: "a/secret"}}
 	u := Union([]Policy{
-		{Name: "p", Rules: []Rule{{"a", read}, {"a/secret", nil}}, Ranges: []RangeRule{{Range{"c", "e"}, read}, {Range{"d", "d1"}, read}}},
-		{Name: "q", Ranges: []RangeRule{{Range{"b", "c"}, read}, {Range{"x", ""}, read}}, Cluster: []Permission{PermissionDebug}},
+		{Name: "p", Rules: rules, Ranges: []RangeRule{on("c", "e"), on("d", "d1")}},
+		{Name: "q", Ranges: []RangeRule{on("b", "c"), on("x", "")}, Cluster: []Permission{PermissionDebug}},
 	})
 	for _, p := range []Policy{u, u.Flat()} {
 		for r, want := range map[Range]bool{

@@ -129,12 +129,16 @@ type NodeReport struct {
 	Problem   string `json:"problem,omitempty"`
 	// Remedy is the last part of Problem. It is empty from older versions.
 	Remedy string `json:"remedy,omitempty"`
+	// Finding is Problem as a finding. Only the collecting node has it, and sends it in ClusterHealth.Findings.
+	Finding Finding `json:"-"`
 	// OtherCluster is the id of the cluster of the node at the member's address, if that is another cluster.
 	OtherCluster string `json:"other_cluster,omitempty"`
 	// Seceded is true if that node has this member's name or server id, and knows a leader.
 	Seceded bool `json:"seceded,omitzero"`
 	// Unreached has the server ids of the voters that did not respond to this voter. Older versions report none.
 	Unreached []string `json:"unreached,omitempty"`
+	// TimedOut has those of them whose test has only run out of time.
+	TimedOut []string `json:"timed_out,omitempty"`
 	// Status and Checks are the member's own status and readiness checks. A member with an older version of Sett reports no
 	// status, and only the check of its disk.
 	Status *Status `json:"status,omitempty"`

@@ -46,6 +46,11 @@ func (s ClusterSettings) UndoBudget() uint64 {
 	return min(cmp.Or(s.UndoWindowBytes, DefaultUndoWindowBytes), cmp.Or(s.HistoryRetentionBytes, HistoryBytesBound))
 }
 
+// ReplacedBudget returns the bytes that the history and the data of all restores but the newest may have together.
+func (s ClusterSettings) ReplacedBudget() uint64 {
+	return cmp.Or(s.UndoBudget(), s.HistoryRetentionBytes, s.UndoWindowBytes, DefaultUndoWindowBytes)
+}
+
 // RestoreUndoWindow returns how long a cluster keeps the data that its newest restore has replaced. An endless
 // retention does not count: it leaves compaction to a client of etcd's API, which can't discard that data.
 func (s ClusterSettings) RestoreUndoWindow() time.Duration {
@@ -108,6 +113,8 @@ func (c SettingsChange) Apply(s ClusterSettings) ClusterSettings {
 //
 // Invariant (bounded apply): a transaction touches at most 64 MiB, so a bigger request can't
 // be applied. The engine adds bytes to each key, so a key must be shorter than its limit.
+// That limit is below 64 KiB, and the history needs up to two bytes for each byte of a key. Hashing
+// longer keys would lose their order.
 const (
 	MaxKeyBytesBound      = 28 << 10
 	MaxValueBytesBound    = 32 << 20

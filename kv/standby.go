@@ -26,6 +26,8 @@ type StandbySource struct {
 	Token    string `json:"token,omitzero"`
 	// Discard makes a standby replace its copy, even if the source went back in time and lacks some of its writes.
 	Discard bool `json:"discard,omitzero"`
+	// Replace makes a source of Sett give up its present standby. It is not stored.
+	Replace bool `json:"replace,omitzero"`
 }
 
 // StandbyPhase is the role of a cluster in a pair of a source and a standby. A cluster takes writes only in the phase
@@ -53,6 +55,8 @@ const (
 // StandbyStatus describes a standby, or a fenced source.
 type StandbyStatus struct {
 	Phase StandbyPhase
+	// Inactive is set if the cluster takes writes, but fails the probe /readyz?active.
+	Inactive bool
 	// Kind, SourceID and Endpoints name the other cluster. They stay after a switch.
 	Kind      SourceKind
 	SourceID  string
@@ -75,9 +79,6 @@ type StandbyStatus struct {
 	Problem string
 	// Fork is zero unless the cluster was forced to take writes, at feature level 5 or above.
 	Fork StandbyFork
-	// WriterID is the id of the cluster that takes the writes, as far as the standby knows. It differs from SourceID if
-	// the source is a standby too.
-	WriterID string
 	// Findings names the ways in which the standby is less safe than its source, or could not replace it.
 	Findings []Finding
 }
@@ -131,17 +132,13 @@ const (
 	SwitchPromote SwitchStep = "promote"
 	// SwitchAbort gives the source its writes back.
 	SwitchAbort SwitchStep = "abort"
-	// SwitchForce makes a cluster take writes although the other one is lost.
+	// SwitchForce makes a cluster take writes although the other one is lost. It also makes a cluster active that has
+	// had keys, such as a restored one.
 	SwitchForce SwitchStep = "force"
 	// SwitchUnfence makes a fenced source take writes. It fails while the other cluster responds as a writer.
 	SwitchUnfence SwitchStep = "unfence"
 	// SwitchForget ends the watch for the return of an old source.
 	SwitchForget SwitchStep = "forget"
-	// SwitchConfirm says that no other standby of the old source takes writes. It ends the finding of a forced cluster
-	// that can't know that, and keeps the watch. It also ends that of a cluster restored from a standby's backup.
-	SwitchConfirm SwitchStep = "confirm"
-	// SwitchRestored says that the cluster gets the keys of a standby's backup, so that it needs SwitchConfirm.
-	SwitchRestored SwitchStep = "restored"
 )
 
 // Switch asks a standby for a step of its switch.
@@ -151,6 +148,5 @@ type Switch struct {
 	// and SwitchDrain need it.
 	Back *StandbySource `json:"back,omitzero"`
 	// AllowUnfit lets those two steps pass although the standby has other ports, logins or backups than its source.
-	// It also lets SwitchForce pass although the standby's feature level frees delayed jobs.
 	AllowUnfit bool `json:"allow_unfit,omitzero"`
 }

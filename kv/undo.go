@@ -9,8 +9,11 @@ type Undo struct {
 	Overwrite bool
 	// DryRun reports the keys, and changes nothing.
 	DryRun bool
-	// Strict makes the undo fail with ErrPreconditionFailed, and change nothing, if it would skip a key. If a key is
-	// written while an undo of several revisions runs, the undo stops, and its earlier revisions stay.
+	// Partial lets the undo skip keys, and take back a part of a revision. Without it, such an undo fails with
+	// ErrPreconditionFailed and changes nothing. If a key is written while an undo of several revisions runs, that undo
+	// stops, and its earlier revisions stay.
+	Partial bool
+	// Strict makes a dry run fail where the undo would. Otherwise it reports UndoResult.Skipped and UndoResult.Torn.
 	Strict bool
 }
 
@@ -18,6 +21,9 @@ type Undo struct {
 func (u *Undo) Check() error {
 	if u.From == 0 && u.Since.IsZero() {
 		return Errorf(CodeInvalidArgument, "name the changes to undo: a revision, or the revision or the time at which they begin")
+	}
+	if u.Strict && u.Partial {
+		return Errorf(CodeInvalidArgument, "an undo is strict or partial, not both")
 	}
 	return u.Selection.Check()
 }
@@ -66,6 +72,9 @@ type UndoResult struct {
 	Returned, Reverted, Removed, Skipped uint64
 	// Revisions are those that the undo has made, in order.
 	Revisions []Revision
+	// Torn is the first revision of which the undo selects only a part, or 0. The other part lies outside its prefixes,
+	// its patterns or the keys that the caller may read, or another author has written over it.
+	Torn Revision
 }
 
 // Changed returns the number of keys that the undo changes.

@@ -37,18 +37,8 @@ type DirectoryQuota struct {
 	Quota
 }
 
-// UsageQuery selects the directories in one directory, that included, down to Depth levels below it. They come in the order
-// of their names.
-type UsageQuery struct {
-	Directory string
-	Depth     int
-	// From, if not empty, is the first directory of the response.
-	From  string
-	Limit int
-	ReadOptions
-}
-
 // Directories returns the directories of a key with up to MaxDirectoryLevels slashes, the shortest first.
+// Without the bound MaxDirectoryBytes, a delete of 64 MiB of keys of 4 KiB could take 640 MB of memory on every node.
 func Directories(key string) iter.Seq[string] {
 	key = key[:min(len(key), MaxDirectoryBytes)]
 	return func(yield func(string) bool) {

@@ -52,7 +52,7 @@ func (t Token) WithPolicies(names ...string) Token {
 	return t
 }
 
-// checkName accepts the names of ValidName, and those that etcd's users bring, such as the common names of certificates.
+// checkName accepts any text, for the names that etcd's users bring, such as the common names of certificates.
 func checkName(of, name string) error {
 	if name == "" || len(name) > maxFreeNameBytes || name == RecoveryName || !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) {
 		return NotApplied(CodeInvalidArgument, "invalid %s name %.200q; use 1 to %d bytes of text without control characters", of, name, maxFreeNameBytes)

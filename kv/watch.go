@@ -1,7 +1,6 @@
 package kv
 
 import (
-	"context"
 	"sort"
 	"sync/atomic"
 	"time"
@@ -151,23 +150,4 @@ type WatchBatch struct {
 	// of them has Reset and no events: it makes all earlier batches obsolete. The last has Synced: the keys are
 	// complete with it, and the changes after Revision follow. A Reset may come at any time, also before Synced.
 	Initial, Reset, Synced bool
-}
-
-// Watcher is an open watch. Only one goroutine may use it.
-type Watcher interface {
-	// Revision returns the store's revision when the watch began. It is not older than the cluster's revision at the time
-	// of the request. If Watch.From was 0, the watch returns every later change.
-	Revision() Revision
-	// Next waits for changes, or for Watch.Progress to pass, or for ctx to end. A batch is bounded in size. An error ends
-	// the watch. Its code is compacted if the watch fell behind the kept history, no-leader if the node has had no leader
-	// for long, and not-ready if the node is stopping or was removed.
-	Next(ctx context.Context) (WatchBatch, error)
-	Close()
-}
-
-// Positioner is a Watcher that tells its position without being woken.
-type Positioner interface {
-	// Position returns, while Next waits for changes, the revision up to which earlier calls of Next have returned all
-	// events. At other times it returns 0. Any goroutine may call it.
-	Position() Revision
 }

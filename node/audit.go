@@ -9,8 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/settkv/sett/internal/base/outlet"
-	"github.com/settkv/sett/internal/base/seldom"
+	"github.com/settkv/sett/internal/logging"
 )
 
 // auditFile is the file of the audit log. It reports lines that it can't write, because slog ignores errors. The file stays
@@ -18,7 +17,7 @@ import (
 type auditFile struct {
 	path   string // "-" is standard output
 	log    *slog.Logger
-	alarms seldom.Limiter
+	alarms logging.Limiter
 	lost   atomic.Uint64 // lines
 
 	mu   sync.Mutex
@@ -31,13 +30,13 @@ func (n *Node) openAudit() error {
 	if n.cfg.AuditLog == "" {
 		return nil
 	}
-	n.audit = &auditFile{path: n.cfg.AuditLog, log: n.log, alarms: seldom.Limiter{Every: time.Minute}, file: os.Stdout}
+	n.audit = &auditFile{path: n.cfg.AuditLog, log: n.log, alarms: logging.Limiter{Every: time.Minute}, file: os.Stdout}
 	if err := n.audit.open(); err != nil {
 		return err
 	}
 	var out io.Writer = n.audit
 	if info, err := n.audit.file.Stat(); err != nil || !info.Mode().IsRegular() {
-		out = &outlet.Writer{Out: n.audit, Dropped: func() { n.audit.lost.Add(1) }, Resumed: func(dropped int) {
+		out = &logging.Writer{Out: n.audit, Dropped: func() { n.audit.lost.Add(1) }, Resumed: func(dropped int) {
 			n.log.Error("the reader of the audit log had stalled", "lost_lines", dropped)
 		}}
 	}

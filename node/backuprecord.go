@@ -8,7 +8,7 @@ import (
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/fsm"
-	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 )
 
@@ -49,7 +49,7 @@ type backupRecorder struct {
 }
 
 func (r *backupRecorder) run(ctx context.Context) {
-	for sleep.For(ctx, recordPoll) {
+	for wait.For(ctx, recordPoll) {
 		r.update(ctx)
 	}
 }

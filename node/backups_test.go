@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/settkv/sett/internal/testing/testfsm"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/testfsm"
 )
 
 // The schedule of backups opens before the replica, and may ask at once.

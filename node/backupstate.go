@@ -8,11 +8,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/settkv/sett/backup/schedule"
-	"github.com/settkv/sett/backup/target"
-	"github.com/settkv/sett/internal/base/finding"
-	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/health"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/snapshot/schedule"
+	"github.com/settkv/sett/snapshot/target"
 )
 
 const (
@@ -42,8 +42,8 @@ type backupMonitor struct {
 func (n *Node) openBackups(c schedule.Config) {
 	m := &backupMonitor{n: n, store: backupStore{n, c.Secret}, target: c.Target}
 	if c.Target != nil {
-		c.Store, c.Keys = m.store, m.store
-		c.History, c.Describer = m.store, m.store
+		c.Store, c.History = m.store, m.store
+		c.Keys = m.store.Secret
 		n.backups = schedule.Open(c)
 	}
 	n.monitor = m
@@ -97,7 +97,7 @@ func (m *backupMonitor) findings() []kv.Finding { return m.findingsWith(m.own())
 // findingsWith returns the findings about the backups for a state of this node's schedule.
 func (m *backupMonitor) findingsWith(own schedule.State) []kv.Finding {
 	record, _ := m.n.fsm.BackupRecord()
-	b := finding.Backups{
+	b := health.Backups{
 		ID: m.n.cfg.ID, ClusterTarget: record.Target, HasTarget: m.target != nil, Failure: own.Warning,
 		OtherKeys: record.Keys != "" && record.Keys != m.store.own.PublicKeys(), InData: m.n.targetInData,
 	}
@@ -113,7 +113,7 @@ func (m *backupMonitor) findingsWith(own schedule.State) []kv.Finding {
 	if _, leads := m.n.consensus.Ready(); leads && m.store.Now().Sub(record.Weakened) <= weakenedFor {
 		b.Weakened = m.timeOfDay(record.Weakened)
 	}
-	return finding.OfBackups(b)
+	return health.OfBackups(b)
 }
 
 // watchShared finds out whether this node's target is the one at which the leader saves.
@@ -121,7 +121,7 @@ func (m *backupMonitor) watchShared(ctx context.Context) {
 	var full string
 	var next, followed time.Time
 	misses := 0
-	for sleep.For(ctx, sharedPoll) {
+	for wait.For(ctx, sharedPoll) {
 		if _, leads := m.n.consensus.Ready(); leads { // it sees its own files
 			if time.Since(followed) > sharedHandover {
 				misses = 0
@@ -189,17 +189,4 @@ func (m *backupMonitor) BackupNow(ctx context.Context) (saved kv.SavedBackup, er
 		return saved, kv.Unknown(err, "the wait for the full backup has ended; check the target")
 	}
 	return saved, kv.NotApplied(kv.CodeConflict, "the backup target has no new backup that can be restored: %v", err)
-}
-
-// restorableSeconds is the value of sett_backup_restorable_seconds.
-func (m *backupMonitor) restorableSeconds() float64 {
-	return float64(max(m.State().RestorableTime.Unix(), 0))
-}
-
-// warningValue is the value of sett_backup_warning.
-func (m *backupMonitor) warningValue() float64 {
-	if m.State().Warning != "" {
-		return 1
-	}
-	return 0
 }

@@ -9,12 +9,10 @@ import (
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/httpapi"
-	"github.com/settkv/sett/internal/base/backend"
-	"github.com/settkv/sett/internal/base/budget"
-	"github.com/settkv/sett/internal/front/gate"
-	"github.com/settkv/sett/internal/front/listener"
-	"github.com/settkv/sett/internal/front/tracing"
-	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/httpapi/gate"
+	"github.com/settkv/sett/httpapi/listener"
+	"github.com/settkv/sett/httpapi/tracing"
+	"github.com/settkv/sett/internal/budget"
 )
 
 // serveClients starts the front ends, with at most conns connections together.
@@ -22,13 +20,7 @@ func (n *Node) serveClients(ports listeners, conns int, memory *budget.Budget) {
 	store := n.served()
 	httpLog := n.log.With("component", "http")
 	shared := gate.New(gate.Config{
-		Store: store,
-		Login: func(ctx context.Context, token string) (backend.Session, error) {
-			return store.Session(ctx, token)
-		},
-		LoginByName: func(ctx context.Context, name string) (backend.Session, error) {
-			return store.SessionOf(ctx, name)
-		},
+		Store: store, Standby: n.standby, Login: store.Session, LoginByName: store.SessionOf, Reach: n.reach(),
 		Limits:           gate.Limits{Requests: int64(n.cfg.LimitRequests), Bytes: n.cfg.LimitBytes, Watches: n.cfg.LimitWatches, Connections: n.cfg.LimitConnections},
 		MaxInflightBytes: n.cfg.MaxInflightBytes, Budget: memory, Logger: httpLog, SlowRequest: n.cfg.SlowRequest,
 		Audit: n.auditLog, HashAuditKeys: n.cfg.AuditKeys == config.AuditHash, TrustedProxies: n.cfg.TrustedProxies,
@@ -41,9 +33,9 @@ func (n *Node) serveClients(ports listeners, conns int, memory *budget.Budget) {
 		return cluster.Report{Status: store.Status(), Checks: store.Ready(), Activity: shared.Activity(), Backups: n.backupStatus()}
 	})
 	n.http = httpapi.New(httpapi.Config{
-		ID: n.cfg.ID, Store: store, Gate: shared, TLS: n.clientTLS.server(), Logger: httpLog, Version: n.opts.Version,
-		Console:      n.cfg.Console,
-		AllowedHosts: n.cfg.AllowedHosts, CORSOrigins: n.cfg.CORSOrigins, Metrics: n.metrics.registry,
+		ID: n.cfg.ID, Gate: shared, TLS: n.clientTLS.server(), Logger: httpLog, Version: n.opts.Version,
+		Console:     n.cfg.Console,
+		CORSOrigins: n.cfg.CORSOrigins, Metrics: n.metrics.registry,
 	})
 	n.wg.Go(func() {
 		if err := n.http.Serve(ports.http); err != nil && !errors.Is(err, http.ErrServerClosed) {
@@ -51,23 +43,6 @@ func (n *Node) serveClients(ports listeners, conns int, memory *budget.Budget) {
 		}
 	})
 	n.serveEtcd(ports.etcd, shared)
-	n.wg.Go(func() { n.watchRetirement(shared) })
-}
-
-// watchRetirement tells the gate of each switch that makes this cluster the standby, until the gate drains.
-func (n *Node) watchRetirement(g *gate.Gate) {
-	for wasSource := false; ; {
-		r, _, changed := n.fsm.Standby()
-		if wasSource && r.Phase == kv.StandbyFollowing && r.Final != 0 {
-			g.Retire()
-		}
-		wasSource = !r.IsStandby()
-		select {
-		case <-changed:
-		case <-g.Draining.Done():
-			return
-		}
-	}
 }
 
 // openTraces starts the export of traces, if the environment asks for it. A wrong variable doesn't keep the node from starting,

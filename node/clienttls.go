@@ -12,7 +12,8 @@ import (
 	"time"
 
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/wait"
+	"github.com/settkv/sett/kv/input"
 )
 
 // reloadInterval is the interval at which the files of the certificates are compared with those in use.
@@ -182,11 +183,7 @@ func (c *clientTLS) follow(ctx context.Context) {
 // Reload opens the audit log again, and makes the node read the TLS files for clients if they have changed.
 func (n *Node) Reload() {
 	n.logErr("rotate the audit log", n.audit.open())
-	if n.clientTLS == nil {
-		return
-	}
-	select {
-	case n.clientTLS.wake <- struct{}{}:
-	default:
+	if n.clientTLS != nil {
+		wait.Signal(n.clientTLS.wake)
 	}
 }

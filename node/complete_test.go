@@ -7,9 +7,9 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/testing/check"
-	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/check"
+	"github.com/settkv/sett/test/long"
 )
 
 // A node without an id keeps the stored one, and its free ports may differ at each start. Another node can join it.

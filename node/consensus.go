@@ -5,9 +5,9 @@ import (
 	"errors"
 	"net"
 
-	"github.com/settkv/sett/consensus"
+	"github.com/settkv/sett/cluster/consensus"
+	"github.com/settkv/sett/cluster/peer"
 	"github.com/settkv/sett/fsm"
-	"github.com/settkv/sett/peer"
 )
 
 func (n *Node) openConsensus(l net.Listener) (err error) {
@@ -30,8 +30,8 @@ func (n *Node) openConsensus(l net.Listener) (err error) {
 		NoSnapshotRestoreOnStart: true,
 		AppliedIndex:             n.fsm.Info().Applied,
 		MaxInflightBytes:         n.cfg.MaxInflightBytes, Logger: n.log, Registerer: n.metrics.registry,
-		OnLeadership: func(leads bool, term uint64) { n.replica.Load().Leadership(leads, term) }, OnFatal: n.fatal,
-		OnRoundTrip: n.noteRoundTrip,
+		OnLeadership: func(leads bool, term uint64) { n.replica.Load().Jobs().Leadership(leads, term) },
+		OnFatal:      n.fatal, OnRoundTrip: n.noteRoundTrip,
 	})
 	return err
 }
@@ -49,17 +49,18 @@ func (n *Node) resolve(serverID string) (string, bool) {
 	if n.replica.Load() == nil {
 		return "", false
 	}
-	return n.cluster.Resolve(serverID)
+	addr := n.cluster.Target(serverID).Addr
+	return addr, addr != ""
 }
 
 // foundingCommands runs only after leaderCommand has succeeded, so the replica exists.
 func (n *Node) foundingCommands(ctx context.Context) [][]byte {
-	return n.replica.Load().FoundingCommands(ctx)
+	return n.replica.Load().Jobs().FoundingCommands(ctx)
 }
 
 func (n *Node) leaderCommand(ctx context.Context, _ uint64) ([]byte, error) {
 	if r := n.replica.Load(); r != nil {
-		return r.LeaderCommand(ctx)
+		return r.Jobs().LeaderCommand(ctx)
 	}
 	return nil, errors.New("this node is still starting")
 }

@@ -12,11 +12,10 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/settkv/sett/cluster"
-	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/httpapi"
-	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/kv"
-	"github.com/settkv/sett/peer"
+	"github.com/settkv/sett/cluster/peer"
+	"github.com/settkv/sett/internal/health"
+	"github.com/settkv/sett/internal/storage/engine"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/raftstore"
 	"github.com/settkv/sett/snapshot"
 )
@@ -34,6 +33,7 @@ const (
 // Invariant (errors destroy nothing): the node gives up its data and identity only if a second read of the disk finds
 // corruption again, and if a quorum of voters is healthy without this node, so that it can be rebuilt. If the data can be
 // read, the node keeps its identity.
+// Other voters in the configuration are no proof of such a quorum, because they may be corrupt too.
 func (n *Node) recoverCorruptData(ctx context.Context, found error, l net.Listener) error {
 	remedy := "If there are no other voters, or they are lost permanently, stop the node and run " +
 		n.dir.recoverCommand(n.keys) + ", which keeps intact data beside a corrupt, missing or older Raft log. If the " +
@@ -44,21 +44,14 @@ func (n *Node) recoverCorruptData(ctx context.Context, found error, l net.Listen
 		s := fmt.Sprintf("the data in %s seems corrupt: %v. The node keeps the data. It continues when the disk can be read again, or "+
 			"when a quorum of healthy voters can rebuild it, which is not possible yet: %v. %s",
 			n.dir.root, found, missing, remedy)
-		n.showNotReady("storage", s)
+		n.showNotReady(health.Corrupt.Of(s))
 	}
 	report(found, errors.New("the voters have not been asked yet"))
-	server := httpapi.NewProbeOnly(func() []kv.Check { return n.probes.shown.Load().Health.Ready() },
-		httpapi.Config{ID: n.cfg.ID, TLS: n.clientTLS.server(), CORSOrigins: n.cfg.CORSOrigins, Logger: n.log.With("component", "http"), Version: n.opts.Version})
-	served := make(chan error, 1)
-	go func() { served <- server.Serve(l) }()
-	defer func() {
-		n.logErr("close the probes", server.Close())
-		n.logErr("serve the probes", <-served)
-	}()
+	defer n.serveProbes(l)()
 
 	longest := cmp.Or(n.opts.Timing.JoinMax, longestRecheckPause)
 	for pause := cmp.Or(n.opts.Timing.JoinMin, firstRecheckPause); ; pause = min(2*pause, longest) {
-		if !sleep.For(ctx, pause) {
+		if !wait.For(ctx, pause) {
 			return ctx.Err()
 		}
 		for _, dir := range n.dir.places() {
@@ -75,7 +68,9 @@ func (n *Node) recoverCorruptData(ctx context.Context, found error, l net.Listen
 		found = err
 		clusterID, missing := n.confirmQuorum(ctx)
 		if missing == nil {
-			return n.rebuild(ctx, found, clusterID)
+			n.log.Error("this node's data is corrupt; it is moved aside, and the node comes back as a new server",
+				"found", found, "server_id", n.identity.ServerID)
+			return n.rebuild(ctx, clusterID)
 		}
 		report(found, missing)
 		n.log.Warn("this node's data still seems corrupt; the node keeps it", "found", found, "not_rebuilt_because", missing)
@@ -93,8 +88,7 @@ func (n *Node) reopen(ctx context.Context) (err error) {
 }
 
 // rebuild moves the data aside, or deletes it if it is in memory, and opens empty stores for a new server with the same name.
-func (n *Node) rebuild(ctx context.Context, found error, clusterID string) (err error) {
-	n.log.Error("this node's data is corrupt; it is moved aside, and the node comes back as a new server", "found", found, "server_id", n.identity.ServerID)
+func (n *Node) rebuild(ctx context.Context, clusterID string) (err error) {
 	if n.identity, err = n.dir.reseed(n.cfg.ID, clusterID); err != nil {
 		return err
 	}
@@ -120,20 +114,32 @@ func (n *Node) confirmQuorum(ctx context.Context, seeds ...string) (clusterID st
 		clusterID = label.ClusterID
 	}
 	if clusterID != "" {
-		return clusterID, n.askCluster(ctx, cfg, clusterID, cluster.ConfirmQuorum)
+		_, missing = n.askStanding(ctx, cfg, clusterID)
+		return clusterID, missing
 	}
 	// No readable file has the cluster id. Use the cluster that lists this server.
-	var seen []string
-	err := n.askCluster(ctx, cfg, "", func(ctx context.Context, cfg cluster.Config, _ string) (err error) {
-		seen, err = cluster.SeenClusters(ctx, cfg)
-		return err
-	})
+	cfg.Port = n.dialingPort(cfg, "")
+	defer cfg.Port.Close()
+	seen, err := cluster.SeenClusters(ctx, cfg)
 	for _, id := range seen {
-		if err = n.askCluster(ctx, cfg, id, cluster.ConfirmMember); err == nil {
+		var own cluster.Standing
+		own, err = n.askStanding(ctx, cfg, id)
+		if err == nil && own.Member {
 			return id, nil
 		}
+		err = cmp.Or(err, fmt.Errorf("cluster %s has no server %s", id, cfg.ServerID))
 	}
 	return "", fmt.Errorf("no readable file names the cluster of this data, and %w", cmp.Or(err, errors.New("no node of a cluster was reached at the addresses in join")))
+}
+
+// recordedSeeds returns the gossip addresses of the other members. The first node of a cluster has no join.
+func (n *Node) recordedSeeds() (seeds []string) {
+	for _, r := range n.fsm.Records() {
+		if !r.Removed && r.GossipAddr != "" && r.ServerID != n.identity.ServerID {
+			seeds = append(seeds, r.GossipAddr)
+		}
+	}
+	return seeds
 }
 
 // corruptServerID returns the id of the server whose data seems corrupt. If node.json is corrupt, the id comes from the copy
@@ -146,12 +152,16 @@ func (n *Node) corruptServerID() string {
 	return cmp.Or(string(votes[ownerKey]), uuid.NewString())
 }
 
-// askCluster calls ask with a port for the cluster clusterID.
-func (n *Node) askCluster(ctx context.Context, cfg cluster.Config, clusterID string, ask func(context.Context, cluster.Config, string) error) error {
-	// The port only dials out. The other nodes must see this node as dead until recoverCorruptData returns.
-	cfg.Port = peer.Open(peer.Config{
+// askStanding is cluster.AskStanding with a port for the cluster clusterID.
+func (n *Node) askStanding(ctx context.Context, cfg cluster.Config, clusterID string) (cluster.Standing, error) {
+	cfg.Port = n.dialingPort(cfg, clusterID)
+	defer cfg.Port.Close()
+	return cluster.AskStanding(ctx, cfg, clusterID)
+}
+
+// dialingPort opens a port that only dials out, because the other nodes must see this one as dead.
+func (n *Node) dialingPort(cfg cluster.Config, clusterID string) *peer.Port {
+	return peer.Open(peer.Config{
 		ServerID: cfg.ServerID, ClusterID: func() string { return clusterID }, Dial: n.network.DialContext, TLS: n.trust, Logger: cfg.Logger,
 	})
-	defer func() { n.logErr("close the connections to other nodes", cfg.Port.Close()) }()
-	return ask(ctx, cfg, clusterID)
 }

@@ -19,9 +19,9 @@ import (
 
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/fsm"
-	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/raftstore"
 )
@@ -163,8 +163,7 @@ func TestFatalErrorLeavesTheDiskAlone(t *testing.T) {
 	cfg := aloneConfig(t)
 	cfg.DataDir = filepath.Join(cfg.DataDir, "data")
 	cfg.HTTPAddr, cfg.RaftAddr, cfg.GossipAddr = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
-	cfg.HTTPAdvertise, cfg.GossipAdvertise = "", ""
-	cfg.RaftAdvertise = "127.0.0.1:1" // a node that restarts at another address records its former one
+	cfg.HTTPAdvertise, cfg.RaftAdvertise, cfg.GossipAdvertise = "", "", ""
 	open := func() (*Node, *error) {
 		t.Helper()
 		var exited error
@@ -185,7 +184,7 @@ func TestFatalErrorLeavesTheDiskAlone(t *testing.T) {
 		for _, e := range entries {
 			names = append(names, e.Name())
 		}
-		want := append(more, lockName, runningName, clusterName, identityName, raftName, stateName)
+		want := append(more, lockName, runningName, clusterName, homeName, identityName, raftName, stateName)
 		if slices.Sort(want); !slices.Equal(names, want) {
 			t.Errorf("the data directory holds %v, want %v", names, want)
 		}

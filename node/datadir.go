@@ -12,7 +12,7 @@ import (
 
 	"github.com/gofrs/flock"
 
-	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/files"
 )
 
 // The files in a data directory that this package owns. cluster owns cluster.json, raftstore owns raft/, and snapshot owns
@@ -51,10 +51,10 @@ func openDataDirWith(dir string, o Options) (*dataDir, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("create data directory: %w; choose another data-dir or fix its permissions", err)
 	}
-	if err := checkForeign(dir); err != nil && (!o.SharedDataDir || !errors.Is(err, errForeign)) {
+	if err := checkHandedBack(dir); err != nil && !o.SharedDataDir {
 		return nil, err
 	}
-	if err := checkHandedBack(dir); err != nil && !o.SharedDataDir {
+	if err := checkForeign(dir); err != nil && (!o.SharedDataDir || !errors.Is(err, errForeign)) {
 		return nil, err
 	}
 	l := flock.New(filepath.Join(dir, lockName))

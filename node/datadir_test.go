@@ -9,8 +9,6 @@ import (
 )
 
 // A shell runs the advised commands, and must hand them the directory as one argument.
-//
-// The test is not parallel. Until a new process has started its program, it shares the directory locks of other tests.
 func TestAdvisedCommandsKeepThePath(t *testing.T) {
 	for _, dir := range []string{"/var/lib/sett", "my data", "$HOME", "`echo x`", "it's", `a\b"c`, "*", "~", "-R", "a\nb", "é"} {
 		denied := &os.PathError{Op: "open", Path: filepath.Join(dir, lockName), Err: os.ErrPermission}

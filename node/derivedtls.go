@@ -9,13 +9,13 @@ import (
 	"time"
 
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/base/authority"
-	"github.com/settkv/sett/internal/base/signpost"
+	"github.com/settkv/sett/internal/certs"
+	"github.com/settkv/sett/internal/network"
 )
 
 // derivedTLS has the certificates for clients that the node makes from its cluster secrets.
 type derivedTLS struct {
-	issuer     *authority.Issuer
+	issuer     *certs.Issuer
 	onlyProof  bool     // tls-cert serves all other clients
 	configured []string // the hosts in the settings
 	machine    func() []string
@@ -24,7 +24,7 @@ type derivedTLS struct {
 }
 
 func newDerivedTLS(cfg *config.Config, secrets [][]byte, now func() time.Time, log *slog.Logger) (*derivedTLS, error) {
-	issuer, err := authority.NewIssuer(secrets)
+	issuer, err := certs.NewIssuer(secrets)
 	if err != nil {
 		return nil, err
 	}
@@ -32,7 +32,7 @@ func newDerivedTLS(cfg *config.Config, secrets [][]byte, now func() time.Time, l
 		now = time.Now
 	}
 	d := &derivedTLS{
-		issuer: issuer, onlyProof: cfg.TLS.Cert != "", configured: configuredHosts(cfg), machine: authority.MachineHosts,
+		issuer: issuer, onlyProof: cfg.TLS.Cert != "", configured: configuredHosts(cfg), machine: certs.MachineHosts,
 		now: now, log: log,
 	}
 	d.updateNames()
@@ -42,7 +42,7 @@ func newDerivedTLS(cfg *config.Config, secrets [][]byte, now func() time.Time, l
 // certificate implements tls.Config.GetCertificate.
 func (d *derivedTLS) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	switch {
-	case hello.ServerName == authority.ProofName:
+	case hello.ServerName == certs.ProofName:
 		return d.issuer.Proof(), nil
 	case d.onlyProof:
 		return nil, nil //nolint:nilnil // crypto/tls then takes tls-cert
@@ -75,7 +75,7 @@ func configuredHosts(cfg *config.Config) []string {
 		}
 	}
 	for _, addr := range cfg.Join {
-		if at, err := signpost.Parse(addr); err == nil {
+		if at, err := network.ParseAddress(addr); err == nil {
 			hosts = append(hosts, at.Host)
 		}
 	}

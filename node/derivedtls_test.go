@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/base/authority"
-	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/certs"
+	"github.com/settkv/sett/internal/wait"
+	"github.com/settkv/sett/test/check"
 )
 
 func TestCertificateFollowsNamesAndClock(t *testing.T) {
@@ -28,7 +28,7 @@ func TestCertificateFollowsNamesAndClock(t *testing.T) {
 		expect := func(accepted bool, names string) {
 			t.Helper()
 			for name := range strings.FieldsSeq(names) {
-				trust, err := authority.Client(secrets)
+				trust, err := certs.ClientConfig(secrets)
 				check.Must(t, err)
 				trust.ServerName, trust.Time = name, now
 				if err := shakeHands(t, trust, c.server()); (err == nil) != accepted {
@@ -38,16 +38,16 @@ func TestCertificateFollowsNamesAndClock(t *testing.T) {
 		}
 		host, err := os.Hostname()
 		check.Must(t, err)
-		expect(true, host+" localhost 127.0.0.1 ::1 n1 lb.example web 2001:db8::1 host1 host2 "+authority.ProofName)
+		expect(true, host+" localhost 127.0.0.1 ::1 n1 lb.example web 2001:db8::1 host1 host2 "+certs.ProofName)
 		expect(false, "stranger 192.0.2.7")
 		for _, years := range []int{1, 20, -15} {
 			clock = clock.AddDate(years, 0, 0)
-			expect(true, "web "+authority.ProofName)
+			expect(true, "web "+certs.ProofName)
 		}
 
 		c.derived.machine = func() []string { return []string{"192.0.2.7"} }
 		go c.follow(t.Context())
-		sleep.For(t.Context(), reloadInterval+time.Second)
+		wait.For(t.Context(), reloadInterval+time.Second)
 		expect(true, "192.0.2.7 web")
 	})
 }

@@ -4,11 +4,11 @@ import (
 	"cmp"
 
 	"github.com/settkv/sett/cluster"
-	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/fsm"
-	"github.com/settkv/sett/internal/base/files"
-	"github.com/settkv/sett/internal/transfer/etcd/etcdfile"
+	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/snapshot/etcdfile"
 )
 
 // disk implements replica.Disk for both databases. With badger.path they may be on two disks.

@@ -53,7 +53,7 @@ func writeMarkers(t *testing.T, cfg config.Config, marker string) {
 	t.Helper()
 	n := openAlone(t, cfg)
 	for _, value := range []string{marker, strings.Repeat(marker, 4<<20/len(marker)), marker} {
-		if got := request(t, n, http.MethodPut, value); !strings.HasPrefix(got, "20") {
+		if got := sendRequest(t, n, http.MethodPut, value); !strings.HasPrefix(got, "20") {
 			t.Fatal(got)
 		}
 		if _, err := n.Replica().Own().Snapshot(t.Context()); err != nil {
@@ -120,7 +120,7 @@ func TestEncryptionAtRest(t *testing.T) {
 	for _, keys := range [][]byte{{3, 1}, {3}} {
 		cfg.Badger.EncryptionKeyFile = keyFile(t, keys...)
 		n := openAlone(t, cfg)
-		if got := request(t, n, http.MethodGet, ""); got != "200 "+marker {
+		if got := sendRequest(t, n, http.MethodGet, ""); got != "200 "+marker {
 			t.Errorf("keys %d: %.100s", keys, got)
 		}
 		if err := n.Shutdown(context.Background()); err != nil {

@@ -1,13 +1,15 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
 	"sync"
 
-	"github.com/settkv/sett/internal/front/etcdapi"
-	"github.com/settkv/sett/internal/front/gate"
+	"github.com/settkv/sett/httpapi/etcdapi"
+	"github.com/settkv/sett/httpapi/gate"
+	"github.com/settkv/sett/internal/roster"
 	"github.com/settkv/sett/kv"
 )
 
@@ -24,8 +26,9 @@ func (n *Node) serveEtcd(l net.Listener, shared *gate.Gate) {
 		Store: n.served(), Gate: shared, Native: n.http.Handler(),
 		ServerID: n.identity.ServerID, ClusterID: n.clusterNumber, Term: n.consensus.Term,
 		ProgressInterval: n.cfg.EtcdProgressInterval, TLS: n.clientTLS.server(), CertLogin: n.cfg.EtcdCertLogin,
-		AllowedHosts: n.cfg.AllowedHosts, CORSOrigins: n.cfg.CORSOrigins, FullServers: n.fullServers, SecurePeers: n.opts.PeerTLS != nil && !n.opts.PlainPeers,
-		Metrics: n.metrics.registry, Shown: n.openMetrics(), Logger: log, Options: n.opts.Etcd,
+		CORSOrigins: n.cfg.CORSOrigins, FullServers: n.fullServers,
+		SecurePeers: n.opts.PeerTLS != nil && !n.opts.PlainPeers,
+		Metrics:     n.metrics.registry, Shown: n.openMetrics(), Logger: log, Options: n.opts.Etcd,
 		Nonvoter: n.replica.Load().Nonvoter, Trim: n.fsm.Trim, Histograms: n.opts.EtcdHistograms,
 		Limits: etcdapi.Limits{TxnOps: n.opts.EtcdTxnOps, WriteBytes: n.opts.EtcdWriteBytes, QuotaBytes: n.opts.EtcdQuotaBytes},
 		StoredBytes: func() int64 {
@@ -48,20 +51,15 @@ func (n *Node) clusterNumber() uint64 {
 	if id := n.fsm.Info().EtcdID; id != 0 {
 		return id
 	}
-	return kv.NumberOf(n.state.ClusterID())
+	return roster.NumberOf(n.state.ClusterID())
 }
 
 // etcdURL returns the URL of this node's etcd API, or "" without etcd-addr.
 func (n *Node) etcdURL() string {
-	switch {
-	case n.etcdAddr == "":
+	if n.etcdAddr == "" {
 		return ""
-	case n.opts.ClientURL != "":
-		return n.opts.ClientURL
-	case n.clientTLS != nil:
-		return "https://" + n.etcdAddr
 	}
-	return "http://" + n.etcdAddr
+	return cmp.Or(n.opts.ClientURL, n.urlOf(n.etcdAddr))
 }
 
 // fullServers returns the ids of the servers that report a full disk.

@@ -3,23 +3,16 @@ package node
 import (
 	"time"
 
-	"github.com/settkv/sett/internal/front/etcdapi"
+	"github.com/settkv/sett/httpapi/etcdapi"
 )
 
 // scrapeAsEtcd adds the state of the node under the names of etcd's metrics. Package etcdapi adds those of the API.
 func (n *Node) scrapeAsEtcd(p etcdapi.Page) {
-	flag := func(name, help string, set bool) {
-		value := 0.0
-		if set {
-			value = 1
-		}
-		p.Gauge(name, help, value)
-	}
 	store := n.replica.Load()
 	_, hasLeader := store.Leader()
-	flag("etcd_server_has_leader", "1 while this node knows a leader.", hasLeader)
-	flag("etcd_server_is_leader", "1 on the leader.", n.consensus.IsLeader())
-	flag("etcd_server_is_learner", "1 on a node that does not vote.", store.Nonvoter())
+	p.Gauge("etcd_server_has_leader", "1 while this node knows a leader.", oneIf(hasLeader))
+	p.Gauge("etcd_server_is_leader", "1 on the leader.", oneIf(n.consensus.IsLeader()))
+	p.Gauge("etcd_server_is_learner", "1 on a node that does not vote.", oneIf(store.Nonvoter()))
 	p.Gauge("etcd_server_id", "The id of this member.", 1, "server_id", n.etcd.MemberLabel(n.identity.ServerID))
 	p.Counter("etcd_server_leader_changes_seen_total", "Times that this node has learned of a new leader.", float64(n.consensus.LeadersSeen()))
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 )
 
@@ -17,11 +17,12 @@ const (
 	warnEvery = 10 * time.Minute
 )
 
-// logFindings logs the beginning and the end of each of this node's findings, until ctx ends.
-func (n *Node) logFindings(ctx context.Context) {
+// watchSelf logs the beginning and the end of each of this node's findings, and follows its address, until ctx ends.
+func (n *Node) watchSelf(ctx context.Context) {
 	logged := loggedFindings{}
-	for sleep.For(ctx, sleep.UntilTick(findingsPoll)) {
+	for wait.For(ctx, wait.UntilTick(findingsPoll)) {
 		logged.update(n.log, n.findings(), time.Now())
+		n.followAddress(ctx)
 	}
 }
 

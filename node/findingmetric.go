@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/settkv/sett/cluster"
-	"github.com/settkv/sett/internal/base/finding"
+	"github.com/settkv/sett/internal/health"
 	"github.com/settkv/sett/kv"
 )
 
@@ -27,7 +27,7 @@ type findingMetric struct {
 
 func (n *Node) registerFindings() {
 	n.metrics.registry.MustRegister(&findingMetric{n: n, desc: prometheus.NewDesc("sett_findings",
-		"Findings of this node, by code and gravity. The leader adds those that it finds by asking all members.",
+		"Findings of this node, by code and severity. The leader adds those that it finds by asking all members.",
 		[]string{"code", "gravity"}, nil)})
 }
 
@@ -35,10 +35,10 @@ func (m *findingMetric) Describe(out chan<- *prometheus.Desc) { out <- m.desc }
 
 func (m *findingMetric) Collect(out chan<- prometheus.Metric) {
 	counts := map[kv.FindingCode]float64{}
-	for _, f := range finding.Merge(m.n.findings(), m.betweenMembers()) {
+	for _, f := range health.Merge(m.n.findings(), m.betweenMembers()) {
 		counts[f.Code]++
 	}
-	for code, gravity := range finding.Codes() {
+	for code, gravity := range health.Codes() {
 		out <- prometheus.MustNewConstMetric(m.desc, prometheus.GaugeValue, counts[code], string(code), string(gravity))
 	}
 }
@@ -54,7 +54,7 @@ func (m *findingMetric) betweenMembers() []kv.Finding {
 		ctx, cancel := context.WithTimeout(context.Background(), cluster.ReportTimeout)
 		defer cancel()
 		reports := m.n.cluster.ReportsWithLinks(ctx)
-		m.compared = finding.Between(kv.ClusterHealth{Nodes: reports, Margin: new(m.n.cluster.MarginOf(reports))})
+		m.compared = health.Between(kv.ClusterHealth{Nodes: reports, Margin: new(m.n.cluster.MarginOf(reports))})
 		m.comparedAt = time.Now()
 	}
 	return m.compared

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/settkv/sett/fsm"
-	"github.com/settkv/sett/internal/base/finding"
-	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/health"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
 )
 
 // describe adds the findings to the replica's status, once the node is assembled.
@@ -22,29 +22,26 @@ func (n *Node) describe(s *kv.Status) {
 // findings returns this node's findings. It asks no other node. The replica must be open.
 func (n *Node) findings() []kv.Finding {
 	list := slices.Concat(
-		finding.OfNode(n.facts()),
+		health.OfNode(n.facts()),
 		n.levelFindings(),
 		n.leaderFindings(),
 		n.rollingFindings(),
 		n.monitor.findings(),
 		n.follower.Findings(),
 	)
-	return finding.Merge(nil, finding.WithoutAdvice(list, n.cfg.IgnoreAdvice...))
+	return health.Merge(nil, health.WithoutAdvice(list, n.cfg.IgnoreAdvice...))
 }
 
-func (n *Node) facts() finding.Node {
+func (n *Node) facts() health.Node {
 	access := n.fsm.Access()
 	record, _ := n.fsm.BackupRecord()
-	f := finding.Node{
+	f := health.Node{
 		ID: n.cfg.ID, Now: time.Now(), Ports: n.portFacts(), Servers: n.consensus.Configuration(),
-		NeedsToken: n.cfg.Secure || access.Enabled(), Tokens: n.endingTokens(access),
+		Tokens:    n.endingTokens(access),
 		Discovery: *n.cluster.Discovery(),
 		Backups:   record.Target != "" || n.cfg.BackupTarget != "", DiskFull: disk{n}.Full(),
 		Volumes: n.volumes, Secrets: len(n.recovery), AtQuota: n.probes.atQuota(),
 	}
-	clone := n.cluster.Clone()
-	f.Clone, f.CloneServes = clone.Addr, clone.BothServe
-	f.CloneMayHaveWrites = clone.MayHaveWrites
 	f.LeftBehind = n.cluster.LeftBehind() != ""
 	if n.opts.WallClock != nil {
 		f.Now = n.opts.WallClock()
@@ -65,13 +62,13 @@ func (n *Node) facts() finding.Node {
 	return f
 }
 
-func (n *Node) portFacts() []finding.Port {
+func (n *Node) portFacts() []health.Port {
 	encrypts, verifies := n.clientTLS != nil, n.cfg.TLS.ClientCA != ""
-	ports := slices.DeleteFunc([]finding.Port{
+	ports := slices.DeleteFunc([]health.Port{
 		{Setting: "http-addr", Addr: n.cfg.HTTPAddr, TLS: encrypts, Verifies: verifies},
 		{Setting: "etcd-addr", Addr: n.cfg.EtcdAddr, TLS: encrypts, Verifies: verifies},
-		{Setting: finding.PeerPort, Addr: n.cfg.RaftAddr, Verifies: n.trust != nil},
-	}, func(p finding.Port) bool { return n.opts.Listeners[p.Setting] != nil })
+		{Setting: health.PeerPort, Addr: n.cfg.RaftAddr, Verifies: n.trust != nil},
+	}, func(p health.Port) bool { return n.opts.Listeners[p.Setting] != nil })
 	return append(ports, n.opts.Ports...)
 }
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/base/finding"
+	"github.com/settkv/sett/internal/health"
 	"github.com/settkv/sett/kv"
 )
 
@@ -14,7 +14,9 @@ func TestLogRepeatsWarningsButNoAdvice(t *testing.T) {
 	var out strings.Builder
 	log := slog.New(slog.NewTextHandler(&out, nil))
 	logged, start := loggedFindings{}, time.Now()
-	list := []kv.Finding{finding.FullDisk("n1"), finding.New(finding.NoBackup, "", "m", "r")}
+	list := []kv.Finding{
+		{Code: health.DiskFull, Gravity: kv.GravityWarning}, {Code: health.NoBackup, Gravity: kv.GravityAdvice},
+	}
 	for _, after := range []time.Duration{0, findingsPoll, warnEvery} {
 		logged.update(log, list, start.Add(after))
 	}

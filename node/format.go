@@ -6,8 +6,8 @@ import (
 
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/fsm"
-	"github.com/settkv/sett/internal/storage/format1"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/node/format1"
 	"github.com/settkv/sett/raftstore"
 	"github.com/settkv/sett/snapshot"
 )

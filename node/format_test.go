@@ -20,12 +20,12 @@ import (
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/fsm"
-	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/long"
 )
 
-// The data directories in testdata that the binary of commit 7fe84ff wrote. Each also holds the output of sett export. The tests
-// of internal/testing/compat write them with -update.
+// The data directories in testdata that the binary of commit 7fe84ff wrote.
+// Each also holds the output of sett export. They are never written again.
 const (
 	format1WithSnapshot = "format1-snapshot" // one of three nodes
 	format1WithLog      = "format1-log"      // a single node without a snapshot
@@ -105,8 +105,12 @@ func rejectedByAll(t *testing.T, cfg config.Config, message string) {
 		"inspect":           func() error { return Inspect(new(bytes.Buffer), cfg.DataDir, Inspection{}) },
 		"inspect --recover": func() error { return Inspect(new(bytes.Buffer), cfg.DataDir, Inspection{Recover: true}) },
 		"recover":           func() error { _, _, err := LastEntry(cfg.DataDir, nil); return err },
-		"recover --yes":     func() error { return Recover(t.Context(), cfg.DataDir, nil) },
-		"restore":           func() error { _, err := RestoreOffline(t.Context(), cfg, formatOptions, &oneKey{}); return err },
+		"recover --yes":     func() error { return (Recovery{Dir: cfg.DataDir}).Run(t.Context()) },
+
+		"restore": func() error {
+			_, err := restoreOffline(t.Context(), cfg, formatOptions, &oneKey{})
+			return err
+		},
 	} {
 		if err := run(); err == nil || !strings.Contains(err.Error(), message) {
 			t.Errorf("%s: %v, want %q", name, err, message)

@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/testing/crash"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/test/crash"
+	"github.com/settkv/sett/test/long"
 )
 
 func TestRecoverCopyWhoseLogIsOlderThanItsData(t *testing.T) {
@@ -21,20 +21,20 @@ func TestRecoverCopyWhoseLogIsOlderThanItsData(t *testing.T) {
 	freeAddrs(&cfg)
 	log, older := filepath.Join(cfg.DataDir, raftName), filepath.Join(t.TempDir(), raftName)
 	n := openAlone(t, cfg)
-	request(t, n, http.MethodPut, "old")
+	sendRequest(t, n, http.MethodPut, "old")
 	stopNode(t, n)
 	failOn(t, os.CopyFS(older, os.DirFS(log)))
 	n = openAlone(t, cfg)
-	request(t, n, http.MethodPut, "new")
+	sendRequest(t, n, http.MethodPut, "new")
 	lost := n.state.ClusterID()
 	stopNode(t, n)
 	failOn(t, os.RemoveAll(log))
 	failOn(t, os.Rename(older, log))
 
-	failOn(t, Recover(t.Context(), cfg.DataDir, nil))
+	failOn(t, (Recovery{Dir: cfg.DataDir}).Run(t.Context()))
 	n = openAlone(t, cfg)
 	defer stopNode(t, n)
-	if got := request(t, n, http.MethodGet, ""); got != "200 new" || n.fsm.Info().ClusterID == lost {
+	if got := sendRequest(t, n, http.MethodGet, ""); got != "200 new" || n.fsm.Info().ClusterID == lost {
 		t.Errorf("%s in cluster %s; the lost one is %s", got, n.fsm.Info().ClusterID, lost)
 	}
 }
@@ -48,13 +48,13 @@ func copyInTwoSteps(t *testing.T, early string, meanwhile func(*Node)) config.Co
 	cfg.TrailingLogs = 1
 	n := openAlone(t, cfg)
 	defer stopNode(t, n)
-	request(t, n, http.MethodPut, "first")
+	sendRequest(t, n, http.MethodPut, "first")
 	_, err := n.consensus.Snapshot(t.Context())
 	failOn(t, err)
-	request(t, n, http.MethodPut, "old")
+	sendRequest(t, n, http.MethodPut, "old")
 	part := filepath.Join(t.TempDir(), early)
 	failOn(t, crash.Copy(n.dir.path(early), part))
-	request(t, n, http.MethodPut, "new")
+	sendRequest(t, n, http.MethodPut, "new")
 	meanwhile(n)
 	cfg.DataDir = filepath.Join(t.TempDir(), "copy")
 	failOn(t, crash.Copy(n.dir.root, cfg.DataDir))
@@ -68,7 +68,7 @@ func TestLogThatLacksAppliedEntriesNeedsARecovery(t *testing.T) {
 	t.Parallel()
 	cfg := copyInTwoSteps(t, raftName, func(n *Node) {
 		for range 5 { // more entries than a recovery appends
-			request(t, n, http.MethodPut, "new")
+			sendRequest(t, n, http.MethodPut, "new")
 		}
 	})
 	if err := Inspect(io.Discard, cfg.DataDir, Inspection{}); !errors.Is(err, errLost) {
@@ -94,7 +94,7 @@ func TestLogThatLacksAppliedEntriesNeedsARecovery(t *testing.T) {
 	}
 	n := openAlone(t, cfg)
 	defer stopNode(t, n)
-	if got := request(t, n, http.MethodGet, ""); got != "200 old" {
+	if got := sendRequest(t, n, http.MethodGet, ""); got != "200 old" {
 		t.Error(got)
 	}
 }
@@ -106,14 +106,14 @@ func TestRecoverRefusesACopyThatLacksEarlierWrites(t *testing.T) {
 		_, err := n.consensus.Snapshot(t.Context())
 		failOn(t, err)
 	})
-	err := Recover(t.Context(), cfg.DataDir, nil)
+	err := (Recovery{Dir: cfg.DataDir}).Run(t.Context())
 	if !strings.Contains(fmt.Sprint(err), "add --replace-log") {
 		t.Fatalf("the recovery: %v", err)
 	}
 	failOn(t, Recovery{Dir: cfg.DataDir, ReplaceLog: true}.Run(t.Context()))
 	n := openAlone(t, cfg)
 	defer stopNode(t, n)
-	if got := request(t, n, http.MethodGet, ""); got != "200 first" {
+	if got := sendRequest(t, n, http.MethodGet, ""); got != "200 first" {
 		t.Error(got)
 	}
 }

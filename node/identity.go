@@ -12,7 +12,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/settkv/sett/cluster"
-	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/files"
 	"github.com/settkv/sett/kv"
 )
 
@@ -84,12 +84,18 @@ func HasCluster(dir string) bool {
 // keepStoredAddr makes the node advertise its address in the Raft configuration, if Options.KeepsAddr asks for that.
 func (n *Node) keepStoredAddr(cc *cluster.Config) {
 	for _, s := range n.consensus.Configuration() {
-		if s.ID == cc.ServerID && s.Addr != cc.RaftAddr && n.opts.KeepsAddr != nil && cc.GossipOnPort && n.opts.KeepsAddr(s.Addr) {
+		if s.ID == cc.ServerID && n.keepsAddr(s.Addr) {
 			n.log.Warn("this member keeps the peer address of its data; to move it, change both the listening and the advertised address",
 				"addr", s.Addr, "ignored", cc.RaftAddr)
 			n.raftAddr, cc.RaftAddr, cc.GossipAdvertise = s.Addr, s.Addr, s.Addr
 		}
 	}
+}
+
+// keepsAddr reports whether the node advertises its address in the Raft configuration instead of raft-advertise.
+func (n *Node) keepsAddr(stored string) bool {
+	keeps := n.opts.KeepsAddr
+	return keeps != nil && stored != n.cfg.RaftAdvertise && n.clusterConfig().GossipOnPort && keeps(stored)
 }
 
 // readIdentity reads node.json. A corrupt file is a kv corruption error, and a file of a newer version matches
@@ -163,7 +169,7 @@ func (f *dataDir) moveAside(id identity) (identity, error) {
 	if err := os.Mkdir(aside, 0o700); err != nil {
 		return identity{}, fmt.Errorf("move lost data aside: %w", err)
 	}
-	for _, n := range []string{raftName, stateName, clusterName, divergedName, oldName} {
+	for _, n := range []string{raftName, stateName, clusterName, homeName, divergedName, oldName} {
 		if err := moveTo(aside, f.path(n)); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return identity{}, fmt.Errorf("move lost data aside: %w", err)
 		}
@@ -175,42 +181,15 @@ func (f *dataDir) moveAside(id identity) (identity, error) {
 	return f.writeIdentity(id)
 }
 
-// isUnused reports whether no key was ever written in this node's cluster.
-func (n *Node) isUnused() bool {
-	info := n.fsm.Info()
-	return info.Revision == 1 && info.Keys == 0
-}
-
-// Restart returns a channel that is closed if the node lost its data, formed a new, empty cluster, and then learned
-// that it was a member of another one. It is also closed if the leader's snapshot fits the disk only in place of the
-// node's outdated data. The caller should then call Shutdown and Open, and the node rejoins its cluster.
+// Restart returns a channel that is closed if the leader's snapshot fits the disk only in place of the node's outdated
+// data, or if the machine has changed its address. The caller should then call Shutdown and Open, and the node rejoins
+// its cluster.
 func (n *Node) Restart() <-chan struct{} { return n.restart }
-
-// askForRestart implements cluster.Config.Rejoin.
-func (n *Node) askForRestart(clusterID string) {
-	if n.isUnused() && n.rejoin.CompareAndSwap(nil, &clusterID) {
-		n.requestRestart()
-	}
-}
 
 func (n *Node) requestRestart() {
 	if n.restarting.CompareAndSwap(false, true) {
 		close(n.restart)
 	}
-}
-
-// giveUpUnusedCluster moves the data of a stopped node aside if the node has asked for a restart.
-//
-// Invariant (errors destroy nothing): the node keeps a cluster in which a key was written, also if that write was in
-// flight when the node asked.
-func (n *Node) giveUpUnusedCluster() error {
-	clusterID := n.rejoin.Load()
-	if clusterID == nil || !n.isUnused() {
-		return nil
-	}
-	n.log.Warn("this node gives up its empty cluster, and rejoins its earlier one", "cluster", *clusterID)
-	_, err := n.dir.reseed(n.cfg.ID, *clusterID)
-	return err
 }
 
 // Removed reports whether the node was removed from its cluster.

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/test/long"
 )
 
 // A mount point can't be renamed. Without a special case, the node would fail at every start.

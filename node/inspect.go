@@ -10,9 +10,10 @@ import (
 	"time"
 
 	"github.com/settkv/sett/cluster"
-	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/fsm/command"
 	"github.com/settkv/sett/internal/storage/dbdir"
+	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/raftstore"
 	"github.com/settkv/sett/snapshot"
 )
@@ -131,7 +132,7 @@ func (f *dataDir) print(w io.Writer, what Inspection) error {
 	fmt.Fprintln(w, st.Describe())
 	var describe func([]byte) string
 	if what.Log {
-		describe = fsm.DescribeEntry
+		describe = command.DescribeEntry
 	}
 	fault := raftstore.Inspect(w, f.path(raftName), what.EncryptionKeys, describe)
 	return f.peek(what.EncryptionKeys, fault, func(store *snapshot.Store, s *salvage) error {

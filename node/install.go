@@ -7,8 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/settkv/sett/cluster/replica"
+	"github.com/settkv/sett/internal/health"
 	"github.com/settkv/sett/kv"
-	"github.com/settkv/sett/replica"
 )
 
 // served is the replica as the front ends and the probes get it.
@@ -19,15 +20,16 @@ type served struct {
 
 func (n *Node) served() served { return served{n.replica.Load(), n} }
 
-// Ready gives a failed install as the cause of a node that is behind, in place of the advice to wait.
+// Ready adds the check of access. It gives a failed install as the cause of a node that is behind, in place of the
+// advice to wait.
 func (s served) Ready() []kv.Check {
-	checks := s.Replica.Ready()
+	checks := append(s.Replica.Ready(), s.n.accessCheck()...)
 	index, needBytes, err := s.n.store.InstallFailure()
 	applied, _ := s.n.fsm.Applied()
 	if err == nil || applied >= index {
 		return checks
 	}
-	cause := fmt.Sprint("this node could not install the leader's snapshot: ", err)
+	cause := err.Error()
 	if errors.Is(err, kv.ErrDiskFull) {
 		cause += s.n.adviseSpace(needBytes)
 	}
@@ -35,9 +37,9 @@ func (s served) Ready() []kv.Check {
 		switch {
 		case c.OK:
 		case c.Name == "caught-up", c.Name == kv.CheckServing:
-			checks[i].Detail = cause
+			checks[i].Detail = health.NotInstalled.Of(cause).Detail
 		case c.Name == "membership" && applied == 0 && !s.n.Removed(): // only the snapshot names this node
-			checks[i].Detail = "this node is being added to the cluster"
+			checks[i] = health.BeingAdded.Of()
 		}
 	}
 	return checks

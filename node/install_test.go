@@ -12,7 +12,7 @@ func TestReadinessNamesAFailedInstall(t *testing.T) {
 	leader, follower := openAlone(t, memberConfig(t, "n1", 1)), openAlone(t, memberConfig(t, "n2", 3, "127.0.0.1:1"))
 	defer stopNode(t, leader)
 	defer stopNode(t, follower)
-	request(t, leader, http.MethodPut, "v")
+	sendRequest(t, leader, http.MethodPut, "v")
 	_, err := leader.consensus.Snapshot(t.Context())
 	failOn(t, err)
 	list, err := leader.store.Raft().List()

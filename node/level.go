@@ -2,11 +2,15 @@ package node
 
 import (
 	"cmp"
+	"context"
 	"fmt"
+	"time"
 
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/fsm"
-	"github.com/settkv/sett/internal/base/finding"
+	"github.com/settkv/sett/internal/feature"
+	"github.com/settkv/sett/internal/health"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 )
 
@@ -17,19 +21,34 @@ func highestLevel(cfg *config.Config) uint64 {
 	return min(cmp.Or(cfg.HoldFeatureLevel, fsm.Level), fsm.Level)
 }
 
+// olderMembersPause is the time between two searches of refuseOlderMembers.
+const olderMembersPause = 500 * time.Millisecond
+
+// refuseOlderMembers ends the node if a member runs that the rise to feature.Floor would lock out. The data is
+// unchanged then, so the older version starts on it again. It returns once the cluster has that level.
+func (n *Node) refuseOlderMembers(ctx context.Context) {
+	for n.fsm.Info().Level < feature.Floor {
+		for _, s := range n.cluster.Statuses(ctx) {
+			if s.IsBelowFloor() {
+				n.fatal(fmt.Errorf("the member %s runs %s at feature level %d, and this version needs level %d: %s",
+					s.Name, s.Version, s.Level, feature.Floor, feature.HowToUpgrade))
+				return
+			}
+		}
+		if !wait.For(ctx, olderMembersPause) {
+			return
+		}
+	}
+}
+
 // levelFindings reports the effect of hold-feature-level.
 func (n *Node) levelFindings() []kv.Finding {
 	held, level := highestLevel(&n.cfg), n.fsm.Info().Level
 	switch {
 	case level > held:
-		return []kv.Finding{finding.New(finding.LevelPassed, n.cfg.ID,
-			fmt.Sprintf("hold-feature-level is %d, but the cluster is at level %d, so the older version can't be put back",
-				held, level),
-			"remove the setting; the only way back is to restore a backup into a new cluster of the older version")}
+		return []kv.Finding{health.HoldsPassedLevel.Of(n.cfg.ID, fmt.Sprint(held), fmt.Sprint(level))}
 	case held < fsm.Level:
-		return []kv.Finding{finding.New(finding.LevelHeld, n.cfg.ID,
-			fmt.Sprintf("%s has hold-feature-level %d, so the features of level %d are off", n.cfg.ID, held, fsm.Level),
-			"to end the trial of this version, remove the setting and restart each node; there is no way back then")}
+		return []kv.Finding{health.HoldsLevel.Of(n.cfg.ID, fmt.Sprint(held), fmt.Sprint(fsm.Level))}
 	}
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/pbnjay/memory"
 
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/files"
 )
 
 // FitDefaults sizes the defaults of l for the memory and the files that a node in this process may use. The Go

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/test/long"
 )
 
 // A low limit on open files reduces the number of connections. Only a limit that is too low for the data stops the start.

@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net"
 	"strings"
@@ -24,21 +25,33 @@ func (n *Node) listen() (l listeners, err error) {
 	if l.http, err = n.listenOn("http-addr", n.cfg.HTTPAddr); err != nil {
 		return l, err
 	}
+	if l.raft, err = n.listenOn("raft-addr", n.cfg.RaftAddr); err != nil || n.cfg.EtcdAddr == "" {
+		return l, err
+	}
+	l.etcd, err = n.listenOn("etcd-addr", n.cfg.EtcdAddr)
+	return l, err
+}
+
+// advertise sets the advertised addresses of open ports.
+func (n *Node) advertise(l listeners) {
 	if n.httpAddr = n.opts.ClientURL; !strings.HasPrefix(n.httpAddr, "http") { // Sett's clients use no Unix socket
 		n.httpAddr = withPort(n.cfg.HTTPAdvertise, l.http.Addr())
 	}
-	if l.raft, err = n.listenOn("raft-addr", n.cfg.RaftAddr); err != nil {
-		return l, err
-	}
 	n.raftAddr = withPort(cmp.Or(n.cfg.RaftAdvertise, l.raft.Addr().String()), l.raft.Addr())
-	if n.cfg.EtcdAddr == "" {
-		return l, nil
+	if l.etcd != nil {
+		n.etcdAddr = withPort(cmp.Or(n.cfg.EtcdAdvertise, l.etcd.Addr().String()), l.etcd.Addr())
 	}
-	if l.etcd, err = n.listenOn("etcd-addr", n.cfg.EtcdAddr); err != nil {
-		return l, err
+}
+
+// urlOf returns the URL of an address that a member advertises to clients. Such an address may be a URL already.
+func (n *Node) urlOf(addr string) string {
+	switch {
+	case strings.Contains(addr, "://"):
+		return addr
+	case n.clientTLS != nil:
+		return "https://" + addr
 	}
-	n.etcdAddr = withPort(cmp.Or(n.cfg.EtcdAdvertise, l.etcd.Addr().String()), l.etcd.Addr())
-	return l, nil
+	return "http://" + addr
 }
 
 func (n *Node) listenOn(setting, addr string) (l net.Listener, err error) {
@@ -63,18 +76,26 @@ func withPort(advertise string, bound net.Addr) string {
 	return host + ":" + port
 }
 
-// keepHost lets a member of a cluster of several nodes go on advertising the same address of its machine.
-func (n *Node) keepHost() {
+// chooseHost lets a member go on advertising the same address of its machine. Any other node takes the one that leads
+// to join, and gets an error if there is none yet. A cluster of one needs none.
+func (n *Node) chooseHost(ctx context.Context) (err error) {
 	record, member := n.fsm.Record(n.identity.ServerID)
-	if !member || len(n.fsm.Records()) < 2 || !n.cfg.KeepHost(record) {
+	if !member || len(n.fsm.Records()) > 1 && !n.cfg.KeepHost(record) {
+		err = n.cfg.ChooseHost(ctx, n.recordedSeeds()...)
+	}
+	return err
+}
+
+// followAddress asks for a restart once the machine has replaced the address that chooseHost has taken. The next start
+// chooses again, and judges the new place like any other.
+func (n *Node) followAddress(ctx context.Context) {
+	if n.opts.Network != nil || n.restarting.Load() || len(n.fsm.Records()) == 1 {
 		return
 	}
-	for addr, advertise := range map[*string]string{
-		&n.httpAddr: n.cfg.HTTPAdvertise, &n.raftAddr: n.cfg.RaftAdvertise, &n.etcdAddr: n.cfg.EtcdAdvertise,
-	} {
-		host, _, _ := net.SplitHostPort(advertise)
-		if _, port, err := net.SplitHostPort(*addr); err == nil {
-			*addr = net.JoinHostPort(host, port)
-		}
+	ctx, cancel := context.WithTimeout(ctx, resolveWithin)
+	defer cancel()
+	if n.cfg.HasMoved(ctx, n.recordedSeeds()...) {
+		n.log.Warn("this machine has lost the node's address, so the node restarts", "raft", n.raftAddr)
+		n.requestRestart()
 	}
 }

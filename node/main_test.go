@@ -3,8 +3,8 @@ package node
 import (
 	"testing"
 
-	"github.com/settkv/sett/internal/testing/long"
-	"github.com/settkv/sett/internal/testing/nocloud"
+	"github.com/settkv/sett/test/long"
+	"github.com/settkv/sett/test/nocloud"
 )
 
 func TestMain(m *testing.M) {

@@ -9,8 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/settkv/sett/consensus"
-	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/files"
 	"github.com/settkv/sett/kv"
 )
 
@@ -120,7 +119,7 @@ func (f *dataDir) checkLostWrites() error {
 type recordedLossError string
 
 func (e recordedLossError) Error() string { return string(e) }
-func (recordedLossError) Unwrap() error   { return consensus.ErrLostWrites }
+func (recordedLossError) Unwrap() error   { return kv.ErrLostWrites }
 
 // releaseLostWrites lets the node start again. It must no longer belong to the cluster that has lost the writes.
 func (f *dataDir) releaseLostWrites() error {

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/storage/engine"
 )
 
 // In memory mode, the directories raft and state in the data directory are links to directories in Linux' file system in memory. So

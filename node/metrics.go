@@ -62,6 +62,14 @@ func newMetrics() *metrics {
 	return m
 }
 
+// oneIf returns the value of a gauge that is a flag.
+func oneIf(set bool) float64 {
+	if set {
+		return 1
+	}
+	return 0
+}
+
 // registerState adds the metrics that read the node's parts. Those must be open.
 func (n *Node) registerState() {
 	reg := n.metrics.registry
@@ -72,10 +80,7 @@ func (n *Node) registerState() {
 		reg.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, value))
 	}
 	gauge(readyMetric.Name, readyMetric.Help, func() float64 {
-		if slices.ContainsFunc(n.replica.Load().Ready(), func(c kv.Check) bool { return !c.OK }) {
-			return 0
-		}
-		return 1
+		return oneIf(!slices.ContainsFunc(n.Ready(), func(c kv.Check) bool { return !c.OK }))
 	})
 	gauge("sett_revision", "Newest revision of the data on this node.", func() float64 { return float64(n.fsm.Info().Revision) })
 	gauge("sett_oldest_revision", "Oldest revision that is kept.", func() float64 { return float64(n.fsm.Info().Oldest) })
@@ -94,18 +99,13 @@ func (n *Node) registerState() {
 		return 0
 	})
 	gauge("sett_digest_differences", "Other servers whose data differed from this node's at the same revision when they were last compared. It must be 0.", func() float64 {
-		return float64(n.replica.Load().DifferentDigests())
+		return float64(n.replica.Load().Jobs().DifferentDigests())
 	})
 	counter("sett_audit_lost_lines_total", "Lines that could not be written to the audit log.", func() float64 { return float64(n.audit.lostLines()) })
 	gauge("sett_applied_index", "Newest log index whose effects are in the data.", func() float64 { return float64(n.fsm.Info().Applied) })
 	gauge("sett_commit_index", "Commit index as this node knows it.", func() float64 { return float64(n.consensus.CommitIndex()) })
 	gauge("sett_term", "Raft term.", func() float64 { return float64(n.consensus.Term()) })
-	gauge("sett_is_leader", "1 on the leader.", func() float64 {
-		if n.consensus.IsLeader() {
-			return 1
-		}
-		return 0
-	})
+	gauge("sett_is_leader", "1 on the leader.", func() float64 { return oneIf(n.consensus.IsLeader()) })
 	gauge("sett_voters", "Voters of the cluster, including those that are down.", func() (voters float64) {
 		for _, s := range n.consensus.Configuration() {
 			if s.Voter {
@@ -154,8 +154,9 @@ func (n *Node) registerState() {
 	})
 	gauge("sett_backup_restorable_seconds",
 		"Unix time up to which the backup target restores the cluster, 0 if unknown. The leader has the newest value.",
-		n.monitor.restorableSeconds)
-	gauge("sett_backup_warning", "1 if this node's status has a warning about the backups.", n.monitor.warningValue)
+		func() float64 { return float64(max(n.monitor.State().RestorableTime.Unix(), 0)) })
+	gauge("sett_backup_warning", "1 if this node's status has a warning about the backups.",
+		func() float64 { return oneIf(n.monitor.State().Warning != "") })
 	if s := n.backups; s != nil {
 		gauge("sett_backup_last_verified_seconds",
 			"Unix time at which this node last read a scheduled backup back and verified it, 0 if never.",

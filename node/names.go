@@ -3,14 +3,16 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"syscall"
 	"time"
 
-	"github.com/settkv/sett/internal/base/seldom"
-	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/cluster/gossip"
+	"github.com/settkv/sett/internal/health"
+	"github.com/settkv/sett/internal/logging"
+	"github.com/settkv/sett/internal/wait"
 )
 
 // The name of a new container may be missing from DNS for a while, or still have the address of its predecessor.
@@ -44,6 +46,25 @@ func (n *Node) awaitListenNames(ctx context.Context, addrs ...address) error {
 	return nil
 }
 
+// widenOwnName makes the node listen on all interfaces where a setting has a name with the address 127.0.1.1. Debian
+// gives that to the machine's own name, which other machines resolve to its real address. A port for clients is widened
+// only if it requires tokens.
+func (n *Node) widenOwnName(ctx context.Context) {
+	addrs := []*string{&n.cfg.RaftAddr, &n.cfg.GossipAddr}
+	if n.cfg.Secure {
+		addrs = append(addrs, &n.cfg.HTTPAddr, &n.cfg.EtcdAddr)
+	}
+	for _, addr := range addrs {
+		if !isName(hostOf(*addr)) || n.opts.Network != nil || n.opts.Listeners != nil {
+			continue
+		}
+		ips, _ := net.DefaultResolver.LookupHost(ctx, hostOf(*addr)) // the listener reports an error
+		if slices.Contains(ips, gossip.DebianOwnAddr) {
+			*addr = net.JoinHostPort("0.0.0.0", portOf(*addr))
+		}
+	}
+}
+
 // tryListen returns an error if host has no address, or one of another machine. It leaves other errors to the real listener.
 func tryListen(ctx context.Context, host string) error {
 	l, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(host, "0"))
@@ -56,16 +77,6 @@ func tryListen(ctx context.Context, host string) error {
 	return ctx.Err()
 }
 
-// watchRaftName logs for as long as the name in raft-advertise does not resolve, because no leader can reach the node until
-// then. The other nodes resolve the name for each connection.
-func (n *Node) watchRaftName(ctx context.Context) {
-	resolve := func(ctx context.Context, host string) error {
-		_, err := net.DefaultResolver.LookupHost(ctx, host)
-		return err
-	}
-	_ = n.awaitName(ctx, address{"raft-advertise", n.raftAddr}, resolve) // it fails only at a shutdown
-}
-
 // awaitName blocks until try accepts the host of a, or ctx ends, and logs the cause meanwhile. It returns at once if
 // the address has no name.
 func (n *Node) awaitName(ctx context.Context, a address, try func(ctx context.Context, host string) error) error {
@@ -73,14 +84,14 @@ func (n *Node) awaitName(ctx context.Context, a address, try func(ctx context.Co
 	if _, err := netip.ParseAddr(host); host == "" || err == nil {
 		return nil
 	}
-	warnings, start := seldom.Limiter{Every: nameWarnEvery}, time.Now()
+	warnings, start := logging.Limiter{Every: nameWarnEvery}, time.Now()
 	for waited := false; ; waited = true {
 		err := try(ctx, host)
 		switch {
 		case err == nil:
 			if waited {
 				n.log.Info("the name in "+a.setting+" resolves", "name", host)
-				n.showWait("start", "this node is starting; wait, or use another node")
+				n.showNotReady(health.Starting.Of())
 			}
 			return nil
 		case ctx.Err() != nil:
@@ -88,20 +99,13 @@ func (n *Node) awaitName(ctx context.Context, a address, try func(ctx context.Co
 		case warnings.Allow(""):
 			n.log.Warn("waiting for the name in "+a.setting+" to resolve to this machine", "name", host, "error", err)
 		}
-		n.showWait("name", fmt.Sprintf("this node waits for %s, the name in %s, to resolve to this machine: %v; check the setting and DNS", host, a.setting, err))
+		n.showNotReady(health.AwaitsName.Of(host, a.setting, err.Error()))
 		pause := namePause
 		if time.Since(start) > time.Minute {
 			pause = longestNamePause
 		}
-		if !sleep.For(ctx, pause) {
+		if !wait.For(ctx, pause) {
 			return ctx.Err()
 		}
-	}
-}
-
-// showWait shows on probe-addr why the node is not ready, unless it has started and has checks of its own.
-func (n *Node) showWait(check, detail string) {
-	if n.replica.Load() == nil {
-		n.showNotReady(check, detail)
 	}
 }

@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/settkv/sett/consensus"
+	"github.com/settkv/sett/cluster/consensus"
 	"github.com/settkv/sett/fsm"
-	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/files"
 	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/snapshot"
 )

@@ -14,24 +14,27 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/settkv/sett/backup/schedule"
 	"github.com/settkv/sett/cluster"
+	"github.com/settkv/sett/cluster/consensus"
+	"github.com/settkv/sett/cluster/formation"
+	"github.com/settkv/sett/cluster/peer"
+	"github.com/settkv/sett/cluster/replica"
+	"github.com/settkv/sett/cluster/standby"
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/consensus"
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/httpapi"
-	"github.com/settkv/sett/internal/base/files"
-	"github.com/settkv/sett/internal/base/finding"
-	"github.com/settkv/sett/internal/base/login"
-	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/front/etcdapi"
-	"github.com/settkv/sett/internal/front/tracing"
-	"github.com/settkv/sett/internal/standby"
+	"github.com/settkv/sett/httpapi/etcdapi"
+	"github.com/settkv/sett/httpapi/gate"
+	"github.com/settkv/sett/httpapi/tracing"
+	"github.com/settkv/sett/internal/access"
+	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/health"
+	"github.com/settkv/sett/internal/roster"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
-	"github.com/settkv/sett/peer"
 	"github.com/settkv/sett/raftstore"
-	"github.com/settkv/sett/replica"
 	"github.com/settkv/sett/snapshot"
+	"github.com/settkv/sett/snapshot/schedule"
 )
 
 // Options configure a node in addition to its config.Config. The zero value is valid.
@@ -58,11 +61,11 @@ type Options struct {
 	// ClientURL, if not empty, leads to etcd-addr. The node advertises it for both APIs.
 	ClientURL string
 	// Login has etcd's options for passwords and logins.
-	Login login.Config
-	// ClusterToken, if not empty, is etcd's --initial-cluster-token. See cluster.Config.Token.
+	Login access.LoginConfig
+	// ClusterToken, if not empty, is etcd's --initial-cluster-token. See formation.Settings.
 	ClusterToken string
-	// Members, if not empty, lists the members of a new cluster. See cluster.Config.Listed.
-	Members []kv.ListedMember
+	// Members, if not empty, lists the members of a new cluster. See formation.Settings.
+	Members []roster.ListedMember
 	// SteadyFor is how long a quorum must have been connected before etcd's API adds or removes a member.
 	SteadyFor time.Duration
 	// LoginsGuardRoster makes this node, as the leader, admit only nodes that an administrator has named. It counts while
@@ -76,7 +79,7 @@ type Options struct {
 	// Listeners replace Network.Listen for the settings that are their keys, such as "etcd-addr".
 	Listeners map[string]func() (net.Listener, error)
 	// Ports describes the sockets of Listeners, for the findings about open ports.
-	Ports []finding.Port
+	Ports []health.Port
 	// SharedDataDir lets a new node use a data directory in which other programs keep files.
 	SharedDataDir bool
 	// Takeover, if not nil, keeps clients out until the cluster has the data of etcd.
@@ -87,6 +90,8 @@ type Options struct {
 	EtcdQuotaBytes             int64
 	// EtcdHistograms adds the metric grpc_server_handling_seconds, like etcd's --metrics=extensive.
 	EtcdHistograms bool
+	// EtcdHosts gives allowed-hosts the meaning of etcd's --host-whitelist: the only names, or all names if it is empty.
+	EtcdHosts bool
 	// Etcd has etcd's further options for etcd-addr.
 	Etcd etcdapi.Options
 	// Phase, if not nil, is called when storage work of a phase begins and when it ends (see sett_phase_seconds). It may block, to
@@ -118,7 +123,7 @@ type Node struct {
 	recovery [][sha256.Size]byte // hashes of the recovery tokens
 	keys     [][]byte            // encrypt everything that holds data of clients; the first is current, the others are former ones
 
-	state     *cluster.State
+	state     *formation.State
 	logs      *raftstore.Store
 	store     *snapshot.Store
 	fsm       *fsm.FSM
@@ -129,9 +134,10 @@ type Node struct {
 	replica   atomic.Pointer[replica.Replica] // nil until the node is assembled; consensus runs earlier
 	backups   *schedule.Schedule              // nil without backup-target
 	monitor   *backupMonitor                  // of the backups
-	volumes   finding.Volumes
+	volumes   health.Volumes
 	// targetInData is set if the backup target lies in the data directory.
 	targetInData bool
+	standby      *standby.Service
 	follower     *standby.Follower
 	http         *httpapi.Server
 	etcd         *etcdapi.Server // nil without etcd-addr
@@ -150,7 +156,6 @@ type Node struct {
 	fatalErr  atomic.Pointer[error]
 	done      chan struct{}
 
-	rejoin     atomic.Pointer[string] // the id of the cluster for which the node gives up its own
 	restart    chan struct{}
 	restarting atomic.Bool // restart is closed
 
@@ -162,6 +167,7 @@ type Node struct {
 	stopErr  error
 
 	httpAddr, raftAddr, etcdAddr string // the advertised addresses
+	exposed                      string // the result of exposedPort
 }
 
 // Open starts a node and returns once it listens. The node may not be ready yet. ctx bounds only the start. If Open
@@ -184,15 +190,15 @@ func Open(ctx context.Context, cfg config.Config, opts Options) (*Node, error) {
 }
 
 // WaitReady blocks until the node serves reads and writes, as /readyz reports it. If ctx ends or the node stops first,
-// the error says why the node is not ready.
+// the error says why the node is not ready. It does not wait for the tokens that a node beyond loopback needs.
 func (n *Node) WaitReady(ctx context.Context) error {
 	for {
-		checks := n.Replica().Ready()
+		checks := n.Ready()
 		i := slices.IndexFunc(checks, func(c kv.Check) bool { return !c.OK })
 		if i < 0 {
 			return nil
 		}
-		if checks[i].Name == "running" || !sleep.For(ctx, 20*time.Millisecond) {
+		if checks[i].Name == "running" || checks[i].Name == gate.CheckAccess || !wait.For(ctx, 20*time.Millisecond) {
 			return &kv.Error{Code: kv.CodeNotReady, Msg: checks[i].Detail, Err: cmp.Or(n.Err(), ctx.Err())}
 		}
 	}
@@ -207,7 +213,7 @@ func RecoveryToken(secret []byte) (string, error) { return peer.RecoveryToken(se
 // verifies all data.
 func (n *Node) fatal(err error) {
 	n.fatalOnce.Do(func() {
-		if errors.Is(err, consensus.ErrLostWrites) {
+		if errors.Is(err, kv.ErrLostWrites) {
 			err = n.keepLostWrites(err)
 		}
 		n.fatalErr.Store(&err)
@@ -281,7 +287,7 @@ const (
 func (n *Node) shutdown(ctx context.Context) error {
 	n.log.Info("node stops")
 	n.stopLoops()
-	n.showNotReady("stop", "this node is shutting down; use another node")
+	n.showNotReady(health.Stopping.Of())
 	defer n.probes.close()
 	defer n.traces.Close() // last, so that a dead collector delays nothing else
 	store := n.replica.Load()
@@ -315,7 +321,7 @@ func (n *Node) shutdown(ctx context.Context) error {
 		if n.cfg.Badger.MemoryMode {
 			n.leaveMemory()
 		}
-		err = errors.Join(err, n.giveUpUnusedCluster(), n.deleteOutdated(ctx))
+		err = errors.Join(err, n.deleteOutdated(ctx))
 	}
 	return errors.Join(err, n.dir.close())
 }

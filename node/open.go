@@ -5,12 +5,12 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/settkv/sett/cluster/peer"
+	"github.com/settkv/sett/cluster/replica"
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/httpapi"
-	"github.com/settkv/sett/internal/base/budget"
+	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/kv"
-	"github.com/settkv/sett/peer"
-	"github.com/settkv/sett/replica"
 )
 
 // open starts the parts of the node, each after those that it needs.
@@ -59,10 +59,10 @@ func (n *Node) open(ctx context.Context) (err error) {
 	if err := n.awaitListenNames(ctx, n.servedAddrs()...); err != nil {
 		return err
 	}
+	n.widenOwnName(ctx)
 	ports, err := n.listenAndOpenStores(ctx)
 	if err == nil {
 		n.volumes, n.targetInData = n.volumeFacts() // it may wait, so other nodes must not see this one yet
-		n.keepHost()
 		err = n.openConsensus(ports.raft)
 	}
 	if err == nil {
@@ -73,6 +73,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 		return err
 	}
 	// No step below may fail, because abort does not stop these parts.
+	n.exposed = n.exposedPort(ports)
 	memory := budget.New(n.cfg.MaxInflightBytes)
 	n.openBackups(backups)
 	n.openReplica(memory)
@@ -88,6 +89,9 @@ func (n *Node) open(ctx context.Context) (err error) {
 	n.startLoops()
 	n.log.Info("node started", "version", n.opts.Version, "server_id", n.identity.ServerID, "http", n.httpAddr,
 		"raft", n.raftAddr, "gossip", n.GossipAddr(), "data_dir", n.cfg.DataDir, "revision", n.fsm.Info().Revision)
+	for _, c := range n.accessCheck() {
+		n.log.Warn("not ready", "check", c.Name, "detail", c.Detail)
+	}
 	return nil
 }
 
@@ -96,13 +100,11 @@ func (n *Node) startLoops() {
 	var ctx context.Context
 	ctx, n.stopLoops = context.WithCancel(context.Background())
 	n.wg.Go(func() { n.watchDisk(ctx) })
-	n.wg.Go(func() { n.logFindings(ctx) })
+	n.wg.Go(func() { n.watchSelf(ctx) })
+	n.wg.Go(func() { n.refuseOlderMembers(ctx) })
 	n.wg.Go(func() { n.queueMetric.run(ctx) })
 	if n.clientTLS != nil {
 		n.wg.Go(func() { n.clientTLS.follow(ctx) })
-	}
-	if n.opts.Network == nil {
-		n.wg.Go(func() { n.watchRaftName(ctx) })
 	}
 }
 
@@ -155,13 +157,19 @@ func (n *Node) listenAndOpenStores(ctx context.Context) (ports listeners, err er
 			ports, err = n.listen()
 		}
 	}
+	if err == nil {
+		err = n.dir.markRunning()
+	}
+	if err == nil {
+		ports, err = n.settle(ctx, ports)
+	}
 	if err != nil {
 		return ports, err
 	}
 	if err := n.dir.stamp(); err != nil {
 		return ports, fmt.Errorf("stamp the data directory: %w", err)
 	}
-	return ports, n.dir.markRunning()
+	return ports, nil
 }
 
 func (n *Node) openReplica(memory *budget.Budget) {
@@ -169,7 +177,7 @@ func (n *Node) openReplica(memory *budget.Budget) {
 		ID: n.cfg.ID, ServerID: n.identity.ServerID, Version: n.opts.Version, ClusterName: n.cfg.ClusterName, Settings: n.ownSettings(),
 		RecoveryTokens: n.recovery, ScrubInterval: n.cfg.ScrubInterval, FSM: n.fsm, Consensus: n.consensus, Cluster: n.cluster, Port: n.port, Disk: disk{n}, Budget: memory,
 		OnFatal: n.fatal, WallClock: n.opts.WallClock, Logger: n.log, Takeover: n.takeoverDetail, Login: n.opts.Login,
-		NeedsCertificate: n.cfg.TLS.ClientCA != "", OpenSource: n.openSource, Secure: n.cfg.Secure,
-		Backups: n.monitor, NewFollower: n.newFollower, Describe: n.describe,
+		NeedsCertificate: n.cfg.TLS.ClientCA != "", Secure: n.cfg.Secure,
+		Backups: n.monitor, NewStandby: n.newStandby, Describe: n.describe,
 	}))
 }

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/storage/engine"
 )
 
 // An install keeps the old data until the new data is complete. A follower with 6 GB of outdated data on a disk of
@@ -59,13 +59,7 @@ func (n *Node) mayDeleteOutdated(ctx context.Context) (clusterID string, ok bool
 	}
 	ctx, cancel := context.WithTimeout(ctx, quorumTimeout)
 	defer cancel()
-	var seeds []string // the first node of a cluster has no join
-	for _, r := range n.fsm.Records() {
-		if !r.Removed && r.GossipAddr != "" && r.ServerID != n.identity.ServerID {
-			seeds = append(seeds, r.GossipAddr)
-		}
-	}
-	clusterID, missing := n.confirmQuorum(ctx, seeds...)
+	clusterID, missing := n.confirmQuorum(ctx, n.recordedSeeds()...)
 	n.keptBecause.Store(&missing)
 	return clusterID, missing == nil
 }

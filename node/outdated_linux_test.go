@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/internal/wait"
+	"github.com/settkv/sett/test/long"
 )
 
 // crowdedFollower is a voter that needs a snapshot, and has no space for it.
@@ -40,13 +40,13 @@ func newCrowdedFollower(t *testing.T, pattern string) crowdedFollower {
 	t.Cleanup(func() { failOn(t, syscall.Unmount(cfg.DataDir, syscall.MNT_DETACH)) })
 	late := open(cfg)
 	failOn(t, late.WaitReady(t.Context()))
-	request(t, late, http.MethodPut, "old")
+	sendRequest(t, late, http.MethodPut, "old")
 	awaitResponse(t, late, "200 old")
 	f.Node, cfg.GossipAddr = late, late.GossipAddr()
 	f.await(t, func() bool { return len(late.fsm.Records()) == 3 })
 	stopNode(t, late)
 	for range 5 {
-		request(t, n1, http.MethodPut, "new")
+		sendRequest(t, n1, http.MethodPut, "new")
 	}
 	for _, n := range f.others {
 		awaitResponse(t, n, "200 new")
@@ -65,7 +65,7 @@ func (f crowdedFollower) await(t *testing.T, done func() bool) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	for !done() {
-		if !sleep.For(ctx, 20*time.Millisecond) {
+		if !wait.For(ctx, 20*time.Millisecond) {
 			t.Fatalf("the follower still reports %+v", f.served().Ready())
 		}
 	}
@@ -120,7 +120,7 @@ func TestOutdatedFollowerReturnsAsANewServer(t *testing.T) {
 
 func hasGivenUp(t *testing.T, dir string) {
 	t.Helper()
-	for _, err := range []error{Inspect(io.Discard, dir, Inspection{}), Recover(t.Context(), dir, nil)} {
+	for _, err := range []error{Inspect(io.Discard, dir, Inspection{}), (Recovery{Dir: dir}).Run(t.Context())} {
 		if err == nil || !strings.Contains(err.Error(), "has given up its data") {
 			t.Errorf("an offline command returns %v", err)
 		}
@@ -134,7 +134,7 @@ func TestInterruptedDeletionIsCompleted(t *testing.T) {
 	for step := range len(deleted) + 1 {
 		cfg := memberConfig(t, "n1", 1)
 		old := openAlone(t, cfg)
-		request(t, old, http.MethodPut, "old")
+		sendRequest(t, old, http.MethodPut, "old")
 		stopNode(t, old)
 		id := deletingIdentity(cfg.ID, old.state.ClusterID())
 		_, err := old.dir.writeIdentity(id)
@@ -164,7 +164,7 @@ func TestInterruptedDeletionIsCompleted(t *testing.T) {
 			t.Errorf("step %d: a stale read gets %s at entry %d of %+v", step, resp.Status, n.fsm.Info().Applied, n.identity)
 		}
 		stopNode(t, n)
-		if Recover(t.Context(), cfg.DataDir, nil) == nil {
+		if (Recovery{Dir: cfg.DataDir}).Run(t.Context()) == nil {
 			t.Errorf("step %d: the empty node was recovered", step)
 		}
 	}

@@ -8,11 +8,11 @@ import (
 	"os"
 
 	"github.com/settkv/sett/cluster"
-	"github.com/settkv/sett/consensus"
-	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/cluster/consensus"
 	"github.com/settkv/sett/fsm"
-	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/files"
 	"github.com/settkv/sett/internal/storage/dbdir"
+	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/raftstore"
 	"github.com/settkv/sett/snapshot"
 )

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/settkv/sett/internal/base/finding"
+	"github.com/settkv/sett/internal/health"
 	"github.com/settkv/sett/kv"
 )
 
@@ -18,7 +18,5 @@ func (n *Node) leaderFindings() []kv.Finding {
 	if len(missing) == 0 {
 		return nil
 	}
-	return []kv.Finding{finding.New(finding.PreferredLeaderMissing, "",
-		"preferred-leaders names nodes that are not voters: "+strings.Join(missing, ", "),
-		"add or promote them, or run sett settings set preferred-leaders with other ids")}
+	return []kv.Finding{health.PrefersNonvoters.Of("", strings.Join(missing, ", "))}
 }

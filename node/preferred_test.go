@@ -7,18 +7,18 @@ import (
 	"time"
 
 	"github.com/settkv/sett/fsm"
-	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 )
 
 func TestMissingPreferredLeaderIsReported(t *testing.T) {
 	t.Parallel()
 	n := openAlone(t, memberConfig(t, "n1", 1))
-	request(t, n, http.MethodPut, "formed")
+	sendRequest(t, n, http.MethodPut, "formed")
 	_, _, err := n.consensus.Propose(t.Context(), fsm.EncodeSettings(kv.SettingsChange{PreferredLeaders: new("n1,gone")}))
 	failOn(t, err)
 	for end := time.Now().Add(time.Minute); len(n.fsm.Records()) == 0 && time.Now().Before(end); {
-		sleep.For(t.Context(), 10*time.Millisecond)
+		wait.For(t.Context(), 10*time.Millisecond)
 	}
 	if got := n.leaderFindings(); len(got) != 1 || !strings.HasSuffix(got[0].Message, ": gone") {
 		t.Errorf("the findings are %+v", got)

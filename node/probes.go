@@ -8,11 +8,12 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/settkv/sett/cluster/replica"
 	"github.com/settkv/sett/httpapi"
-	"github.com/settkv/sett/internal/front/etcdapi"
-	"github.com/settkv/sett/internal/front/httprules"
+	"github.com/settkv/sett/httpapi/etcdapi"
+	"github.com/settkv/sett/httpapi/gate"
+	"github.com/settkv/sett/internal/health"
 	"github.com/settkv/sett/kv"
-	"github.com/settkv/sett/replica"
 )
 
 // probes has the health that the node shows, and serves it on probe-addr from the first step of a start to the last
@@ -72,7 +73,7 @@ func (n *Node) openProbes() error {
 	p, log := &n.probes, n.log.With("component", "probes")
 	p.idle = newRegistry()
 	p.idle.MustRegister(prometheus.NewGauge(readyMetric))
-	n.showNotReady("start", "this node is starting and opens its data, which takes longer after a crash; wait, or use another node")
+	n.showNotReady(health.OpensData.Of())
 	p.server = httpapi.NewProbeServer(l, p.shown.Load, log)
 	if n.cfg.ProbeTLS {
 		p.server.UseTLS(n.clientTLS.probeServer())
@@ -94,10 +95,23 @@ func samePort(a, b string) bool {
 	return portA == portB && portA != "0" && (hostA == hostB || all(hostA) || all(hostB))
 }
 
-// showNotReady shows the node as alive but not ready. check and detail name the cause.
-func (n *Node) showNotReady(check, detail string) {
-	health := notReady{Name: check, Detail: detail}
-	n.probes.shown.Store(&httpapi.Probed{ID: n.cfg.ID, Health: health, Metrics: n.probes.idle})
+// showNotReady shows the node as alive, but with a failed check.
+func (n *Node) showNotReady(failed kv.Check) {
+	n.probes.shown.Store(&httpapi.Probed{ID: n.cfg.ID, Health: notReady(failed), Metrics: n.probes.idle})
+}
+
+// serveProbes serves only the probes on l, which is http-addr, until stop closes it. Call showNotReady first.
+func (n *Node) serveProbes(l net.Listener) (stop func()) {
+	server := httpapi.NewProbeOnly(func() []kv.Check { return n.probes.shown.Load().Health.Ready() }, httpapi.Config{
+		ID: n.cfg.ID, TLS: n.clientTLS.server(), CORSOrigins: n.cfg.CORSOrigins,
+		Logger: n.log.With("component", "http"), Version: n.opts.Version,
+	})
+	served := make(chan error, 1)
+	go func() { served <- server.Serve(l) }()
+	return func() {
+		n.logErr("close the probes", server.Close())
+		n.logErr("serve the probes", <-served)
+	}
 }
 
 // close frees probe-addr.
@@ -110,4 +124,4 @@ func (p *probes) close() {
 
 // The probes get a node through released interfaces, which can't grow. Without this one, a learner would pass etcd's
 // check non_learner.
-var _, _ httprules.Member = started{}, (*replica.Replica)(nil)
+var _, _ gate.Member = started{}, (*replica.Replica)(nil)

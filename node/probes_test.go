@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/cluster"
-	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/wait"
 )
 
 // watchedPorts gives a node the listener probe for its probe-addr. It calls during when the node opens http-addr, and again
@@ -91,7 +91,7 @@ func TestProbeAddrServesFromStartToShutdown(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	for _, body := ask(http.MethodGet, "/metrics"); !strings.Contains(body, "\nsett_ready 1\n"); _, body = ask(http.MethodGet, "/metrics") {
-		if !sleep.For(ctx, 5*time.Millisecond) {
+		if !wait.For(ctx, 5*time.Millisecond) {
 			t.Error("the node did not become ready")
 			break
 		}

@@ -13,20 +13,21 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/request"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/check"
 )
 
 // scrapeWithAJob adds a dead job to the queue mail, and returns the first metrics that have it.
 func scrapeWithAJob(t *testing.T, n *Node) (served []byte) {
 	t.Helper()
 	dead := kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: "mail/_dead/a"}}}
-	_, err := n.Replica().Own().Txn(t.Context(), dead, &kv.Trace{})
+	_, err := n.Replica().Own().Txn(t.Context(), dead, &request.Trace{})
 	check.Must(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	for sleep.For(ctx, 10*time.Millisecond) {
+	for wait.For(ctx, 10*time.Millisecond) {
 		resp, err := http.Get("http://" + n.HTTPAddr() + "/metrics")
 		check.Must(t, err)
 		served, err = io.ReadAll(resp.Body)

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/files"
 )
 
 func TestReadingACrashedDirectoryChangesNothing(t *testing.T) {

@@ -10,10 +10,10 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/settkv/sett/cluster"
-	"github.com/settkv/sett/consensus"
+	"github.com/settkv/sett/cluster/consensus"
 	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/roster"
 	"github.com/settkv/sett/internal/storage/dbdir"
-	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/snapshot"
 )
 
@@ -42,7 +42,9 @@ func LastEntry(dir string, keys [][]byte) (term, index uint64, err error) {
 	return term, index, nil
 }
 
-// Recovery has the arguments of Recover and ForceNewCluster, for a program that shows their warnings itself.
+// Recovery makes a cluster of one from a stopped node.
+// Until its next Raft snapshot, a recovered node has the new cluster id only in cluster.json and in its log. If that
+// file is lost before then, it goes by the old id.
 type Recovery struct {
 	Dir            string
 	EncryptionKeys [][]byte
@@ -85,14 +87,9 @@ func (r Recovery) warn(message string) {
 	slog.Default().Warn("recovery", "warning", message) //nolint:forbidigo // it belongs to the embedding program
 }
 
-// Recover makes the stopped node of the data directory dir a cluster of one, with all entries of its log and a new cluster
-// id. It is for a cluster that has lost its quorum permanently. If it is interrupted, it can be run again. keys are the directory's
-// encryption keys (see config.ReadKeyFile). Of a corrupt log it takes the entries that continue the data without a gap.
-func Recover(ctx context.Context, dir string, keys [][]byte) error {
-	return Recovery{Dir: dir, EncryptionKeys: keys}.Run(ctx)
-}
-
-// Run is Recover.
+// Run makes the stopped node of the data directory a cluster of one, with all entries of its log and a new cluster
+// id. It is for a cluster that has lost its quorum permanently. If it is interrupted, it can be run again. Of a corrupt
+// log it takes the entries that continue the data without a gap.
 func (r Recovery) Run(ctx context.Context) error {
 	n, fault, err := r.open(ctx)
 	if err != nil {
@@ -101,13 +98,8 @@ func (r Recovery) Run(ctx context.Context) error {
 	return errors.Join(unusable(n.recoverAlone(ctx, r, fault)), n.closeSurvivor())
 }
 
-// ForceNewCluster is Recover for a setting that stays in place across restarts. It does nothing, and returns false, if dir
+// Force is Run for a setting that stays in place across restarts. It does nothing, and returns false, if Dir
 // has no data of a cluster, or if its node is the only member already.
-func ForceNewCluster(ctx context.Context, dir string, keys [][]byte) (recovered bool, err error) {
-	return Recovery{Dir: dir, EncryptionKeys: keys}.Force(ctx)
-}
-
-// Force is ForceNewCluster.
 func (r Recovery) Force(ctx context.Context) (recovered bool, err error) {
 	if st, err := cluster.OpenState(r.Dir); err == nil && !st.Started() {
 		return false, nil
@@ -121,7 +113,7 @@ func (r Recovery) Force(ctx context.Context) (recovered bool, err error) {
 		alone, err = n.survivor().Alone()
 	}
 	// The records may be older than the log, so they count only for the members that no configuration shows.
-	unstarted := slices.ContainsFunc(n.fsm.Records(), func(r kv.MemberRecord) bool {
+	unstarted := slices.ContainsFunc(n.fsm.Records(), func(r roster.MemberRecord) bool {
 		return r.ServerID != n.identity.ServerID && r.Number != 0 && r.HTTPAddr == "" && !r.Removed
 	})
 	keep := alone && !unstarted || sound && !alone && r.KeepMembers
@@ -195,6 +187,8 @@ func (n *Node) sameLogSteps(id string) ([]func() error, error) {
 }
 
 // recoveryEntry returns the entry that gives the cluster the new id, and skips the revisions that may be lost.
+// A commit that skips more than a million revisions is flushed at once. So the billion revisions that a recovery skips
+// exceed those of any lost entry.
 func (n *Node) recoveryEntry(id string) []byte {
 	commands := [][]byte{fsm.EncodeRecover(id)}
 	// The recovery drops all records, and the member's id must stay.

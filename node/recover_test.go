@@ -3,7 +3,6 @@ package node
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -17,6 +16,8 @@ import (
 
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/request"
+	"github.com/settkv/sett/internal/roster"
 	"github.com/settkv/sett/kv"
 )
 
@@ -25,7 +26,7 @@ import (
 func loseQuorum(t *testing.T, cfg config.Config) (crashed string) {
 	t.Helper()
 	n := openAlone(t, cfg)
-	if got := request(t, n, http.MethodPut, "v"); got != "201 " {
+	if got := sendRequest(t, n, http.MethodPut, "v"); got != "201 " {
 		t.Fatal(got)
 	}
 	// The second voter counts as soon as it is in the log. The leader then lacks a quorum, and may step down before it
@@ -55,8 +56,8 @@ func openAlone(t *testing.T, cfg config.Config) *Node {
 	return n
 }
 
-// request sends a request for the key k and returns status and body. Its timeout suffices for a big value on a busy machine.
-func request(t *testing.T, n *Node, method, body string) string {
+// sendRequest sends a request for the key k and returns status and body. Its timeout suffices for a big value on a busy machine.
+func sendRequest(t *testing.T, n *Node, method, body string) string {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), method, "http://"+n.HTTPAddr()+"/v1/kv/k?timeout=1m", strings.NewReader(body))
 	if err != nil {
@@ -89,7 +90,7 @@ func TestRecoverAfterCrash(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, _, readErr := LastEntry(dir, nil)
-		for _, err := range []error{readErr, Recover(t.Context(), dir, nil)} {
+		for _, err := range []error{readErr, (Recovery{Dir: dir}).Run(t.Context())} {
 			if err == nil || !strings.Contains(err.Error(), "use another node of the cluster, or restore this data directory") {
 				t.Error(err)
 			}
@@ -104,13 +105,11 @@ func TestRecoverAfterCrash(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		body := strings.Replace(st.String(), "{", `{"removed":true,`, 1)
-		file := fmt.Sprintf(`{"magic":"sett-cluster","version":1,"sha256":"%x","body":%s}`, sha256.Sum256([]byte(body)), body)
-		if err := os.WriteFile(filepath.Join(dir, clusterName), []byte(file), 0o600); err != nil {
+		if _, err := st.SetRemoved(true); err != nil {
 			t.Fatal(err)
 		}
 		_, _, readErr := LastEntry(dir, nil)
-		for _, err := range []error{readErr, Recover(t.Context(), dir, nil)} {
+		for _, err := range []error{readErr, (Recovery{Dir: dir}).Run(t.Context())} {
 			if err == nil || !strings.Contains(err.Error(), "was removed from its cluster") {
 				t.Errorf("a removed node was accepted: %v", err)
 			}
@@ -146,11 +145,11 @@ func TestRecoverAfterCrash(t *testing.T) {
 			if err := openAlone(t, cfg).Shutdown(context.Background()); err != nil {
 				t.Errorf("the node does not start and stop after the crash: %v", err)
 			}
-			if err := Recover(t.Context(), cfg.DataDir, nil); err != nil {
+			if err := (Recovery{Dir: cfg.DataDir}).Run(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 			n = openAlone(t, cfg)
-			if got := request(t, n, http.MethodGet, ""); got != "200 v" {
+			if got := sendRequest(t, n, http.MethodGet, ""); got != "200 v" {
 				t.Error(got)
 			}
 			if err := n.Shutdown(context.Background()); err != nil {
@@ -173,7 +172,8 @@ func TestRecoverRejectsUnusableDir(t *testing.T) {
 	if err := f.close(); err != nil {
 		t.Fatal(err)
 	}
-	if err := Recover(t.Context(), dir, nil); err == nil || !strings.Contains(err.Error(), "holds no data of a cluster") {
+	if err := (Recovery{Dir: dir}).Run(t.Context()); err == nil ||
+		!strings.Contains(err.Error(), "holds no data of a cluster") {
 		t.Errorf("a node without Raft state: %v", err)
 	}
 }
@@ -183,7 +183,7 @@ func TestRecoverInMemoryMode(t *testing.T) {
 	t.Parallel()
 	cfg := memoryConfig(t)
 	n := openAlone(t, cfg)
-	if got := request(t, n, http.MethodPut, "v"); got != "201 " {
+	if got := sendRequest(t, n, http.MethodPut, "v"); got != "201 " {
 		t.Fatal(got)
 	}
 	if err := n.Shutdown(context.Background()); err != nil {
@@ -192,11 +192,11 @@ func TestRecoverInMemoryMode(t *testing.T) {
 	if _, index, err := LastEntry(cfg.DataDir, nil); err != nil || index == 0 {
 		t.Errorf("last entry %d, %v", index, err)
 	}
-	if err := Recover(t.Context(), cfg.DataDir, nil); err != nil {
+	if err := (Recovery{Dir: cfg.DataDir}).Run(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	n = openAlone(t, cfg)
-	if got := request(t, n, http.MethodGet, ""); got != "200 v" {
+	if got := sendRequest(t, n, http.MethodGet, ""); got != "200 v" {
 		t.Error(got)
 	}
 	if err := n.Shutdown(context.Background()); err != nil {
@@ -243,14 +243,14 @@ func TestForceNewClusterRecoversOnlyOnce(t *testing.T) {
 	cfg.HTTPAdvertise, cfg.RaftAdvertise, cfg.GossipAdvertise = "127.0.0.1:0", "", ""
 	force := func(when string, want bool) {
 		t.Helper()
-		if got, err := ForceNewCluster(t.Context(), cfg.DataDir, nil); err != nil || got != want {
+		if got, err := (Recovery{Dir: cfg.DataDir}).Force(t.Context()); err != nil || got != want {
 			t.Fatalf("%s: recovered is %v, %v", when, got, err)
 		}
 	}
 	run := func(fn func(*Node)) {
 		t.Helper()
 		n := openAlone(t, cfg)
-		if got := request(t, n, http.MethodGet, ""); got != "200 v" {
+		if got := sendRequest(t, n, http.MethodGet, ""); got != "200 v" {
 			t.Errorf("the key is %s", got)
 		}
 		fn(n)
@@ -263,8 +263,8 @@ func TestForceNewClusterRecoversOnlyOnce(t *testing.T) {
 	force("with a second voter", true)
 	force("before the next start", false)
 	run(func(n *Node) {
-		list := []kv.ListedMember{{Number: 7, Name: cfg.ID, PeerURLs: []string{"http://a:1"}}, {PeerURLs: []string{"http://b:1"}}}
-		if err := n.Replica().Own().Enroll(t.Context(), list, &kv.Trace{}); err != nil {
+		list := []roster.ListedMember{{Number: 7, Name: cfg.ID, PeerURLs: []string{"http://a:1"}}, {PeerURLs: []string{"http://b:1"}}}
+		if err := n.Replica().Own().Enroll(t.Context(), list, &request.Trace{}); err != nil {
 			t.Error(err)
 		}
 	})

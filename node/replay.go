@@ -8,9 +8,10 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/fsm"
-	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/roster"
+	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/kv"
 )
 
@@ -112,7 +113,7 @@ func (r *Replay) FSM() *fsm.FSM { return r.n.fsm }
 func (r *Replay) ServerID() string { return r.n.identity.ServerID }
 
 // Servers returns the Raft configuration at Index.
-func (r *Replay) Servers() ([]kv.Server, error) { return r.n.survivor().Servers(r.Index) }
+func (r *Replay) Servers() ([]roster.Server, error) { return r.n.survivor().Servers(r.Index) }
 
 // Close closes the copy. It is idempotent.
 func (r *Replay) Close() {

@@ -14,7 +14,7 @@ func TestReplayCompletesAChunkedCommand(t *testing.T) {
 	cfg := aloneConfig(t)
 	freeAddrs(&cfg)
 	n := openAlone(t, cfg)
-	request(t, n, http.MethodPut, "old")
+	sendRequest(t, n, http.MethodPut, "old")
 	stopNode(t, n)
 
 	n, err := openSurvivor(t.Context(), cfg.DataDir, nil)

@@ -1,9 +1,9 @@
 package node
 
 import (
-	"github.com/settkv/sett/internal/base/finding"
-	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/internal/health"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
 )
 
 // rollingFindings names the node that a rolling restore has removed. The remaining members would look complete.
@@ -18,7 +18,5 @@ func (n *Node) rollingFindings() []kv.Finding {
 			return nil
 		}
 	}
-	return []kv.Finding{finding.New(finding.RollingOut, "",
-		"a rolling restore has removed "+input.Printable(id)+", which is not back",
-		"if it has stopped, run sett snapshot rolling-restore --continue")}
+	return []kv.Finding{health.RolledOut.Of("", input.Printable(id))}
 }

@@ -10,9 +10,8 @@ import (
 	"strings"
 
 	"github.com/settkv/sett/fsm"
-	"github.com/settkv/sett/internal/state/command"
-	"github.com/settkv/sett/internal/storage/raftlog"
-	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/internal/roster"
 	"github.com/settkv/sett/raftstore"
 	"github.com/settkv/sett/snapshot"
 )
@@ -25,7 +24,7 @@ import (
 type salvage struct {
 	n     *Node
 	fault error // why no start can use the log
-	log   raftlog.Salvaged
+	log   raftstore.Salvaged
 
 	first, last uint64 // the entries for the state machine
 	term        uint64 // of the entry last
@@ -50,7 +49,7 @@ func (n *Node) planSalvage(fault error) (_ *salvage, err error) {
 	}
 	label, _ := n.store.Label()
 	if owner := string(votes[ownerKey]); s.warned == "" && (owner == "" || owner == n.identity.ServerID) {
-		s.log, err = raftlog.Salvage(n.dir.path(raftName, logName), n.keys, label.Index)
+		s.log, err = raftstore.Salvage(n.dir.path(raftName, logName), n.keys, label.Index)
 	}
 	if err == nil {
 		err = s.choose(label.Index)
@@ -96,7 +95,7 @@ func (s *salvage) choose(snapshotIndex uint64) error {
 			if err != nil {
 				return err
 			}
-			s.removed = !slices.ContainsFunc(servers, func(o kv.Server) bool { return o.ID == s.n.identity.ServerID })
+			s.removed = !slices.ContainsFunc(servers, func(o roster.Server) bool { return o.ID == s.n.identity.ServerID })
 		}
 		s.last, s.term = i, e.Term
 	}
@@ -149,7 +148,7 @@ func (s *salvage) printEntries(w io.Writer) error {
 			fate = "given up"
 		}
 		if ok && e.Command {
-			fmt.Fprintf(w, "%s: entry %d term %d %s\n", fate, i, e.Term, fsm.DescribeEntry(e.Data))
+			fmt.Fprintf(w, "%s: entry %d term %d %s\n", fate, i, e.Term, command.DescribeEntry(e.Data))
 		}
 	}
 	return nil

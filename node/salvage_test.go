@@ -15,9 +15,9 @@ import (
 
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/fsm"
-	"github.com/settkv/sett/internal/testing/crash"
-	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/crash"
+	"github.com/settkv/sett/test/long"
 )
 
 // laggingNode is a stopped node whose data lacks the end of its log. The entries after base write the key k:
@@ -38,7 +38,7 @@ func newLaggingNode(t *testing.T, keyFile string) laggingNode {
 	freeAddrs(&cfg)
 	cfg.Badger.EncryptionKeyFile = keyFile
 	n := openAlone(t, cfg)
-	request(t, n, http.MethodPut, "first")
+	sendRequest(t, n, http.MethodPut, "first")
 	_, err := n.consensus.Snapshot(t.Context())
 	failOn(t, err)
 	stopNode(t, n)
@@ -93,7 +93,7 @@ func (l laggingNode) serves(t *testing.T, value string) {
 	t.Helper()
 	n := openAlone(t, l.cfg)
 	defer stopNode(t, n)
-	got := strings.TrimRight(request(t, n, http.MethodGet, ""), ".")
+	got := strings.TrimRight(sendRequest(t, n, http.MethodGet, ""), ".")
 	if oldest := n.fsm.Info().Oldest; got != "200 "+value || oldest < 1e9 {
 		t.Errorf("%s with history from revision %d, want %s", got, oldest, value)
 	}
@@ -206,9 +206,9 @@ func TestSecondRecoveryRepeatsNoRevision(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	l := newLaggingNode(t, "")
-	failOn(t, Recover(t.Context(), l.cfg.DataDir, nil))
+	failOn(t, (Recovery{Dir: l.cfg.DataDir}).Run(t.Context()))
 	n := openAlone(t, l.cfg)
-	request(t, n, http.MethodPut, "lost")
+	sendRequest(t, n, http.MethodPut, "lost")
 	seen := n.fsm.Info().Revision
 	l = l.damaged(t, raftName, "")
 	stopNode(t, n)

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/settkv/sett/internal/base/files"
-	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/wait"
 )
 
 // A rollback by kubeadm, cp or tar writes an older copy over the data directory, and leaves the newer files. The stores
@@ -69,7 +69,7 @@ func (f *dataDir) stamp() error {
 // watchDisk ends the node if an older copy overwrites its open files. Further writes would not survive a restart.
 // The check for outdated data shares its timer, so that an idle node wakes only once.
 func (n *Node) watchDisk(ctx context.Context) {
-	for sleep.For(ctx, sleep.UntilTick(stampPoll)) {
+	for wait.For(ctx, wait.UntilTick(stampPoll)) {
 		if _, err := n.dir.checkStamps(); err != nil {
 			n.fatal(err)
 			return

@@ -7,7 +7,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/test/check"
 )
 
 func TestOnlyAnOlderCopyFailsTheStamps(t *testing.T) {

@@ -3,27 +3,32 @@ package node
 import (
 	"context"
 	"strconv"
-	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/settkv/sett/cluster"
-	"github.com/settkv/sett/internal/base/pair"
-	"github.com/settkv/sett/internal/standby"
-	"github.com/settkv/sett/internal/standby/etcdsource"
-	"github.com/settkv/sett/internal/standby/settsource"
+	"github.com/settkv/sett/cluster/replica"
+	"github.com/settkv/sett/cluster/standby"
+	"github.com/settkv/sett/cluster/standby/etcdsource"
+	"github.com/settkv/sett/cluster/standby/settsource"
+	"github.com/settkv/sett/fsm/role"
+	"github.com/settkv/sett/internal/roster"
 	"github.com/settkv/sett/kv"
 )
 
-// newFollower creates the node's part in a standby, and does not start it.
-func (n *Node) newFollower(store pair.Store) pair.Follower {
-	n.follower = standby.New(standby.Config{
-		Store: store, Cluster: standbyCluster{n}, Open: n.openSource, Logger: n.log.With("component", "standby"),
+// Standby returns the node's service for pairs of clusters, for tests and tools in this process.
+func (n *Node) Standby() *standby.Service { return n.standby }
+
+// newStandby creates the node's part in a pair, and does not start it.
+func (n *Node) newStandby(r *replica.Replica) replica.Standby {
+	n.standby = standby.New(standby.Node{ID: n.cfg.ID, Replica: r, FSM: n.fsm.Reader}, standby.Config{
+		Cluster: standbyCluster{n}, Open: n.openSource, Logger: n.log.With("component", "standby"),
 	})
+	n.follower = n.standby.Follower
 	return n.follower
 }
 
-func (n *Node) openSource(src kv.StandbySource, clusterID string) (pair.Source, error) {
+func (n *Node) openSource(src kv.StandbySource, clusterID string) (role.Source, error) {
 	if src.Kind == kv.SourceEtcd {
 		return etcdsource.Open(src, clusterID, disk{n}.scratch())
 	}
@@ -40,35 +45,17 @@ func (c standbyCluster) ID(kind kv.SourceKind) string {
 	return c.n.cluster.ClusterID()
 }
 
-func (c standbyCluster) Level() uint64 { return c.n.fsm.Info().Level }
-
 func (c standbyCluster) Endpoints() (all []string) {
 	members := c.n.fsm.Records()
 	if leader, ok := c.n.cluster.Leader(); ok && len(members) == 0 { // a new cluster records them a moment later
-		members = append(members, kv.MemberRecord{HTTPAddr: leader.HTTPAddr})
+		members = append(members, roster.MemberRecord{HTTPAddr: leader.HTTPAddr})
 	}
 	for _, m := range members {
 		if !m.Removed && m.HTTPAddr != "" {
-			all = append(all, c.endpoint(m.HTTPAddr))
+			all = append(all, c.n.urlOf(m.HTTPAddr))
 		}
 	}
 	return all
-}
-
-func (c standbyCluster) LeaderEndpoint() string {
-	leader, _ := c.n.cluster.Leader()
-	return c.endpoint(leader.HTTPAddr)
-}
-
-// endpoint returns the URL of an advertised address.
-func (c standbyCluster) endpoint(addr string) string {
-	switch {
-	case strings.Contains(addr, "://"):
-		return addr
-	case c.n.clientTLS != nil:
-		return "https://" + addr
-	}
-	return "http://" + addr
 }
 
 func (c standbyCluster) Leads() (bool, <-chan struct{}) {
@@ -76,28 +63,13 @@ func (c standbyCluster) Leads() (bool, <-chan struct{}) {
 	return c.n.consensus.Leader() == c.n.identity.ServerID, changed
 }
 
-func (c standbyCluster) LeaderStatus(ctx context.Context) (kv.StandbyStatus, error) {
-	return c.n.replica.Load().Own().Standby(ctx, &kv.Trace{})
-}
-
-func (c standbyCluster) OpenMembers(ctx context.Context) (open []string) {
+func (c standbyCluster) Traits(ctx context.Context) map[string]role.Traits {
 	ctx, cancel := context.WithTimeout(ctx, cluster.ReportTimeout)
 	defer cancel()
-	for _, r := range c.n.cluster.Reports(ctx) {
-		if r.Status != nil && !r.Status.NeedsCertificate {
-			open = append(open, r.ID)
-		}
-	}
-	return open
-}
-
-func (c standbyCluster) Traits(ctx context.Context) map[string]pair.Traits {
-	ctx, cancel := context.WithTimeout(ctx, cluster.ReportTimeout)
-	defer cancel()
-	members := map[string]pair.Traits{}
+	members := map[string]role.Traits{}
 	for _, r := range c.n.cluster.Reports(ctx) {
 		if r.Status != nil {
-			t := pair.TraitsOf(r.Status, c.n.fsm.Access().Enabled())
+			t := role.TraitsOf(r.Status, c.n.fsm.Access().Enabled())
 			t.DiskFull = r.Status.Disk.Full
 			members[r.ID] = t
 		}
@@ -118,13 +90,12 @@ func (n *Node) registerFollower() {
 		opts := prometheus.GaugeOpts{Name: name, Help: help, ConstLabels: labels}
 		n.metrics.registry.MustRegister(prometheus.NewGaugeFunc(opts, value))
 	}
-	oneIf := map[bool]float64{true: 1}
 	for _, p := range []kv.StandbyPhase{
 		kv.StandbyFollowing, kv.StandbyDraining, kv.StandbyDrained, kv.StandbyPromoting, kv.StandbyAborting,
 		kv.StandbyFenced,
 	} {
 		gauge("sett_standby_phase", "1 for the phase of a standby or a fenced source. All are 0 if it takes writes.",
-			prometheus.Labels{"phase": string(p)}, func() float64 { return oneIf[f.State().Phase == p] })
+			prometheus.Labels{"phase": string(p)}, func() float64 { return oneIf(f.State().Phase == p) })
 	}
 	gauge("sett_standby_lag_seconds", "Age of the oldest change of the source that this node may lack.", nil,
 		func() float64 { return f.Status().Lag.Seconds() })
@@ -132,8 +103,8 @@ func (n *Node) registerFollower() {
 		nil, func() float64 { return float64(max(0, f.State().ComparedAt.Unix())) })
 	gauge("sett_standby_different", "1 if the standby differs from its source.", nil, func() float64 {
 		st := f.Status()
-		return oneIf[st.Phase != kv.StandbyNone && st.Comparison != nil && st.Comparison.Difference != ""]
+		return oneIf(st.Phase != kv.StandbyNone && st.Comparison != nil && st.Comparison.Difference != "")
 	})
 	gauge("sett_standby_warning", "1 if this node's status has a warning about the standby.", nil,
-		func() float64 { return oneIf[f.State().Warning != ""] })
+		func() float64 { return oneIf(f.State().Warning != "") })
 }

@@ -12,12 +12,13 @@ import (
 	"time"
 
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/testing/check"
-	"github.com/settkv/sett/internal/testing/long"
-	"github.com/settkv/sett/internal/testing/testnode"
+	"github.com/settkv/sett/internal/request"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
+	"github.com/settkv/sett/test/check"
+	"github.com/settkv/sett/test/long"
+	"github.com/settkv/sett/test/testnode"
 )
 
 func asSource(n *node.Node) kv.StandbySource {
@@ -36,7 +37,7 @@ func awaitMetrics(ctx context.Context, t *testing.T, n *node.Node, lines ...stri
 		check.Must(t, err, res.Body.Close())
 		if strings.Contains(string(text), "\nsett_standby_"+lines[0]) {
 			lines = lines[1:]
-		} else if !sleep.For(ctx, 10*time.Millisecond) {
+		} else if !wait.For(ctx, 10*time.Millisecond) {
 			t.Fatalf("no metric %s; status %+v", lines[0], n.Replica().Status().Standby)
 		}
 	}
@@ -61,7 +62,7 @@ func TestStandbyReportsAPlantedDifference(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	source, standby := testnode.Start(t), testnode.Start(t)
-	var w kv.Trace
+	var w request.Trace
 	for _, key := range []string{"secret", "newest"} {
 		_, err := source.Replica().Own().Txn(ctx, kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: key}}}, &w)
 		check.Must(t, err)
@@ -76,7 +77,7 @@ func TestStandbyReportsAPlantedDifference(t *testing.T) {
 	admin := standby.Replica().Own()
 	follow := func() {
 		t.Helper()
-		_, err := admin.Follow(ctx, asSource(source), &w)
+		_, err := standby.Standby().Follow(ctx, admin, asSource(source), &w)
 		check.Must(t, err)
 		awaitMetrics(ctx, t, standby, "last_equal_seconds 1", `phase{phase="following"} 1`, "different 0", "warning 0")
 	}
@@ -90,7 +91,7 @@ func TestStandbyReportsAPlantedDifference(t *testing.T) {
 	check.Must(t, store.Copy(ctx, rec.Version, altered{keys}))
 	back := new(asSource(standby))
 	for _, step := range []kv.SwitchStep{kv.SwitchCheck, kv.SwitchDrain} {
-		_, err := admin.Switch(ctx, kv.Switch{Step: step, Back: back}, &w)
+		_, err := standby.Standby().Switch(ctx, admin, kv.Switch{Step: step, Back: back}, &w)
 		if !strings.Contains(fmt.Sprint(err), `"secret" differs in its value`) {
 			t.Fatalf("%s: %v", step, err)
 		}
@@ -99,20 +100,20 @@ func TestStandbyReportsAPlantedDifference(t *testing.T) {
 
 	ops, err := standby.Replica().Session(ctx, "ops")
 	check.Must(t, err)
-	st, err := ops.Standby(ctx, &w)
+	st, err := standby.Standby().Status(ctx, ops, &w)
 	check.Must(t, err)
 	if shown := fmt.Sprint(st, st.Comparison, standby.Replica().Status()); strings.Contains(shown, "secret") {
 		t.Errorf("a token that may read no key sees %s", shown)
 	}
-	_, followed := ops.Follow(ctx, asSource(source), &w)
-	_, switched := ops.Switch(ctx, kv.Switch{Step: kv.SwitchAbort}, &w)
+	_, followed := standby.Standby().Follow(ctx, ops, asSource(source), &w)
+	_, switched := standby.Standby().Switch(ctx, ops, kv.Switch{Step: kv.SwitchAbort}, &w)
 	if !errors.Is(followed, kv.ErrForbidden) || !errors.Is(switched, kv.ErrForbidden) {
 		t.Errorf("without the permission auth: %v; %v", followed, switched)
 	}
 
 	follow()
 	for _, step := range []kv.SwitchStep{kv.SwitchCheck, kv.SwitchDrain, kv.SwitchPromote} {
-		_, err := admin.Switch(ctx, kv.Switch{Step: step, Back: back}, &w)
+		_, err := standby.Standby().Switch(ctx, admin, kv.Switch{Step: step, Back: back}, &w)
 		check.Must(t, err)
 	}
 	awaitMetrics(ctx, t, standby, `phase{phase="following"} 0`, "warning 0", "lag_seconds 0\n")
@@ -122,7 +123,7 @@ func TestClusterDoesNotFollowItself(t *testing.T) {
 	t.Parallel()
 	n := testnode.Start(t, func(c *config.Config, _ *node.Options) { c.EtcdAddr = "127.0.0.1:0" })
 	for _, src := range []kv.StandbySource{asSource(n), {Kind: kv.SourceEtcd, Endpoints: []string{n.EtcdAddr()}}} {
-		_, err := n.Replica().Own().Follow(t.Context(), src, &kv.Trace{})
+		_, err := n.Standby().Follow(t.Context(), n.Replica().Own(), src, &request.Trace{})
 		if !strings.Contains(fmt.Sprint(err), "this cluster itself") {
 			t.Errorf("as %s: %v", src.Kind, err)
 		}

@@ -5,9 +5,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/settkv/sett/backup/schedule"
-	"github.com/settkv/sett/internal/storage/manifest"
+	"github.com/settkv/sett/internal/manifest"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/snapshot/schedule"
 )
 
 // saveSlack is the time that a standby may need for a file of changes, with a change of its leader.
@@ -16,9 +16,6 @@ const saveSlack = 15 * time.Second
 // noteLag adds to the manifest of a standby's backup when the standby was last far behind, and when it saves again.
 func (s backupStore) noteLag(m *manifest.Manifest) {
 	record, _, _ := s.n.fsm.Standby()
-	if record.Restored { // a restore of its own backups must not end the finding
-		m.Source = &manifest.Source{Restored: true}
-	}
 	if !record.IsStandby() || s.n.replica.Load() == nil { // the follower comes with the replica
 		return
 	}

@@ -70,7 +70,7 @@ func TestNodeRunsWithThePluginBlock(t *testing.T) {
 	other.DataDir = "other"
 
 	n := openAlone(t, cfg)
-	request(t, n, http.MethodPut, "kept")
+	sendRequest(t, n, http.MethodPut, "kept")
 	wantStartError(t, other, "belongs to server")
 	stopNode(t, n)
 	wantStartError(t, other, "belongs to server")
@@ -82,7 +82,7 @@ func TestNodeRunsWithThePluginBlock(t *testing.T) {
 	}
 	n = openAlone(t, cfg)
 	defer stopNode(t, n)
-	if got := request(t, n, http.MethodGet, ""); !strings.HasSuffix(got, "kept") {
+	if got := sendRequest(t, n, http.MethodGet, ""); !strings.HasSuffix(got, "kept") {
 		t.Errorf("after a restart: %s", got)
 	}
 }
@@ -103,7 +103,7 @@ func TestDataStoreMovesToBadgerPath(t *testing.T) {
 			t.Fatal(err)
 		}
 		n := openAlone(t, cfg)
-		if got := request(t, n, http.MethodGet, ""); !strings.HasSuffix(got, "kept") {
+		if got := sendRequest(t, n, http.MethodGet, ""); !strings.HasSuffix(got, "kept") {
 			t.Errorf("in %s: %s", to, got)
 		}
 		stopNode(t, n)
@@ -145,7 +145,7 @@ func TestDataStoreOfAnotherServerIsRejected(t *testing.T) {
 	freeAddrs(&cfg)
 	cfg.Badger.Path = filepath.Join(t.TempDir(), "store")
 	n := openAlone(t, cfg)
-	request(t, n, http.MethodPut, "kept")
+	sendRequest(t, n, http.MethodPut, "kept")
 	stopNode(t, n)
 	moved := cfg
 	moved.Badger.Path += ".old"
@@ -155,17 +155,17 @@ func TestDataStoreOfAnotherServerIsRejected(t *testing.T) {
 	other := cfg
 	other.DataDir = t.TempDir()
 	n = openAlone(t, other)
-	request(t, n, http.MethodPut, "other")
+	sendRequest(t, n, http.MethodPut, "other")
 	stopNode(t, n)
 
 	const want = "belongs to server"
 	wantStartError(t, cfg, want)
-	if err := Recover(t.Context(), cfg.DataDir, nil); err == nil || !strings.Contains(err.Error(), want) {
+	if err := (Recovery{Dir: cfg.DataDir}).Run(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("a recovery, which follows the link: %v", err)
 	}
 	n = openAlone(t, moved)
 	defer stopNode(t, n)
-	if got := request(t, n, http.MethodGet, ""); got != "200 kept" {
+	if got := sendRequest(t, n, http.MethodGet, ""); got != "200 kept" {
 		t.Errorf("with its own store: %s", got)
 	}
 }
@@ -196,24 +196,24 @@ func TestFailedRestoreLeavesBadgerPathEmpty(t *testing.T) {
 	freeAddrs(&cfg)
 	broken := errors.New("broken file")
 	for _, cfg.Badger.Path = range []string{t.TempDir(), filepath.Join(cfg.DataDir, "inside")} {
-		if _, err := RestoreOffline(t.Context(), cfg, opts, &oneKey{err: broken}); !errors.Is(err, broken) {
+		if _, err := restoreOffline(t.Context(), cfg, opts, &oneKey{err: broken}); !errors.Is(err, broken) {
 			t.Fatalf("a corrupt backup: %v", err)
 		}
 		if names, err := storeEntries(cfg.Badger.Path); len(names) > 0 || err != nil {
 			t.Fatalf("badger.path holds %q: %v", names, err)
 		}
 	}
-	if _, err := RestoreOffline(t.Context(), cfg, opts, &oneKey{}); err != nil {
+	if _, err := restoreOffline(t.Context(), cfg, opts, &oneKey{}); err != nil {
 		t.Fatal(err)
 	}
 	other := cfg
 	other.DataDir = t.TempDir()
-	if _, err := RestoreOffline(t.Context(), other, opts, &oneKey{}); err == nil {
+	if _, err := restoreOffline(t.Context(), other, opts, &oneKey{}); err == nil {
 		t.Error("a restore has used the data store of another node")
 	}
 	n := openAlone(t, cfg)
 	defer stopNode(t, n)
-	if got := request(t, n, http.MethodGet, ""); got != "200 v" {
+	if got := sendRequest(t, n, http.MethodGet, ""); got != "200 v" {
 		t.Error(got)
 	}
 }
@@ -242,7 +242,7 @@ func TestUnmountedBadgerPathIsNoLostDisk(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "store")
 	cfg.Badger.Path = path
 	n := openAlone(t, cfg)
-	request(t, n, http.MethodPut, "kept")
+	sendRequest(t, n, http.MethodPut, "kept")
 	stopNode(t, n)
 
 	const want = "mount its volume"
@@ -257,7 +257,7 @@ func TestUnmountedBadgerPathIsNoLostDisk(t *testing.T) {
 	failOn(t, os.Remove(path)) // fails if a start has written there
 	failOn(t, os.Rename(path+".volume", path))
 	n = openAlone(t, cfg)
-	if got := request(t, n, http.MethodGet, ""); got != "200 kept" {
+	if got := sendRequest(t, n, http.MethodGet, ""); got != "200 kept" {
 		t.Errorf("with its volume: %s", got)
 	}
 	stopNode(t, n)

@@ -13,8 +13,8 @@ import (
 	"syscall"
 
 	"github.com/settkv/sett/cluster"
-	"github.com/settkv/sett/engine"
 	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/raftstore"
 	"github.com/settkv/sett/snapshot"
@@ -147,10 +147,10 @@ func (n *Node) storeConfig() snapshot.StoreConfig {
 		Engine: engine.Config{
 			MemTableBytes: b.MemTableBytes, NumMemTables: b.NumMemTables,
 			NumLevelZeroTables: b.NumLevelZeroTables, NumLevelZeroTablesStall: b.NumLevelZeroTablesStall,
-			ValueLogFileBytes: b.ValueLogFileBytes, ValueLogMaxEntries: b.ValueLogMaxEntries, ValueThreshold: b.ValueThreshold,
+			ValueLogFileBytes: b.ValueLogFileBytes, ValueLogMaxEntries: b.ValueLogMaxEntries,
 			SyncWrites: b.SyncWrites, Compression: b.Compression, BlockCacheBytes: b.BlockCacheBytes, IndexCacheBytes: b.IndexCacheBytes,
 			MaxBlockBytes:  b.MaxBlockBytes,
-			EncryptionKeys: n.keys, GCEnabled: b.GCEnabled, GCDiscardRatio: b.GCDiscardRatio, GCInterval: b.GCInterval,
+			EncryptionKeys: n.keys, GCEnabled: b.GCEnabled, GCInterval: b.GCInterval,
 			MinFreeBytes: minFreeBytes, Logger: n.log.With("component", "engine"), Phase: n.phase,
 		},
 		Logger: n.log.With("component", "snapshot"), OnFatal: n.fatal,

@@ -13,7 +13,7 @@ func TestNoTrailingLogs(t *testing.T) {
 	n := openAlone(t, cfg)
 	defer stopNode(t, n)
 	for range 5 {
-		request(t, n, http.MethodPut, "v")
+		sendRequest(t, n, http.MethodPut, "v")
 	}
 	index, err := n.Consensus().Snapshot(t.Context())
 	if first, _ := n.logs.Bounds(); err != nil || first < index {

@@ -12,12 +12,12 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/settkv/sett/cluster"
+	"github.com/settkv/sett/cluster/consensus"
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/consensus"
 	"github.com/settkv/sett/fsm"
-	"github.com/settkv/sett/internal/base/files"
-	"github.com/settkv/sett/internal/storage/format1"
+	"github.com/settkv/sett/internal/files"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/node/format1"
 )
 
 // The directories within a data directory that Upgrade uses. Each is a whole data directory.

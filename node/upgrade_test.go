@@ -19,9 +19,9 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/raftstore"
+	"github.com/settkv/sett/test/long"
 )
 
 // upgradeAndCompare upgrades a directory of testdata, starts its node, and compares all keys with the old version's export.

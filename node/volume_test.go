@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/files"
 )
 
 // litter puts into each directory what file systems and tools leave there. check fails the test if any of it is gone.
@@ -50,11 +50,11 @@ func TestIncidentalFilesDoNoHarmAndStay(t *testing.T) {
 
 	opts := Options{Logger: slog.New(slog.DiscardHandler), HeartbeatTimeout: 100 * time.Millisecond}
 	broken := errors.New("broken file")
-	if _, err := RestoreOffline(t.Context(), cfg, opts, &oneKey{err: broken}); !errors.Is(err, broken) {
+	if _, err := restoreOffline(t.Context(), cfg, opts, &oneKey{err: broken}); !errors.Is(err, broken) {
 		t.Fatalf("a corrupt backup: %v", err)
 	}
 	check()
-	if _, err := RestoreOffline(t.Context(), cfg, opts, &oneKey{}); err != nil {
+	if _, err := restoreOffline(t.Context(), cfg, opts, &oneKey{}); err != nil {
 		t.Fatal(err)
 	}
 	// An archive that was made on macOS has such a file beside each other one.
@@ -62,7 +62,7 @@ func TestIncidentalFilesDoNoHarmAndStay(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := openAlone(t, cfg)
-	if got := request(t, n, http.MethodGet, ""); got != "200 v" {
+	if got := sendRequest(t, n, http.MethodGet, ""); got != "200 v" {
 		t.Error(got)
 	}
 	stopNode(t, n)

@@ -8,16 +8,16 @@ import (
 	"strings"
 	"time"
 
-	"github.com/settkv/sett/backup/target"
-	"github.com/settkv/sett/internal/base/files"
-	"github.com/settkv/sett/internal/base/finding"
+	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/health"
+	"github.com/settkv/sett/snapshot/target"
 )
 
 // targetPatience is how long a start waits for the directory of the backup target.
 const targetPatience = 2 * time.Second
 
 // volumeFacts describes the file systems of this node, and whether its backup target lies in the data directory.
-func (n *Node) volumeFacts() (v finding.Volumes, targetInData bool) {
+func (n *Node) volumeFacts() (v health.Volumes, targetInData bool) {
 	mounts, _ := os.ReadFile("/proc/self/mounts") // only Linux has it
 	places := n.dir.places()
 	for _, dir := range places {

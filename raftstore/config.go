@@ -2,8 +2,6 @@ package raftstore
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 	"log/slog"
 	"path/filepath"
 	"time"
@@ -19,10 +17,9 @@ const (
 	// oversized entry, which would be a bug, from reaching Badger.
 	MaxEntryBytes = 16 << 20
 
-	minMemTableBytes    = 2 << 20
 	stableMemTableBytes = 1 << 20
 	stableVlogBytes     = 2 << 20
-	maxStableValueBytes = 64 << 10
+	maxStableValueBytes = 64 << 10 // far more than a term or a server id takes
 
 	// smallestBytes is less than any entry takes in a value log.
 	smallestBytes = 24
@@ -43,14 +40,14 @@ const (
 	verifyTail = 64
 )
 
-// Config configures a Store. Only Dir and OnFatal are required.
+// Config configures a Store. Only Dir is required.
 type Config struct {
 	// Dir is the directory of the store. Open creates log/ and stable/ in it.
 	Dir string
 
 	// OnFatal is called once with the cause when the store fails. The process must then end, because the store serves no
 	// more calls. OnFatal runs on the goroutine that found the error, possibly with locks held. It must return at once
-	// and must not call the store.
+	// and must not call the store. It may be nil.
 	OnFatal func(error)
 
 	// MemTableBytes is the size of a memtable and of a table file of the log's Badger. Default 16 MiB, at
@@ -97,8 +94,8 @@ type seams struct {
 	fileWritten func() error // between the votes file and Badger, in each stable write
 }
 
-// withDefaults checks c and sets defaults for zero fields.
-func (c Config) withDefaults() (Config, error) {
+// withDefaults sets defaults for zero fields.
+func (c Config) withDefaults() Config {
 	c.MemTableBytes = cmp.Or(c.MemTableBytes, 16<<20)
 	c.ValueLogFileBytes = cmp.Or(c.ValueLogFileBytes, 64<<20)
 	c.CacheBytes = cmp.Or(c.CacheBytes, 32<<20)
@@ -106,17 +103,8 @@ func (c Config) withDefaults() (Config, error) {
 	c.MinFreeBytes = cmp.Or(c.MinFreeBytes, 512<<20)
 	c.GCInterval = cmp.Or(c.GCInterval, 30*time.Second)
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
-	switch {
-	case c.Dir == "":
-		return c, errors.New("the directory is missing")
-	case c.OnFatal == nil:
-		return c, errors.New("OnFatal is missing")
-	case c.MemTableBytes < minMemTableBytes:
-		return c, fmt.Errorf("MemTableBytes is %d, must be at least %d", c.MemTableBytes, minMemTableBytes)
-	case c.ValueLogFileBytes < 1<<20 || c.ValueLogFileBytes > 1<<30:
-		return c, fmt.Errorf("ValueLogFileBytes is %d, must be from 1 MiB to 1 GiB", c.ValueLogFileBytes)
-	case c.StallTimeout < 0 || c.GCInterval < 0:
-		return c, errors.New("StallTimeout and GCInterval must not be negative")
+	if c.OnFatal == nil {
+		c.OnFatal = func(error) {}
 	}
 	if c.Phase == nil {
 		c.Phase = func(string, bool) {}
@@ -124,7 +112,7 @@ func (c Config) withDefaults() (Config, error) {
 	if c.seams.free == nil {
 		c.seams.free = dbdir.FreeBytes
 	}
-	return c, nil
+	return c
 }
 
 func (c Config) supervisor() supervisor.Config {

@@ -18,8 +18,8 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 	"github.com/hashicorp/raft"
 
-	"github.com/settkv/sett/internal/testing/crash"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/test/crash"
+	"github.com/settkv/sett/test/long"
 )
 
 // The crash tests start this test binary again as a child process. An environment variable names its role.

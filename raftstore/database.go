@@ -12,7 +12,7 @@ import (
 
 	badger "github.com/dgraph-io/badger/v2"
 
-	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/files"
 	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/internal/storage/recovery"
 	"github.com/settkv/sett/internal/storage/supervisor"

@@ -30,6 +30,8 @@ func (f *fatals) all() []error {
 	return append([]error(nil), f.causes...)
 }
 
+const minMemTableBytes = 2 << 20
+
 // testConfig returns the configuration of a small store. A failure of the store fails the test, unless the test sets
 // OnFatal.
 func testConfig(t testing.TB, dir string) Config {

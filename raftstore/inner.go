@@ -8,7 +8,6 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 	"github.com/hashicorp/raft"
 
-	"github.com/settkv/sett/internal/storage/raftlog"
 	"github.com/settkv/sett/internal/storage/recovery"
 )
 
@@ -40,7 +39,7 @@ func openInner(opt badger.Options) (inner, *badger.DB, error) {
 	return portable{store, db}, db, nil
 }
 
-// portable is a BadgerStore that also reads the entries of a build with another go-msgpack (see raftlog.Decode).
+// portable is a BadgerStore that also reads the entries of a build with another go-msgpack (see DecodeEntry).
 type portable struct {
 	*raftbadger.BadgerStore
 	db *badger.DB
@@ -50,7 +49,7 @@ func (p portable) GetLog(index uint64, out *raft.Log) error {
 	if err := p.BadgerStore.GetLog(index, out); err == nil || errors.Is(err, raft.ErrLogNotFound) {
 		return err
 	}
-	return raftlog.Get(p.db, index, out)
+	return getEntry(p.db, index, out)
 }
 
 // handle returns the unexported database handle of a BadgerStore. Without it, the value log could be collected only with

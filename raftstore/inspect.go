@@ -23,10 +23,7 @@ import (
 // log. If describe is not nil, Inspect prints every entry too, with describe's text for the data of a command. It changes
 // nothing in the directory. keys are the encryption keys of Config.
 func Inspect(w io.Writer, dir string, keys [][]byte, describe func(data []byte) string) error {
-	cfg, err := Config{Dir: dir, EncryptionKeys: keys, OnFatal: func(error) {}}.withDefaults()
-	if err != nil {
-		return err
-	}
+	cfg := Config{Dir: dir, EncryptionKeys: keys}.withDefaults()
 	file, err := readVotes(filepath.Join(dir, votesName))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("votes: %w", err)
@@ -79,10 +76,7 @@ type PeekedLog struct {
 
 // PeekLog calls fn with the log in dir, as Inspect reads it.
 func PeekLog(dir string, keys [][]byte, fn func(PeekedLog) error) error {
-	cfg, err := Config{Dir: dir, EncryptionKeys: keys, OnFatal: func(error) {}}.withDefaults()
-	if err != nil {
-		return err
-	}
+	cfg := Config{Dir: dir, EncryptionKeys: keys}.withDefaults()
 	return inspect(cfg.logOptions(), keys, func(in inner, db *badger.DB) error {
 		s, err := scanLog(db)
 		if err != nil {
@@ -125,7 +119,7 @@ func inspect(opt badger.Options, keys [][]byte, fn func(inner, *badger.DB) error
 	defer in.Close()
 	var lsm tree.Tree
 	lsm.Attach(db)
-	return lsm.Verified([]byte{logPrefix}, []byte{0xff}, func() error { return fn(in, db) })
+	return lsm.Verified([]byte{entryPrefix}, []byte{0xff}, func() error { return fn(in, db) })
 }
 
 func describeServers(servers []raft.Server) string {

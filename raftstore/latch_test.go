@@ -13,8 +13,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/settkv/sett/internal/testing/crash"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/test/crash"
+	"github.com/settkv/sett/test/long"
 )
 
 // faulty opens a store and collects the errors that OnFatal receives. before is called before each call of the database

@@ -13,7 +13,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/settkv/sett/internal/storage/dbdir"
-	"github.com/settkv/sett/internal/storage/raftlog"
 	"github.com/settkv/sett/internal/storage/supervisor"
 	"github.com/settkv/sett/internal/storage/tree"
 )
@@ -27,9 +26,6 @@ type logStore struct {
 	db         *database
 	cache      *cache
 	phase      func(string, bool)
-
-	txnBytes  int64 // how many bytes one append transaction may add to the memtable
-	threshold int   // entries of at least this encoded size go to the value log
 
 	// bounds never names more entries than are on disk. A deletion publishes the new bounds first and deletes afterwards,
 	// so that a reader that misses an entry can tell a deletion from a loss. Written under db.writeMu.
@@ -111,7 +107,7 @@ const valuePointerBytes = 12
 // from the mapped table, whose bytes can change after a check, so the entry is decoded from the tree's verified copy.
 // Badger verifies the copy that it reads from the value log, so a wrong pointer fails there.
 func getVerified(in inner, lsm *tree.Tree, index uint64, out *raft.Log) error {
-	key := logKey(index)
+	key := entryKey(index)
 	stored, _, found, err := lsm.Get(key, math.MaxUint64)
 	switch {
 	case err != nil:
@@ -119,7 +115,7 @@ func getVerified(in inner, lsm *tree.Tree, index uint64, out *raft.Log) error {
 	case !found:
 		return raft.ErrLogNotFound
 	case len(stored) > valuePointerBytes:
-		return raftlog.Decode(stored, out)
+		return decodeEntry(stored, out)
 	}
 	return lsm.Verified(key, key, func() error { return in.GetLog(index, out) })
 }
@@ -168,9 +164,9 @@ func (l *logStore) StoreLogs(logs []*raft.Log) error {
 		return err
 	}
 	for len(logs) > 0 {
-		n := l.fit(logs)
+		n := fit(logs)
 		err := l.storeChunkLocked(logs[:n])
-		for errors.Is(err, badger.ErrTxnTooBig) && n > 1 { // the estimate was too low; nothing was written
+		for errors.Is(err, badger.ErrTxnTooBig) && n > 1 { // nothing was written
 			n /= 2
 			err = l.storeChunkLocked(logs[:n])
 		}
@@ -200,21 +196,12 @@ func encodedBytes(l *raft.Log) int64 {
 	return int64(len(l.Data)+len(l.Extensions)) + 192
 }
 
-// pointerBytes is the size in the transaction of an entry that goes to the value log: its key and a pointer.
-const pointerBytes = 64
-
-// fit returns how many of logs fit into one transaction. It is at least one.
-func (l *logStore) fit(logs []*raft.Log) int {
-	var inTable, all int64
+// fit returns how many of logs are within the bounds of one append transaction. It is at least one.
+func fit(logs []*raft.Log) int {
+	var all int64
 	for i, log := range logs {
-		n := encodedBytes(log)
-		all += n
-		if len(log.Data)+len(log.Extensions) >= l.threshold { // the encoded size is at least as big
-			inTable += pointerBytes
-		} else {
-			inTable += n
-		}
-		if i > 0 && (i >= maxChunkEntries || all > maxChunkBytes || inTable > l.txnBytes) {
+		all += encodedBytes(log)
+		if i > 0 && (i >= maxChunkEntries || all > maxChunkBytes) {
 			return i
 		}
 	}
@@ -309,11 +296,11 @@ func (l *logStore) deleteChunkLocked(lo, hi uint64) error {
 		stop = math.MaxUint64
 	}
 	return l.db.write("delete", func(in inner) error {
-		err := l.db.tree.Verified(logKey(lo), logKey(stop), func() error { return in.DeleteRange(lo, hi) })
+		err := l.db.tree.Verified(entryKey(lo), entryKey(stop), func() error { return in.DeleteRange(lo, hi) })
 		// A key that was wrong only while raft-badger read it leaves its entry in the log.
 		for i := lo; i <= hi && err == nil; i++ {
 			var left bool
-			if _, _, left, err = l.db.tree.Get(logKey(i), math.MaxUint64); left {
+			if _, _, left, err = l.db.tree.Get(entryKey(i), math.MaxUint64); left {
 				err = fmt.Errorf("%w: entry %d is left after its deletion", ErrCorrupt, i)
 			}
 		}
@@ -361,15 +348,10 @@ func (l *logStore) load(found bounds, all bool) error {
 	return nil
 }
 
-// logPrefix is the first byte of raft-badger's log keys.
-const logPrefix = raftlog.Prefix
-
-func logKey(index uint64) []byte { return raftlog.Key(index) }
-
 // scanLog returns the bounds of the log. It reads the keys without the values, and fails at the first hole.
 func scanLog(db *badger.DB) (s bounds, err error) {
 	err = db.View(func(txn *badger.Txn) error {
-		it := txn.NewIterator(badger.IteratorOptions{Prefix: []byte{logPrefix}})
+		it := txn.NewIterator(badger.IteratorOptions{Prefix: []byte{entryPrefix}})
 		defer it.Close()
 		for it.Rewind(); it.Valid(); it.Next() {
 			key := it.Item().Key()

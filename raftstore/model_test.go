@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/raft"
 	"pgregory.net/rapid"
 
-	"github.com/settkv/sett/internal/testing/crash"
-	"github.com/settkv/sett/internal/testing/property"
+	"github.com/settkv/sett/test/crash"
+	"github.com/settkv/sett/test/property"
 )
 
 // model is the expected content of the log.

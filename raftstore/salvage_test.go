@@ -12,8 +12,6 @@ import (
 
 	badger "github.com/dgraph-io/badger/v2"
 	"github.com/hashicorp/raft"
-
-	"github.com/settkv/sett/internal/storage/raftlog"
 )
 
 // closedLog stores each entry in the place of those from its index on. It returns the directory of the log's database,
@@ -45,7 +43,7 @@ func named(index, term uint64, data string) *raft.Log {
 // salvaged returns the data of the entries that continue the entry after, which is of term 1.
 func salvaged(t *testing.T, dir string, keys [][]byte, after uint64) string {
 	t.Helper()
-	s, err := raftlog.Salvage(dir, keys, 0)
+	s, err := Salvage(dir, keys, 0)
 	_, last, aroundErr := s.Around(after, 1)
 	if err := errors.Join(err, aroundErr); err != nil {
 		t.Fatal(err)
@@ -111,7 +109,7 @@ func TestEntriesOfEachMsgpackVersionAreReadable(t *testing.T) {
 	for i, f := range forms {
 		stored := fmt.Appendf(nil, "\x86\xaaAppendedAt%s\xa4Data%s\xaaExtensions\xc0\xa5Index%c\xa4Term\x02\xa4Type\x00",
 			f[0], f[1], i+1)
-		err = errors.Join(err, db.Update(func(txn *badger.Txn) error { return txn.Set(logKey(uint64(i+1)), stored) }))
+		err = errors.Join(err, db.Update(func(txn *badger.Txn) error { return txn.Set(entryKey(uint64(i+1)), stored) }))
 	}
 	if err := errors.Join(err, db.Close()); err != nil {
 		t.Fatal(err)

@@ -13,7 +13,7 @@ import (
 
 	badger "github.com/dgraph-io/badger/v2"
 
-	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/files"
 )
 
 // stableStore implements raft.StableStore. It stores Raft's term and vote.
@@ -22,6 +22,8 @@ import (
 // them without an error: it truncates the unreadable end of its log. Each write goes first to the votes file and then
 // to Badger. So after any crash the file is at least as new as Badger. A value that only the file has was written and
 // perhaps acknowledged. A value that only Badger has shows that the file is not the newest one.
+// One copy would not do. Comparing the term with the log misses a vote in a term without entries, and refusing every
+// truncation refuses a torn last write.
 type stableStore struct {
 	db   *database
 	path string // of the votes file
@@ -31,19 +33,12 @@ type stableStore struct {
 	current atomic.Pointer[votes]
 }
 
-// Set stores val under key and returns nil once both copies are on stable storage. Every error is final, except that a
-// value over 64 KiB or too many values are rejected.
+// Set stores val under key and returns nil once both copies are on stable storage. Every error is final.
 func (s *stableStore) Set(key, val []byte) error {
-	if len(key)+len(val) > maxStableValueBytes {
-		return fmt.Errorf("stable value of %d bytes is over the limit of %d", len(key)+len(val), maxStableValueBytes)
-	}
 	s.db.writeMu.Lock()
 	defer s.db.writeMu.Unlock()
 	next := s.current.Load().with(key, val)
 	content := next.encode()
-	if len(content) > maxVotesBytes {
-		return fmt.Errorf("stable values of %d bytes are over the limit of %d", len(content), maxVotesBytes)
-	}
 	if err := s.db.write("set", func(in inner) error {
 		if err := files.Replace(s.path, content); err != nil {
 			return err

@@ -10,7 +10,7 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 	"github.com/hashicorp/raft"
 
-	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/files"
 	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/internal/storage/supervisor"
 )
@@ -32,7 +32,7 @@ type Store struct {
 // files are corrupt. The node must then come back as a new server. I/O errors never match them. ErrDiskFull means that
 // disk space must be freed first.
 func Open(cfg Config) (*Store, error) {
-	s, err := open(cfg)
+	s, err := open(cfg.withDefaults())
 	if err != nil {
 		return nil, fmt.Errorf("open raft store: %w", err)
 	}
@@ -40,10 +40,6 @@ func Open(cfg Config) (*Store, error) {
 }
 
 func open(cfg Config) (*Store, error) {
-	cfg, err := cfg.withDefaults()
-	if err != nil {
-		return nil, err
-	}
 	if err := makeDir(cfg.Dir); err != nil {
 		return nil, err
 	}
@@ -57,14 +53,7 @@ func open(cfg Config) (*Store, error) {
 		logDB:      newDatabase(watcher, "log", cfg.logOptions(), cfg),
 		stabDB:     newDatabase(watcher, "stable", cfg.stableOptions(), cfg),
 	}
-	s.logs = &logStore{
-		supervisor: watcher,
-		db:         s.logDB,
-		cache:      &cache{limit: cfg.CacheBytes},
-		phase:      cfg.Phase,
-		txnBytes:   cfg.MemTableBytes * 15 / 100 * 6 / 10, // Badger takes up to 15 % of a memtable
-		threshold:  s.logDB.opt.ValueThreshold,
-	}
+	s.logs = &logStore{supervisor: watcher, db: s.logDB, cache: &cache{limit: cfg.CacheBytes}, phase: cfg.Phase}
 	s.stable = &stableStore{db: s.stabDB, path: filepath.Join(cfg.Dir, votesName), log: cfg.Logger}
 	if err := s.openDatabases(); err != nil {
 		return nil, errors.Join(err, watcher.Close())

@@ -13,38 +13,13 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/settkv/sett/internal/storage/dbdir"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/test/long"
 )
-
-func TestConfigIsChecked(t *testing.T) {
-	ok := func() Config { return Config{Dir: t.TempDir(), MinFreeBytes: 1, OnFatal: func(error) {}} }
-	for name, change := range map[string]func(*Config){
-		"no directory":        func(c *Config) { c.Dir = "" },
-		"no OnFatal":          func(c *Config) { c.OnFatal = nil },
-		"memtable too small":  func(c *Config) { c.MemTableBytes = 2<<20 - 1 },
-		"value log too small": func(c *Config) { c.ValueLogFileBytes = 1000 },
-		"value log too big":   func(c *Config) { c.ValueLogFileBytes = 2 << 30 },
-		"negative stall":      func(c *Config) { c.StallTimeout = -1 },
-		"negative interval":   func(c *Config) { c.GCInterval = -1 },
-	} {
-		c := ok()
-		change(&c)
-		if s, err := Open(c); err == nil {
-			s.Close()
-			t.Errorf("%s: opened", name)
-		}
-	}
-	c := ok()
-	mustClose(t, mustOpen(t, c))
-}
 
 // One transaction has space for a full batch with every memtable size, and both databases sync their writes.
 func TestLimitsOfOptions(t *testing.T) {
 	for _, mem := range []int64{2 << 20, 8 << 20, 16 << 20, 64 << 20} {
-		c, err := Config{Dir: "x", MemTableBytes: mem, OnFatal: func(error) {}}.withDefaults()
-		if err != nil {
-			t.Fatal(err)
-		}
+		c := Config{Dir: "x", MemTableBytes: mem}.withDefaults()
 		o := c.logOptions()
 		if got, limit := int64(64*o.ValueThreshold), o.MaxTableSize*15/100; got >= limit {
 			t.Errorf("memtable %d: 64 entries below the threshold are %d bytes, a transaction takes %d", mem, got, limit)

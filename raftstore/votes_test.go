@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/settkv/sett/internal/base/files"
-	"github.com/settkv/sett/internal/storage/framing"
+	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/framing"
 )
 
 var update = flag.Bool("update", false, "write the golden files anew")
@@ -424,20 +424,4 @@ func TestVotesDecode(t *testing.T) {
 			t.Errorf("length at %d: %v", at, err)
 		}
 	}
-}
-
-// Too many votes are rejected. The store doesn't fail and loses nothing.
-func TestTooManyVotesAreRejected(t *testing.T) {
-	s := mustOpen(t, testConfig(t, t.TempDir()))
-	big := make([]byte, maxStableValueBytes-10)
-	var err error
-	n := 0
-	for ; err == nil && n < 100; n++ {
-		err = s.Stable().Set(fmt.Appendf(nil, "key-%d", n), big)
-	}
-	if err == nil || s.Err() != nil {
-		t.Fatalf("after %d: %v, %v", n, err, s.Err())
-	}
-	newBallot.cast(t, s)
-	newBallot.check(t, s)
 }

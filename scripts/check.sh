@@ -17,7 +17,7 @@ if [ -z "$files" ]; then
   files=go.mod
 fi
 # The tests of the manual check the links in every kind of file.
-reached=$({ bash scripts/reach.sh <<<"$files" | cut -d ' ' -f 2 && echo ./internal/testing/manual; } | sort -u)
+reached=$({ bash scripts/reach.sh <<<"$files" | cut -d ' ' -f 2 && echo ./test/manual; } | sort -u)
 # make race leaves out faulttest, and the tests of examples are not built with the detector.
 changed=$(sed -E '/^go\.(mod|sum)$/d' <<<"$files" | bash scripts/reach.sh |
   awk '$1 == "changed" && !/\/(faulttest|examples)$/ { print $2 }' | sort)

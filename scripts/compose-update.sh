@@ -59,4 +59,6 @@ for node in $all; do
   "${compose[@]}" up -d --no-build "$node"
 done
 await_all
+# This waits until init has recorded that there is a cluster.
+[[ $next != *" checks:"* ]] || "${compose[@]}" up -d --no-build checks
 echo "compose-update: all nodes are up to date and healthy"

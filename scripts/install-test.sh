@@ -24,7 +24,7 @@ GIT_CONFIG_GLOBAL=$work/gitconfig GIT_ALLOW_PROTOCOL=file GOPRIVATE=$module GONO
 ./sett version | tee version
 grep -q "^sett $version " version || { echo "sett version does not name $version" >&2; exit 1; }
 
-./sett serve --id n1 --bootstrap-expect 1 --http-addr 127.0.0.1:0 --raft-addr 127.0.0.1:0 --gossip-addr 127.0.0.1:0 --log-format text 2>log &
+./sett serve --id n1 --http-addr 127.0.0.1:0 --raft-addr 127.0.0.1:0 --gossip-addr 127.0.0.1:0 --log-format text 2>log &
 pid=$!
 for _ in $(seq 300); do
   addr=$(sed -n 's/.*msg="node started".* http=\([^ ]*\).*/\1/p' log)
@@ -32,6 +32,7 @@ for _ in $(seq 300); do
   sleep 0.1
 done
 [ -n "$addr" ] || { cat log >&2; exit 1; }
+./sett init "$addr" --no-context
 export SETT_ENDPOINTS=http://$addr
 ./sett put greeting hello
 [ "$(./sett get greeting)" = hello ] || { echo "sett get did not return the value" >&2; exit 1; }

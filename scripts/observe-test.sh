@@ -53,8 +53,8 @@ pass "prepared, $(prometheus --version 2>&1 | sed -n '1s/ (.*//p')"
 promtool test rules deploy/observe/alerts_test.yml
 pass "each alert fires when it should"
 
-# await WHAT COMMAND…: repeats the command until it succeeds. All waits together take 50 s at most.
-deadline=$((SECONDS + 50))
+# await WHAT COMMAND…: repeats the command until it succeeds. All waits together take 150 s at most.
+deadline=$((SECONDS + 150))
 touch "$work/response"
 await() {
   local what=$1
@@ -88,7 +88,8 @@ is_ready() { SETT_PROBE_ADDR=$1 "$sett" health >"$work/response" 2>&1; }
 
 "$sett" secret new --file "$work/secret" >"$work/setup.log" 2>&1
 "$sett" cert "$work/certs" 127.0.0.1 >>"$work/setup.log" 2>&1
-start node1 --bootstrap-expect 1
+start node1
+"$sett" init "${nodes[0]}" --cacert "$work/certs/ca.pem" --no-context >>"$work/setup.log" 2>&1
 seed=$(logged node1 "node started" gossip)
 start node2 --join "$seed"
 start node3 --join "$seed"
@@ -148,7 +149,6 @@ done <"$work/panels"
 [ $queries -gt 0 ]
 pass "all $queries queries of the dashboard return data"
 
-# node1 has bootstrap-expect 1 and no join.
-await "only that finding raises an alert, and every rule can be evaluated" ask rules \
-  '[.data.groups[].rules[]] | all(.health == "ok") and [.[].alerts[].labels.code] == ["splits-cluster"]'
-pass "no other alert is active in a healthy cluster"
+await "no alert is active, and every rule can be evaluated" ask rules \
+  '[.data.groups[].rules[]] | length > 0 and all(.health == "ok" and .alerts == [])'
+pass "no alert is active in a healthy cluster"

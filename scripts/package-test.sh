@@ -26,6 +26,16 @@ versions_sort_as_their_commits() {
   done
 }
 
+# last_release packs the binary, the unit and the configuration of the last release as a .deb.
+last_release() {
+  bash scripts/last-release.sh "$work/last"
+  dpkg-deb --raw-extract "$work/old/sett-$old-linux-amd64.deb" "$work/last/deb"
+  cp "$work/last/bin/sett" "$work/last/deb/usr/bin"
+  cp "$work/last/deploy/package/sett.service" "$work/last/deb$unit"
+  cp "$work/last/deploy/package/sett.yml" "$work/last/deb$config"
+  dpkg-deb -Znone --build "$work/last/deb" "$work/last.deb" >/dev/null
+}
+
 build() {
   release() { make -s release TARGETS=linux/amd64 IMAGES= VERSION="$1" DIST="$work/$2" >/dev/null; }
   release $old old
@@ -34,6 +44,7 @@ build() {
     (umask 077 && TZ=Asia/Tokyo release $new again)
     diff "$work/new/SHA256SUMS" "$work/again/SHA256SUMS" || fail "the release is not reproducible"
   fi
+  last_release
   (cd "$work/new" && sha256sum --quiet --check SHA256SUMS)
   tar -xzOf "$work/new/sett-$new-linux-amd64.tar.gz" "sett-$new-linux-amd64/sett" | cmp - "$work/new/sett-linux-amd64"
 }
@@ -85,11 +96,18 @@ as_unit() {
     setpriv --reuid "$(setting User)" --regid "$(setting Group)" --init-groups --no-new-privs --bounding-set -all "$(setting "$1" | sed 's/\$\$/$/g')"
 }
 
+# start [COMMAND…] starts the node, and runs the command before it expects the node to be ready.
 start() {
   as_unit ExecStart 2>>/run/log &
   node=$!
   await READY=1
+  "$@"
   sett health --timeout 1m >/dev/null
+}
+
+form() {
+  has "the health of a node without data" "$(sett health 2>&1 || true)" "sett init"
+  sett init --no-context >/dev/null
 }
 
 stop() {
@@ -119,7 +137,7 @@ manual_and_unit() {
   done
   is "warnings about the man pages" "$(zcat /run/files/usr/share/man/man1/*.gz | groff -man -Tutf8 -ww -z 2>&1)" ""
   bash -c 'source /usr/share/bash-completion/completions/sett && complete -p sett' >/dev/null
-  sed -E '/^bootstrap-expect/d; s/^#([a-z])/\1/' $config >/run/three.yml
+  sed -E 's/^#([a-z])/\1/' $config >/run/three.yml
   has "the example with all its lines" "$(sett serve --config /run/three.yml --print-config)" 0.0.0.0:8080
 }
 
@@ -145,7 +163,7 @@ life_cycle() {
   sett secret new --file /etc/sett/secret
   chown sett /etc/sett/secret
   printf 'cluster-secret-file: /etc/sett/secret\n' >>$config
-  start
+  start form
   is "the node's user" "$(stat -c %U "/proc/$node")" sett
   sett put --timeout 1m greeting "hello $1" >/dev/null
   (as_unit ExecReload)
@@ -173,6 +191,23 @@ life_cycle() {
   is "the data after the removal" "$(data)" "$before"
   is "the owner of the data" "$(stat -c %U /var/lib/sett)" sett
   echo "the .$1 works"
+}
+
+# from_last_release upgrades a node that has formed its cluster by itself. Afterwards it forms none without its data.
+from_last_release() {
+  dpkg --no-triggers --install last.deb >/dev/null
+  chgrp sett $config # the repacking has lost the group
+  start
+  sett put --timeout 1m greeting old >/dev/null
+  deb_upgrade "new/sett-$new-linux-amd64.deb"
+  stop
+  start
+  is "the value of the last release" "$(sett get --timeout 1m greeting)" old
+  stop
+  rm -r /var/lib/sett/*
+  start form
+  stop
+  echo "the last release upgrades"
 }
 
 deb_install() {
@@ -215,6 +250,8 @@ inside)
     forget_sett
     life_cycle $kind
   done
+  forget_sett
+  from_last_release
   ;;
 *)
   cd "$(dirname "$0")/.."

@@ -38,10 +38,11 @@ mentioning() {
   $1 == "file" {
     file = substr($0, 6)
     if (file ~ /^\.\/go\.(mod|sum)$/) for (p in uses) changed[p]
-    if (file ~ /\.go$/) reached["./internal/testing/importrules"]
+    if (file ~ /\.go$/) reached["./test/importrules"]
     for (owner = parent(file); owner != "." && !(owner in uses); ) owner = parent(owner)
     changed[owner]
     if (file ~ /^\.\/examples\//) reached["./examples"] # its tests build the programs below it
+    if (file ~ /^\.\/client\/(python|js)\//) reached["./test/clients"]
     if (file ~ /_test\.go$|\/testdata\//) next
     code[owner]
     code[parent(file)] # the change may have deleted this package

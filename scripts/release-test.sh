@@ -24,7 +24,7 @@ archive() {
   tar -xzf "$DIST/${dir##*/}.tar.gz" -C "$work"
   has_notices "$dir/third-party" sett
   is "the archive for $1" "$(cd "$dir" && XDG_CONFIG_HOME=$work unshare --net --pid --fork --kill-child --mount-proc bash -c \
-    'ip link set lo up; "$@" serve --bootstrap-expect 1 2>log & "$@" put k v >/dev/null && "$@" get k' - "${@:2}" ./sett)" v
+    'ip link set lo up; "$@" serve 2>log & "$@" init --no-context >/dev/null && "$@" put k v >/dev/null && "$@" get k' - "${@:2}" ./sett)" v
   lintian --fail-on error --display-level '>=error' "$DIST/${dir##*/}.deb"
   for image in sett sett-etcd; do
     skopeo --insecure-policy copy --quiet "oci-archive:$DIST/$image-$VERSION-linux-$1.oci.tar" "dir:$work/$image-$1"
@@ -37,8 +37,8 @@ own_image() {
   docker load --quiet --input "$DIST/sett-$VERSION-linux-amd64.oci.tar"
   docker build --quiet --target prebuilt --tag "$name" . >/dev/null
   is "the defaults of the Dockerfile" "$(docker image inspect -f "$defaults" "sett:$VERSION")" "$(docker image inspect -f "$defaults" "$name")"
-  docker run -d --name "$name" --network "$name" --read-only --volume /backups "sett:$VERSION" \
-    serve --bootstrap-expect 1 --insecure >/dev/null
+  docker run -d --name "$name" --network "$name" --read-only --volume /backups "sett:$VERSION" serve --insecure >/dev/null
+  docker exec "$name" sett init --no-context >/dev/null
   docker exec "$name" sett put --timeout 1m k v >/dev/null
   is "the image" "$(docker exec "$name" sett get k)" v
   docker exec "$name" sett backup /backups/all.backup >/dev/null

@@ -1,6 +1,10 @@
 #!/usr/bin/env bash
 # Writes the files of a release to $DIST; `make release` runs it, and sets the variables. The same commit and the same Go
 # version give the same bytes.
+#
+# sett.licenses.txt has the libraries' licences and the addresses of their source, and sett.cdx.json is the SBOM. They
+# are in third-party of an archive, in /usr/share/licenses/sett of the .rpm, and in /usr/share/doc/sett of the .deb and
+# the images. The archive for Windows has a completion for PowerShell, and the others those for bash, zsh and fish.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 : "${VERSION:?}" "${TARGETS:?}" "${DIST:?}" "${NFPM:?}" "${GO:?}"

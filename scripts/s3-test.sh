@@ -82,7 +82,7 @@ as_owner() {
     "$AWS_ENDPOINT_URL/backups$2"
 }
 
-# make_bucket makes a locked bucket. The node has the permissions of docs/reference/buckets.md, and must
+# make_bucket makes a locked bucket. The node has the permissions of docs/run/backup.md, and must
 # encrypt sett/small.
 make_bucket() {
   local node='"Principal": {"AWS": ["arn:aws:iam:::user/node"]}'
@@ -102,10 +102,11 @@ sett() { bin/sett "$@" </dev/null; }
 
 # start_node starts an empty cluster, and waits for its first backup.
 start_node() {
-  bin/sett serve --id "$1" --data-dir "$work/$1" --bootstrap-expect 1 --http-addr "$SETT_ENDPOINTS" \
+  bin/sett serve --id "$1" --data-dir "$work/$1" --http-addr "$SETT_ENDPOINTS" \
     --raft-addr 127.0.0.1:0 --gossip-addr 127.0.0.1:0 --backup-target $target --backup-changes-interval 250ms \
     2>"$work/$1.log" &
   node_pid=$!
+  sett init "$SETT_ENDPOINTS" --no-context >/dev/null
   await prints "\"$1\"" sett snapshot list $target -o json
 }
 

@@ -18,10 +18,10 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 	"github.com/dgraph-io/badger/v2/pb"
 
-	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/storage/framing"
-	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/framing"
+	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/check"
 )
 
 // endBytes is the length of the end marker and the end record.

@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -16,7 +17,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/storage/engine"
 )
 
 // within fails the test if fn does not return within a generous time limit.
@@ -142,6 +143,8 @@ func (m *machine) label(rev uint64) Label {
 }
 
 func (m *machine) Admit(Label) error { return nil }
+
+func (*machine) VerifyContent(context.Context, *engine.Reader) error { return nil }
 
 func (m *machine) Capture() (Label, *engine.Reader, error) {
 	if m.beforeCapture != nil {

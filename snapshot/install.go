@@ -12,9 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/base/files"
-	"github.com/settkv/sett/internal/storage/framing"
+	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/kv"
 )
 
@@ -311,22 +310,15 @@ func (s *Store) ConfirmCopy(generation string) error {
 	return nil
 }
 
-// raft "opens" an installed snapshot and passes its content to the state machine. The content is on disk already, so
-// raft gets only the generation's name: the pending pointer.
-var pendingFormat = framing.Format{Magic: "SETTPEND", Version: 1, Name: "pending pointer"}
-
-func encodePending(name string) []byte { return framing.Seal(append(pendingFormat.Begin(), name...)) }
-
 // PendingID reads the name of an installed generation, for Switch, from the reader that raft passes to the state
-// machine's Restore. Any other content is an error, because a state machine cannot be restored from a snapshot's
-// content.
+// machine's Restore. The content is on disk already, so raft gets only that name. Anything else is an error, because a
+// state machine cannot be restored from a snapshot's content.
 func PendingID(r io.Reader) (string, error) {
-	b, err := io.ReadAll(io.LimitReader(r, int64(len(encodePending(newGenerationName())))+1))
+	name, err := io.ReadAll(io.LimitReader(r, int64(len(newGenerationName()))+1))
 	if err != nil {
 		return "", fmt.Errorf("read pending snapshot: %w", err)
 	}
-	name, err := pendingFormat.Unseal(b)
-	if err != nil || !isGenerationName(string(name)) {
+	if !isGenerationName(string(name)) {
 		return "", corrupt("not the name of an installed snapshot")
 	}
 	return string(name), nil

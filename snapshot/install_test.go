@@ -17,11 +17,11 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/base/files"
-	"github.com/settkv/sett/internal/testing/crash"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/crash"
+	"github.com/settkv/sett/test/long"
 )
 
 // holds checks that the store's database and label equal those of m at its newest revision, that the database was

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/settkv/sett/internal/base/files"
-	"github.com/settkv/sett/internal/storage/framing"
+	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/framing"
 	"github.com/settkv/sett/kv"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/settkv/sett/internal/testing/property"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/property"
 )
 
 var update = flag.Bool("update", false, "write the golden files anew")
@@ -60,18 +60,10 @@ func TestPointerGolden(t *testing.T) {
 	golden(t, "current-v1", encodePointer("gen-0123456789abcdef"))
 }
 
-func TestPendingGolden(t *testing.T) {
-	b := encodePending("gen-0123456789abcdef")
-	golden(t, "pending-v1", b)
+func TestPendingIDIsOnlyAName(t *testing.T) {
+	b := []byte("gen-0123456789abcdef")
 	if name, err := PendingID(bytes.NewReader(b)); err != nil || name != "gen-0123456789abcdef" {
 		t.Errorf("reads as %q, %v", name, err)
-	}
-	for i := range b {
-		c := bytes.Clone(b)
-		c[i] ^= 1
-		if name, err := PendingID(bytes.NewReader(c)); !errors.Is(err, kv.ErrCorruption) {
-			t.Errorf("byte %d flipped: %q, %v", i, name, err)
-		}
 	}
 	if _, err := PendingID(bytes.NewReader(append(b, 0))); !errors.Is(err, kv.ErrCorruption) {
 		t.Errorf("a longer one: %v", err)

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/kv"
 )
 
@@ -99,7 +99,9 @@ func (st *liveStream) capture(source Source, newest uint64) (err error) {
 	began := time.Now()
 	// Only the speed of this server's disk limits the time of the measurement.
 	reader.Extend(24 * time.Hour)
-	err = st.store.verifyContent(st.life, reader)
+	if st.store.suspect.Swap(false) {
+		err = st.store.verifyContent(st.life, reader)
+	}
 	if err := cmp.Or(context.Cause(st.life), err); err != nil {
 		return err
 	}
@@ -156,6 +158,10 @@ func (st *liveStream) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// NotInstalled tells the store that the receiver has not installed the stream. The content may be to blame, so the
+// store verifies it before the next stream.
+func (st *liveStream) NotInstalled() { st.store.suspect.Store(true) }
+
 // Close ends the stream and blocks until its resources are released. It is idempotent.
 func (st *liveStream) Close() error {
 	st.stall.Stop()
@@ -183,19 +189,19 @@ func (s *Store) endStreams(cause error) {
 	}
 }
 
-// verifyContent lets the source check the content of r, if it is a Verifier.
+// verifyContent lets the source check the content of r, if there is a source.
 //
 // Invariant (corruption does not spread): the checksums of a stream are computed from the data that the sender has read,
 // so they do not show records that its disk has lost.
 func (s *Store) verifyContent(ctx context.Context, r *engine.Reader) error {
 	s.mu.Lock()
-	v, ok := s.source.(Verifier)
+	source := s.source
 	s.mu.Unlock()
-	if !ok {
+	if source == nil {
 		return nil
 	}
 	// The state machine rejects the data of a newer version at the switch, and stops the server.
-	if err := v.VerifyContent(ctx, r); err != nil && !errors.Is(err, kv.ErrUnknownVersion) {
+	if err := source.VerifyContent(ctx, r); err != nil && !errors.Is(err, kv.ErrUnknownVersion) {
 		return fmt.Errorf("verify the content: %w", err)
 	}
 	return nil

@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -11,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/long"
 )
 
 // fill commits n revisions over some keys, with deletions, and takes a snapshot.
@@ -280,6 +281,8 @@ type sourceFunc func() (Label, *engine.Reader, error)
 
 func (f sourceFunc) Capture() (Label, *engine.Reader, error) { return f() }
 func (f sourceFunc) Admit(Label) error                       { return nil }
+
+func (sourceFunc) VerifyContent(context.Context, *engine.Reader) error { return nil }
 
 // Closing the store ends its open streams.
 func TestStoreCloseEndsStreams(t *testing.T) {

@@ -1,16 +1,17 @@
 package snapshot
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/hashicorp/raft"
 
-	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/roster"
+	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/kv"
 )
 
@@ -33,14 +34,14 @@ func decodeConfiguration(b []byte) (c raft.Configuration, err error) {
 }
 
 // Servers returns the servers of the label's Raft configuration.
-func (l Label) Servers() ([]kv.Server, error) {
+func (l Label) Servers() ([]roster.Server, error) {
 	c, err := decodeConfiguration(l.Configuration)
 	if err != nil {
 		return nil, err
 	}
-	out := make([]kv.Server, len(c.Servers))
+	out := make([]roster.Server, len(c.Servers))
 	for i, s := range c.Servers {
-		out[i] = kv.Server{ID: string(s.ID), Addr: string(s.Address), Voter: s.Suffrage == raft.Voter}
+		out[i] = roster.Server{ID: string(s.ID), Addr: string(s.Address), Voter: s.Suffrage == raft.Voter}
 	}
 	return out, nil
 }
@@ -82,12 +83,11 @@ func (r raftStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	pending := r.s.pending
 	r.s.mu.Unlock()
 	if pending != nil && pending.name == id {
-		name := encodePending(id)
-		meta, err := metaOf(id, Header{Label: pending.label, Size: uint64(len(name))})
+		meta, err := metaOf(id, Header{Label: pending.label, Size: uint64(len(id))})
 		if err != nil {
 			return nil, nil, fmt.Errorf("open snapshot: %w", err)
 		}
-		return meta, io.NopCloser(bytes.NewReader(name)), nil
+		return meta, io.NopCloser(strings.NewReader(id)), nil
 	}
 	st, err := r.s.openLive(id)
 	if err != nil {

@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -13,7 +14,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/settkv/sett/engine"
+	"github.com/settkv/sett/internal/storage/engine"
 )
 
 // raftMachine is a state machine for raft. Each command "key value" is one revision. The engine's state contains the
@@ -82,6 +83,8 @@ func (f *raftMachine) labelLocked() Label {
 }
 
 func (f *raftMachine) Admit(Label) error { return nil }
+
+func (*raftMachine) VerifyContent(context.Context, *engine.Reader) error { return nil }
 
 func (f *raftMachine) Capture() (Label, *engine.Reader, error) {
 	f.mu.Lock()

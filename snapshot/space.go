@@ -7,9 +7,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/framing"
 	"github.com/settkv/sett/internal/storage/dbdir"
-	"github.com/settkv/sett/internal/storage/framing"
 	"github.com/settkv/sett/internal/storage/table"
 	"github.com/settkv/sett/kv"
 )

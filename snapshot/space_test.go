@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/files"
 	"github.com/settkv/sett/kv"
 )
 

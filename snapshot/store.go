@@ -14,8 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/kv"
 )
 
@@ -41,13 +41,9 @@ type Source interface {
 	// Admit returns an error if the installation of the snapshot with that label would roll back entries that this
 	// server has applied or acknowledged. It is called while raft waits for the install.
 	Admit(Label) error
-}
-
-// Verifier is a Source that can check the content of a database. The store then checks each snapshot before it sends
-// it, and before it switches to it.
-type Verifier interface {
-	// VerifyContent reads the content of r. The error matches kv.ErrCorruption or engine.ErrCorrupt if the content is
-	// incomplete or wrong, and kv.ErrUnknownVersion if a newer version wrote it.
+	// VerifyContent checks the content of r, before the store switches to a snapshot and before it sends one again. The
+	// error matches kv.ErrCorruption or engine.ErrCorrupt if the content is incomplete or wrong, and
+	// kv.ErrUnknownVersion if a newer version wrote it.
 	VerifyContent(ctx context.Context, r *engine.Reader) error
 }
 
@@ -95,6 +91,7 @@ type Store struct {
 	fatalOnce sync.Once
 
 	failedInstall atomic.Pointer[failedInstall]
+	suspect       atomic.Bool // see liveStream.NotInstalled
 
 	// handle keeps the current database open. It is read-locked while the database is synced, and write-locked while
 	// the database is replaced or closed.

@@ -14,9 +14,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/settkv/sett/internal/base/files"
-	"github.com/settkv/sett/internal/testing/crash"
+	"github.com/settkv/sett/internal/files"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/crash"
 )
 
 func reopen(t *testing.T, dir string) *Store {

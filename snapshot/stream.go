@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/storage/framing"
+	"github.com/settkv/sett/internal/framing"
+	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/kv"
 )
 
@@ -37,12 +37,6 @@ type Header struct {
 	Label Label
 }
 
-// Summary describes a stream that was written or read to its end. Its keys include the engine's own state.
-type Summary struct {
-	Header Header
-	framing.Summary
-}
-
 // exporter is the part of engine.Reader that a stream needs.
 type exporter interface {
 	Export(fn func(engine.Record) error) error
@@ -61,15 +55,16 @@ func (o *order) add(key []byte) error {
 
 // WriteStream writes the whole content of src, normally an engine.Reader, as one stream. The label in h must describe
 // exactly that content. It uses constant memory, returns at the first error of w, and leaves no goroutine behind.
-func WriteStream(w io.Writer, h Header, src exporter) (Summary, error) {
+func WriteStream(w io.Writer, h Header, src exporter) (framing.Summary, error) {
 	header, err := appendLabel(binary.LittleEndian.AppendUint64(nil, h.Size), h.Label)
 	if err != nil {
-		return Summary{}, err
+		return framing.Summary{}, err
 	}
 	out, err := framing.NewWriter(w, &streamFormat, header)
 	if err != nil {
-		return Summary{}, err
+		return framing.Summary{}, err
 	}
+	defer out.Overlap()()
 	var o order
 	err = src.Export(func(r engine.Record) error {
 		if err := o.add(r.Key); err != nil {
@@ -78,10 +73,9 @@ func WriteStream(w io.Writer, h Header, src exporter) (Summary, error) {
 		return out.Add(&framing.Record{Key: r.Key, Value: r.Value, Version: recordVersion})
 	})
 	if err != nil {
-		return Summary{}, fmt.Errorf("write snapshot stream: %w", err)
+		return framing.Summary{}, fmt.Errorf("write snapshot stream: %w", err)
 	}
-	sum, err := out.Close()
-	return Summary{Header: h, Summary: sum}, err
+	return out.Close()
 }
 
 // decoder reads one stream. It holds one frame in memory. Do not trust its records before next has returned io.EOF.

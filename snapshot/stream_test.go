@@ -15,10 +15,10 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/settkv/sett/engine"
-	"github.com/settkv/sett/internal/storage/framing"
-	"github.com/settkv/sett/internal/testing/property"
+	"github.com/settkv/sett/internal/framing"
+	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/property"
 )
 
 // recordList is an exporter with fixed content.
@@ -49,6 +49,12 @@ func sampleRecords(n int) recordList {
 	return list
 }
 
+// Summary describes a stream that was written or read to its end.
+type Summary struct {
+	Header Header
+	framing.Summary
+}
+
 func mustStream(t testing.TB, h Header, src exporter) ([]byte, Summary) {
 	t.Helper()
 	var buf bytes.Buffer
@@ -56,7 +62,7 @@ func mustStream(t testing.TB, h Header, src exporter) ([]byte, Summary) {
 	if err != nil {
 		t.Fatalf("write stream: %v", err)
 	}
-	return buf.Bytes(), sum
+	return buf.Bytes(), Summary{Header: h, Summary: sum}
 }
 
 // readRecords reads and verifies a stream as an install does, and returns copies of its records.
@@ -125,7 +131,7 @@ func TestStreamRoundTrip(t *testing.T) {
 		if !reflect.DeepEqual(got, want) {
 			t.Fatalf("read %d records, wrote %d, or they differ", len(got), len(want))
 		}
-		if !reflect.DeepEqual(read, wrote) {
+		if !reflect.DeepEqual(read.Summary, wrote) {
 			t.Fatalf("summaries differ: read %+v, wrote %+v", read, wrote)
 		}
 		if !reflect.DeepEqual(read.Header, h) {

@@ -19,17 +19,19 @@ type Policy struct {
 	Ranges   []RangeRule     `json:"ranges,omitzero"`
 }
 
-// RangeRule is the JSON form of a kv.RangeRule. An empty end means no end.
+// RangeRule is the JSON form of a kv.RangeRule. With Unbounded, a missing or empty bound is none.
 type RangeRule struct {
 	Start       text            `json:"start,omitzero"`
 	StartBase64 blob            `json:"start_base64,omitzero"`
 	End         text            `json:"end,omitzero"`
 	EndBase64   blob            `json:"end_base64,omitzero"`
+	Unbounded   bool            `json:"unbounded,omitzero"`
 	Rights      []kv.Permission `json:"rights"`
 }
 
 func newRangeRule(r kv.RangeRule) RangeRule {
-	f := RangeRule{Rights: append([]kv.Permission{}, r.Rights...)}
+	r.Range = r.Range.Short()
+	f := RangeRule{Rights: append([]kv.Permission{}, r.Rights...), Unbounded: r.Range.HasEmptyBound()}
 	f.Start, f.StartBase64 = split(r.Range.Start)
 	f.End, f.EndBase64 = split(r.Range.End)
 	return f
@@ -41,16 +43,18 @@ func (f *RangeRule) rule() (r kv.RangeRule, err error) {
 	if err := cmp.Or(badStart, badEnd); err != nil {
 		return r, badBody("has a bad range: %v", err)
 	}
-	if start == nil || end == nil {
-		return r, badBody(`has a range without a start or an end; "end":"" means all keys from the start on`)
+	if (start == nil || end == nil) && !f.Unbounded {
+		return r, badBody(`has a range without a start or an end; give both, or "unbounded":true`)
 	}
-	return kv.RangeRule{Range: kv.Range{Start: string(start), End: string(end)}, Rights: lowered(f.Rights)}, nil
+	bounds := kv.Range{Start: string(start), End: string(end)}
+	return kv.RangeRule{Range: bounds, Rights: lowered(f.Rights), Unbounded: f.Unbounded}, nil
 }
 
 // Rule is the JSON form of a kv.Rule.
 type Rule struct {
 	Prefix       text            `json:"prefix,omitzero"`
 	PrefixBase64 blob            `json:"prefix_base64,omitzero"`
+	All          bool            `json:"all,omitzero"`
 	Rights       []kv.Permission `json:"rights"`
 }
 
@@ -59,6 +63,7 @@ func NewPolicy(p kv.Policy) Policy {
 	f := Policy{Name: p.Name, Prefixes: make([]Rule, len(p.Rules)), Cluster: append([]kv.Permission{}, p.Cluster...)}
 	for i, r := range p.Rules {
 		f.Prefixes[i].Prefix, f.Prefixes[i].PrefixBase64 = split(r.Prefix)
+		f.Prefixes[i].All = r.Prefix == ""
 		f.Prefixes[i].Rights = append([]kv.Permission{}, r.Rights...)
 	}
 	for _, r := range p.Ranges {
@@ -80,10 +85,10 @@ func (f *Policy) unchecked(name string) (kv.Policy, error) {
 		if err != nil {
 			return p, badBody("has a bad prefix: %v", err)
 		}
-		if prefix == nil {
-			return p, badBody(`has a rule without a prefix; "prefix":"" means all keys`)
+		if prefix == nil && !r.All {
+			return p, badBody(`has a rule without a prefix; "all":true means all keys`)
 		}
-		p.Rules = append(p.Rules, kv.Rule{Prefix: string(prefix), Rights: lowered(r.Rights)})
+		p.Rules = append(p.Rules, kv.Rule{Prefix: string(prefix), Rights: lowered(r.Rights), All: r.All})
 	}
 	for _, r := range f.Ranges {
 		rule, err := r.rule()

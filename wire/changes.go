@@ -128,6 +128,7 @@ type UndoLine struct {
 	Removed   uint64        `json:"removed,omitzero"`
 	Skipped   uint64        `json:"skipped,omitzero"`
 	Revisions []kv.Revision `json:"revisions,omitzero"`
+	Torn      kv.Revision   `json:"torn,omitzero"`
 	Error     *Problem      `json:"error,omitzero"`
 }
 
@@ -145,5 +146,8 @@ func (l *UndoLine) UndoKey() kv.UndoKey {
 
 // EndUndo returns the last line of an undo that is complete.
 func EndUndo(r kv.UndoResult) UndoLine {
-	return UndoLine{End: true, From: r.From, To: r.To, Returned: r.Returned, Reverted: r.Reverted, Removed: r.Removed, Skipped: r.Skipped, Revisions: r.Revisions}
+	return UndoLine{
+		End: true, From: r.From, To: r.To, Revisions: r.Revisions, Torn: r.Torn,
+		Returned: r.Returned, Reverted: r.Reverted, Removed: r.Removed, Skipped: r.Skipped,
+	}
 }

@@ -135,9 +135,11 @@ type (
 	}
 	// Loaded is the response to a bulk load.
 	Loaded struct {
-		Applied       uint64      `json:"applied"`
-		Revision      kv.Revision `json:"revision"`
-		SkippedLeased uint64      `json:"skipped_leased,omitzero"`
+		Applied        uint64      `json:"applied"`
+		Revision       kv.Revision `json:"revision"`
+		SkippedLeased  uint64      `json:"skipped_leased,omitzero"`
+		SkippedExpired uint64      `json:"skipped_expired,omitzero"`
+		SkippedEqual   uint64      `json:"skipped_equal,omitzero"`
 	}
 	// Deleted is the response to the deletion of a range.
 	Deleted struct {

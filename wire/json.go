@@ -14,8 +14,8 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
-	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
 )
 
 // Marshal returns the JSON of v. It replaces invalid UTF-8, which an error message may quote.
@@ -29,7 +29,20 @@ var responses = json.WithUnmarshalers(json.UnmarshalFromFunc(readItem))
 // Parse parses the JSON body of a request into v. It rejects unknown and duplicate fields and null. Fields that
 // are missing in the body keep their values in v. The error is a *kv.Error that names the mistake and its
 // place.
-func Parse(body []byte, v any) error { return parse(body, v, nullRule(body)) }
+func Parse(body []byte, v any) error {
+	if nullRule(body) != nil {
+		return parse(body, v, timesButNoNull)
+	}
+	return parse(body, v, times)
+}
+
+var (
+	// times reads a time as any program writes it, and not only in RFC 3339.
+	times = json.UnmarshalFromFunc(func(dec *jsontext.Decoder, t *time.Time) error {
+		return readScalar(dec, t, "a time", input.Instant)
+	})
+	timesButNoNull = json.JoinUnmarshalers(rejectNull, times)
+)
 
 func parse(body []byte, v any, rules *json.Unmarshalers) error {
 	if err := checkFields(body); err != nil {
@@ -142,7 +155,7 @@ func explain(err error, body []byte) error {
 // complaint describes the mistake in a value that is valid JSON.
 func complaint(e *json.SemanticError) string {
 	if e.GoType == reflect.TypeFor[time.Time]() {
-		return `it takes a time in RFC 3339, for example "2030-01-02T15:04:05Z"`
+		return `it takes a date, a time and a zone, for example "2030-01-02T15:04:05Z"`
 	}
 	if e.Err != nil && !errors.Is(e.Err, strconv.ErrSyntax) && !errors.Is(e.Err, strconv.ErrRange) {
 		return e.Err.Error()

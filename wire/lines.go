@@ -24,10 +24,23 @@ type StreamMarker struct {
 	// Count is the number of items before the last line.
 	Count    *uint64     `json:"count,omitzero"`
 	Revision kv.Revision `json:"revision,omitzero"`
+	// RequiresTokens is set in the first line of an export, or the first item elsewhere, if the cluster required tokens.
+	RequiresTokens bool `json:"requires_tokens,omitzero"`
 	// Prefix or PrefixBase64 is the common prefix of all keys in an export.
 	Prefix       text     `json:"prefix,omitzero"`
 	PrefixBase64 blob     `json:"prefix_base64,omitzero"`
 	Error        *Problem `json:"error,omitzero"`
+}
+
+// ProtectedEnd replaces the last brace of an item to set RequiresTokens. A line of its own would break older readers.
+const ProtectedEnd = `,"requires_tokens":true}`
+
+// MarkItem gives the item at the end of buf a ProtectedEnd, if protected is set.
+func MarkItem(buf []byte, protected bool) []byte {
+	if !protected {
+		return buf
+	}
+	return append(buf[:len(buf)-1], ProtectedEnd...)
 }
 
 // BeginExport returns the first line of an export of the keys with a prefix.
@@ -64,8 +77,8 @@ type LineParser struct {
 // Parse parses a line and rejects unknown fields. A line is one of these:
 //
 //   - A put: the JSON form of an item. Only the key and the value are required. A ttl may replace expires_at.
-//     Revisions and version are ignored, so that an export can be loaded.
-//   - A leased key of an export, which has a lease and a revision. op and m are zero then: the lease is of another time or
+//     Revisions and version are ignored, so that an export can be loaded. m has its RequiresTokens.
+//   - A leased key of an export, which has a lease and a revision. op is zero then: the lease is of another time or
 //     cluster, and without it the key would never end. So is the claim of a job, whose fence no worker would have.
 //   - A delete: {"delete": KEY} or {"delete_base64": KEY}.
 //   - A StreamMarker, which may contain unknown fields. op.Kind is 0 then.
@@ -83,6 +96,7 @@ func (p *LineParser) Parse(line []byte) (op kv.Op, m StreamMarker, err error) {
 	if f.Begin || f.End || f.Error != nil {
 		return op, f.StreamMarker, nil
 	}
+	m.RequiresTokens = f.RequiresTokens
 	if op, err = f.op(); err == nil {
 		held := op.Lease != 0 || (&kv.Item{ContentType: op.ContentType}).IsClaim()
 		if held && f.CreateRevision|f.ModRevision != 0 {

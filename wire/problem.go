@@ -8,8 +8,7 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// codes maps each code to its HTTP status and title. If several codes have the same status, CodeOf returns the
-// first of them.
+// codes maps each code to its HTTP status and title.
 var codes = []struct {
 	code   kv.Code
 	status int
@@ -34,17 +33,6 @@ var codes = []struct {
 	{kv.CodeQuotaExceeded, http.StatusInsufficientStorage, "Quota exceeded"},
 	{kv.CodeInternal, http.StatusInternalServerError, "Internal error"},
 	{kv.CodeCorruption, http.StatusInternalServerError, "Corruption"},
-}
-
-// CodeOf returns the code of a response without a problem body, by its status. ok is false if no code has that
-// status.
-func CodeOf(status int) (code kv.Code, ok bool) {
-	for _, row := range codes {
-		if row.status == status {
-			return row.code, true
-		}
-	}
-	return "", false
 }
 
 // ProblemType is the media type of a Problem.
@@ -130,9 +118,8 @@ const (
 	AdvicePages      = "DELETE /v1/kv with atomic=0 deletes a range in pages"
 )
 
-// NoSuchResource is the detail of the problem for a path that a node has no route for. The text must not change:
-// older nodes send no hint, and clients recognise the problem by this text.
-const NoSuchResource = "there is no such resource; the API is described in docs/api.md"
+// NoSuchResource is the detail of the problem for a path that a node has no route for.
+const NoSuchResource = "there is no such resource; the API is described in docs/reference/api.md"
 
 // AtLine returns the start of the detail of a problem with line n of a bulk load.
 func AtLine(n uint64) string { return "line " + strconv.FormatUint(n, 10) + ": " }

@@ -8,9 +8,9 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
-	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/base/jobkey"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
+	"github.com/settkv/sett/kv/jobkey"
 )
 
 type (
@@ -73,7 +73,7 @@ func appendJobID(dst []byte, id string) []byte {
 	return append(dst, object[:len(object)-1]...)
 }
 
-func (f idForm) id() string { return cmp.Or(string(f.ID), string(f.IDBase64)) }
+func (f idForm) id() string { return either(f.ID, f.IDBase64) }
 
 // setJobID makes f the result of r.JobID. r must have its ModRevision.
 func (f idForm) setJobID(r *kv.OpResult) {

@@ -1,7 +1,6 @@
 package wire
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/settkv/sett/kv"
@@ -78,7 +77,7 @@ func newHolderForm(h kv.JobHolder) holderForm {
 
 func (f holderForm) holder() kv.JobHolder {
 	return kv.JobHolder{
-		ID: f.id(), Worker: cmp.Or(string(f.Worker), string(f.WorkerBase64)),
+		ID: f.id(), Worker: either(f.Worker, f.WorkerBase64),
 		Fence: f.Fence, Attempt: f.Attempt, Lease: kv.LeaseID(f.Lease), ExpiresAt: f.ExpiresAt,
 	}
 }
@@ -92,7 +91,7 @@ func newDeadJobForm(j kv.DeadJob) (f deadJobForm) {
 }
 
 func (f deadJobForm) job() kv.DeadJob {
-	return kv.DeadJob{ID: f.id(), Reason: cmp.Or(string(f.Reason), string(f.ReasonBase64))}
+	return kv.DeadJob{ID: f.id(), Reason: either(f.Reason, f.ReasonBase64)}
 }
 
 // NewQueueList returns the JSON form of l.
@@ -110,7 +109,7 @@ func NewQueueList(l kv.QueueList) QueueList {
 func (l QueueList) List() kv.QueueList {
 	return kv.QueueList{More: l.More, Queues: mapped(l.Queues, func(f queueForm) kv.QueueStatus {
 		return kv.QueueStatus{
-			Name: cmp.Or(string(f.Name), string(f.NameBase64)), Waiting: f.Waiting, Delayed: f.Delayed, Taken: f.Taken,
+			Name: either(f.Name, f.NameBase64), Waiting: f.Waiting, Delayed: f.Delayed, Taken: f.Taken,
 			Dead: f.Dead, OldestAge: time.Duration(f.OldestAgeMS) * time.Millisecond,
 		}
 	})}

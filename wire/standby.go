@@ -10,6 +10,7 @@ import (
 type Standby struct {
 	// Phase is absent if the cluster takes writes.
 	Phase          kv.StandbyPhase       `json:"phase,omitzero"`
+	Inactive       bool                  `json:"inactive,omitzero"`
 	Kind           kv.SourceKind         `json:"kind,omitzero"`
 	SourceID       string                `json:"source_id,omitzero"`
 	Endpoints      []string              `json:"endpoints,omitempty"`
@@ -23,7 +24,6 @@ type Standby struct {
 	Comparison     *kv.StandbyComparison `json:"comparison,omitzero"`
 	Problem        string                `json:"problem,omitzero"`
 	Fork           kv.StandbyFork        `json:"fork,omitzero"`
-	WriterID       string                `json:"writer_id,omitzero"`
 	Findings       []kv.Finding          `json:"findings,omitempty"`
 }
 
@@ -37,11 +37,11 @@ type standbyCopy struct {
 // NewStandby returns the JSON form of s.
 func NewStandby(s kv.StandbyStatus) Standby {
 	return Standby{
-		Phase: s.Phase, Kind: s.Kind, SourceID: s.SourceID, Endpoints: s.Endpoints,
+		Phase: s.Phase, Inactive: s.Inactive, Kind: s.Kind, SourceID: s.SourceID, Endpoints: s.Endpoints,
 		Members: s.Members, FencesOnReturn: s.FencesOnReturn,
 		Copied: s.Copied, Copy: (*standbyCopy)(s.Copy), Revision: s.Revision, SourceRevision: s.SourceRevision,
 		LagSeconds: s.Lag.Round(time.Millisecond).Seconds(), Comparison: s.Comparison, Problem: s.Problem, Fork: s.Fork,
-		WriterID: s.WriterID, Findings: s.Findings,
+		Findings: s.Findings,
 	}
 }
 
@@ -49,10 +49,10 @@ func NewStandby(s kv.StandbyStatus) Standby {
 func (s Standby) Status() kv.StandbyStatus {
 	lag := time.Duration(s.LagSeconds * float64(time.Second)).Round(time.Millisecond)
 	return kv.StandbyStatus{
-		Phase: s.Phase, Kind: s.Kind, SourceID: s.SourceID, Endpoints: s.Endpoints,
+		Phase: s.Phase, Inactive: s.Inactive, Kind: s.Kind, SourceID: s.SourceID, Endpoints: s.Endpoints,
 		Members: s.Members, FencesOnReturn: s.FencesOnReturn,
 		Copied: s.Copied, Copy: (*kv.StandbyCopy)(s.Copy), Revision: s.Revision, SourceRevision: s.SourceRevision,
 		Lag: lag, Comparison: s.Comparison, Problem: s.Problem, Fork: s.Fork,
-		WriterID: s.WriterID, Findings: s.Findings,
+		Findings: s.Findings,
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
-	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
 )
 
 // These types are the JSON forms of the parts of a transaction, for parsing and writing.
@@ -75,6 +75,7 @@ type (
 	deleteForm struct {
 		keyForm
 		rangeForm
+		All bool `json:"all,omitzero"`
 	}
 	// rangeForm describes a range by a prefix, or by its start and end.
 	rangeForm struct {
@@ -194,7 +195,8 @@ func eachAs[T, F any](before func(*jsontext.Decoder) error, value func(*F) (T, e
 	})
 }
 
-// MarshalTxn returns the body of a transaction. It fails if the API has no form for an operation or condition.
+// MarshalTxn returns the body of a transaction. It fails if the API has no form for an operation or condition, or
+// if one has a field that it does not use.
 func MarshalTxn(t kv.Txn) ([]byte, error) {
 	conds, badIf := forms("condition", t.If, newCondForm)
 	then, badThen := forms("operation", t.Then, newOpForm)
@@ -227,8 +229,8 @@ func newOpForm(op *kv.Op) (*opForm, error) {
 	if !op.ExpiresAt.IsZero() {
 		return nil, errors.New("a transaction can't send ExpiresAt; give a TTL")
 	}
-	if op.Counter != nil && op.Kind != kv.OpIncr {
-		return nil, errors.New("only an OpIncr takes a Counter")
+	if err := checkOpFields(op); err != nil {
+		return nil, err
 	}
 	key := newKeyForm(op.Key)
 	switch op.Kind {
@@ -247,9 +249,6 @@ func newOpForm(op *kv.Op) (*opForm, error) {
 	case kv.OpAppend:
 		return &opForm{Append: new(newPairForm(op.Key, op.Value, splitOperand))}, nil
 	case kv.OpEnqueue:
-		if op.Lease != 0 {
-			return nil, errors.New("a job has no lease")
-		}
 		return &opForm{Enqueue: newEnqueueForm(op)}, nil
 	case kv.OpTouch:
 		return &opForm{Touch: &touchForm{key, TTL(op.TTL)}}, nil
@@ -270,8 +269,8 @@ func newOpForm(op *kv.Op) (*opForm, error) {
 		}
 		return &opForm{Range: f}, nil
 	case kv.OpDeleteRange:
-		if op.Limit != 0 {
-			return nil, errors.New("a range is deleted whole: Limit is 0")
+		if op.Range == kv.AllKeys { // nodes of every version take this form
+			return &opForm{Delete: &deleteForm{rangeForm: newRangeForm(kv.Range{Start: kv.FirstKey})}}, nil
 		}
 		return &opForm{Delete: &deleteForm{rangeForm: newRangeForm(op.Range)}}, nil
 	}
@@ -315,19 +314,29 @@ func (f *opForm) op() (op kv.Op, err error) {
 	case f.Range != nil:
 		return f.Range.op()
 	default:
-		var ranged bool
-		op.Kind = kv.OpDeleteRange
-		op.Range, ranged, err = f.Delete.bounds()
-		switch keyed := f.Delete.Key != nil || f.Delete.KeyBase64 != nil; {
-		case err != nil:
-		case keyed == ranged:
-			err = errors.New("delete takes either a key or a range: a prefix, or start and end")
-		case keyed:
-			op = kv.Op{Kind: kv.OpDelete}
-			op.Key, err = f.Delete.key()
-		}
+		return f.Delete.op()
 	}
 	return op, err
+}
+
+func (f *deleteForm) op() (op kv.Op, err error) {
+	r, ranged, err := f.bounds()
+	keyed := f.Key != nil || f.KeyBase64 != nil
+	empty := func(bound []byte) bool { return bound != nil && len(bound) == 0 }
+	switch {
+	case err != nil:
+		return op, err
+	case f.All && (keyed || ranged) || !f.All && keyed == ranged:
+		return op, errors.New(`delete takes either a key or a range: a prefix, start and end, or "all":true`)
+	case slices.ContainsFunc([][]byte{f.Prefix, f.PrefixBase64, f.Start, f.StartBase64, f.End, f.EndBase64}, empty):
+		return op, errors.New(`a prefix or a bound of delete is empty (is a variable unset?); ` +
+			`leave a bound out to have none, or give "all":true to delete all keys`)
+	case keyed:
+		op.Kind = kv.OpDelete
+		op.Key, err = f.key()
+		return op, err
+	}
+	return kv.Op{Kind: kv.OpDeleteRange, Range: r}, nil
 }
 
 func (f *putForm) op() (op kv.Op, err error) {
@@ -401,6 +410,7 @@ func (f *pairForm) pair() (key string, v []byte, err error) {
 }
 
 func newRangeForm(r kv.Range) (f rangeForm) {
+	r = r.Short()
 	if prefix, ok := r.Prefix(); ok {
 		f.Prefix, f.PrefixBase64 = split(prefix)
 		return f
@@ -432,6 +442,9 @@ func (f *rangeForm) bounds() (r kv.Range, given bool, err error) {
 }
 
 func newCondForm(c *kv.Cond) (*condForm, error) {
+	if err := checkCondFields(c); err != nil {
+		return nil, err
+	}
 	f := &condForm{keyForm: newKeyForm(c.Key)}
 	if c.Range != nil {
 		f = &condForm{rangeForm: newRangeForm(*c.Range)}

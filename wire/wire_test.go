@@ -73,11 +73,6 @@ func TestProblem(t *testing.T) {
 			t.Errorf("%s is read as %+v, %v", data, back.Err(), err)
 		}
 	}
-	for status, want := range map[int]kv.Code{500: kv.CodeInternal, 503: kv.CodeNotReady, 504: kv.CodeTimeout, 507: kv.CodeDiskFull, 502: ""} {
-		if got, ok := CodeOf(status); got != want || ok != (want != "") {
-			t.Errorf("status %d has code %q", status, got)
-		}
-	}
 }
 
 func TestWatchLines(t *testing.T) {

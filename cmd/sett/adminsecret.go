@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/base/authority"
+	"github.com/settkv/sett/internal/certs"
 	"github.com/settkv/sett/node"
 )
 
@@ -25,7 +25,7 @@ func (c *connection) useAdminSecret() error {
 	if err != nil {
 		return usagef("%s: %w", adminSecretVariable, err)
 	}
-	trust, err := authority.Client(secrets[:1])
+	trust, err := certs.ClientConfig(secrets[:1])
 	if err != nil {
 		return err
 	}

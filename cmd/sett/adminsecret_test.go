@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/base/authority"
-	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/certs"
 	"github.com/settkv/sett/node"
+	"github.com/settkv/sett/test/check"
 )
 
 func TestAdminSecretGivesItsTokenOnlyToItsNodes(t *testing.T) {
@@ -21,7 +21,7 @@ func TestAdminSecretGivesItsTokenOnlyToItsNodes(t *testing.T) {
 	check.Must(t, os.WriteFile(file, []byte(sett(t, "", nil, "secret", "new").out), 0o600))
 	secrets, err := (&config.Config{ClusterSecretFile: file}).Secrets()
 	check.Must(t, err)
-	issuer, err := authority.NewIssuer(secrets)
+	issuer, err := certs.NewIssuer(secrets)
 	check.Must(t, err)
 	token, err := node.RecoveryToken(secrets[0])
 	check.Must(t, err)

@@ -7,14 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/settkv/sett/internal/base/input"
+	"github.com/settkv/sett/kv/input"
 )
 
 // auditRecord has the fields of a line of the audit log that the table shows.
@@ -33,7 +32,8 @@ type auditRecord struct {
 }
 
 func (a *app) auditCommand() *cobra.Command {
-	var token, since string
+	var token string
+	var from time.Time
 	var refused bool
 	cmd := &cobra.Command{
 		Use:   "audit [FILE]",
@@ -47,29 +47,27 @@ out.
 	}
 	out := a.outputFlag(cmd)
 	cmd.Flags().Var((*nonEmpty)(&token), "token", "only requests with the token of this name")
-	cmd.Flags().Var((*nonEmpty)(&since), "since", "only requests of the last 2h, for example, or since a time such as 2026-01-02T15:04:05Z")
+	cmd.Flags().Var(parsed(&from, "", parseSince), "since",
+		"only requests of the last 2h, for example, or since a time such as 2026-01-02T15:04:05Z")
 	cmd.Flags().BoolVar(&refused, "refused", false, "only requests that were rejected")
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
-		from, err := parseSince(since)
+		if len(args) > 0 && args[0] == "" {
+			return usagef("FILE is empty (is a shell variable unset?); to read standard input, leave it out")
+		}
+		in, err := a.openFile(cmp.Or(args...))
 		if err != nil {
 			return err
 		}
-		in := a.in
-		if len(args) > 0 && args[0] != "-" {
-			path, err := input.Path(args[0])
-			if err != nil {
-				return usagef("bad FILE %q: %w", args[0], err)
-			}
-			f, err := os.Open(path)
-			if err != nil {
-				return err
-			}
-			defer f.Close()
-			in = f
-		}
-		return printAudit(a.out, out.output, input.Text(in), func(r *auditRecord) bool {
+		defer in.Close()
+		known := token == ""
+		err = printAudit(a.out, out.output, input.Text(in), func(r *auditRecord) bool {
+			known = known || r.Token == token
 			return (token == "" || r.Token == token) && (!refused || r.Outcome == "refused") && !r.Time.Before(from)
 		})
+		if err == nil && !known {
+			return &codedError{exitNotFound, fmt.Errorf("the log has no request with the token %s", shownName(token))}
+		}
+		return err
 	}
 	return cmd
 }
@@ -78,15 +76,12 @@ out.
 var plainSlashes = strings.NewReplacer("%2F", "/", "%2f", "/")
 
 func parseSince(text string) (time.Time, error) {
-	if text == "" {
-		return time.Time{}, nil
-	}
 	if t, err := time.Parse(time.RFC3339, strings.ToUpper(strings.TrimSpace(text))); err == nil {
 		return t, nil
 	}
 	d, err := input.Duration(text)
 	if err != nil {
-		return time.Time{}, usagef("bad value %q for --since: want a duration such as 2h, or a time such as 2026-01-02T15:04:05Z", text)
+		return time.Time{}, errors.New("want a duration such as 2h, or a time such as 2026-01-02T15:04:05Z")
 	}
 	return time.Now().Add(-d), nil
 }

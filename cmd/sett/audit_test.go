@@ -41,6 +41,9 @@ func TestAuditCommand(t *testing.T) {
 	if r := sett(t, log, nil, "audit"); r.code != 0 || strings.Count(r.out, "\n") != 4 || !strings.HasPrefix(r.out, "TIME ") {
 		t.Errorf("%+v", r)
 	}
+	if r := sett(t, "", nil, "audit", ""); r.code != exitUsage {
+		t.Errorf("an empty FILE: %+v", r)
+	}
 	for args, want := range map[string]int{"audit --since yesterday": 2, "audit --output xml": 2, "audit --token=": 2, "audit /nonexistent": 1} {
 		if r := sett(t, log, nil, strings.Fields(args)...); r.code != want || r.stderr == "" {
 			t.Errorf("%s: %+v, want exit code %d", args, r, want)

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/test/long"
 )
 
 // Tokens are handed out, used, replaced and revoked by the command line, and the cluster secret makes a new administrator.

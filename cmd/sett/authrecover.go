@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/base/adminname"
+	"github.com/settkv/sett/internal/access"
 	"github.com/settkv/sett/kv"
 )
 
@@ -22,9 +22,9 @@ func (a *app) recoverToken(ctx context.Context, cl *client.Client, token string)
 	if err != nil {
 		return err
 	}
-	want := adminname.Usual
+	want := access.UsualAdminName
 	for n := 1; ; n++ {
-		name := adminname.Choose(want, policies, tokens)
+		name := access.ChooseAdminName(want, policies, tokens)
 		err := cl.PutPolicy(ctx, kv.Policy{Name: name, Cluster: []kv.Permission{kv.PermissionAuth}})
 		if err == nil {
 			t := kv.Token{Name: name, Policy: name, Hash: kv.HashToken(token)}
@@ -33,9 +33,9 @@ func (a *app) recoverToken(ctx context.Context, cl *client.Client, token string)
 		shared := errors.Is(err, kv.ErrStandby) && cl.StandbyPhase() == kv.StandbyFollowing ||
 			errors.Is(err, kv.ErrConflict) && cl.StandbyPhase() == kv.StandbyFenced
 		if err == nil && name != want {
-			a.warnOf(fmt.Sprintf("the token is named %s, because %s is in other use, and stays", name, want))
+			a.tell("the token is named %s, because %s is in other use, and stays", name, want)
 		}
-		// With a free name the error has another cause, such as a silent source among the endpoints.
+		// With a free name the error has another cause.
 		exists := slices.ContainsFunc(policies, func(p kv.Policy) bool { return p.Name == name }) ||
 			slices.ContainsFunc(tokens, func(t kv.Token) bool { return t.Name == name })
 		if !shared || n > 1 && !exists {

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/settkv/sett/internal/testing/check"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/test/check"
+	"github.com/settkv/sett/test/long"
 )
 
 func TestSecretLetsTheOperatorIntoALockedOutStandby(t *testing.T) {
@@ -26,9 +26,9 @@ func TestSecretLetsTheOperatorIntoALockedOutStandby(t *testing.T) {
 	east.do("put k v")
 	west(old, old).do(follow)
 	rotated := east.run("token rotate admin", exitDone, `sett_\S+`)[0]
-	west(old, "").await("get k", "the source rejects this standby")
+	west(old, "").await("get k --consistency stale", "the source rejects this standby")
 	west(rotated, rotated).await(follow, "run sett auth recover")
 	own := west("", "").run("auth recover --cluster-secret-file DIR/secret", exitDone, `sett_\S+`)[0]
 	west(own, rotated).do(follow)
-	west(rotated, "").run("get k", exitDone, "^v")
+	west(rotated, "").run("get k --consistency stale", exitDone, "^v")
 }

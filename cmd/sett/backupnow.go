@@ -2,14 +2,12 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
 )
 
 // addBackupNow adds --now to the command that saves a file.
@@ -28,7 +26,7 @@ waits until that is verified.`
 			return usagef("--now saves at the cluster's backup-target; leave out --now or the file")
 		}
 		for _, name := range []string{
-			"since", "replaced", "from", "rate", "force", "at", "revision", "pass-file", "key-file",
+			"since", "replaced", "consistency", "from", "rate", "force", "at", "revision", "pass-file", "key-file",
 		} {
 			if cmd.Flags().Changed(name) {
 				return usagef("--now uses the cluster's backup settings; leave out --%s", name)
@@ -46,9 +44,6 @@ waits until that is verified.`
 
 func (c *connection) backupNow(ctx context.Context, cl *client.Client) error {
 	saved, err := cl.BackupNow(ctx)
-	if errors.Is(err, kv.ErrNotFound) {
-		return errors.New("the node's version of sett does not support --now; upgrade it, or name a file")
-	}
 	if err != nil {
 		return err
 	}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -16,12 +15,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/cmd/sett/bench"
+	"github.com/settkv/sett/cmd/sett/cli"
+	"github.com/settkv/sett/cmd/sett/daemon"
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/cli/advice"
-	"github.com/settkv/sett/internal/cli/bench"
-	"github.com/settkv/sett/internal/cli/daemon"
-	"github.com/settkv/sett/internal/cli/kubebench"
 	"github.com/settkv/sett/kv"
 )
 
@@ -33,8 +30,11 @@ const (
 )
 
 type benchFlags struct {
-	api, mix, valueSize, duration, consistency, prefix, user string
-	clients, keys, rate                                      int
+	bench.Load
+	api        bench.API
+	valueBytes uint64
+	user       string
+	rate       int
 
 	workload, rows string
 	scale          float64
@@ -72,21 +72,23 @@ latency counts from that time. It includes the wait for a free client, and up to
 a millisecond by which timers are late. Requests that still wait --timeout after
 the end are reported as unsent.
 
-Throughput and latencies cover the requests that succeeded. If any failed, the
-table counts them and the exit code is 1. --timeout limits each request.` + kubeBenchHelp,
+Throughput and latencies cover the requests that succeeded. If any failed or
+are unsent, the exit code is 1. --timeout limits each request.` + kubeBenchHelp,
 		Args: cobra.NoArgs,
 	}
-	f := benchFlags{prefix: "sett-bench/"}
+	f := benchFlags{Load: bench.Load{Prefix: "sett-bench/", Clients: 16, Keys: 10_000}}
 	fs := cmd.Flags()
-	fs.StringVar(&f.api, "api", string(bench.HTTP), "the client: http, http-bare, go, etcd or etcd-shared")
-	fs.StringVar(&f.mix, "mix", "put=50,get=50", "the weights of the operations put and get")
-	fs.IntVar(&f.clients, "clients", 16, "number of concurrent clients")
-	fs.StringVar(&f.valueSize, "value-size", "256", "size of a value, such as 256 or 4KiB")
-	fs.IntVar(&f.keys, "keys", 10_000, "number of keys")
-	fs.StringVar(&f.duration, "duration", "10s", "how long to measure")
-	fs.IntVar(&f.rate, "rate", 0, "requests a second of all clients together; 0 is a closed loop")
-	fs.StringVar(&f.consistency, "consistency", "linearizable", "of gets: linearizable, leader or stale (etcd's serializable)")
-	fs.Var((*nonEmpty)(&f.prefix), "prefix", "the start of all keys")
+	fs.Var(parsed(&f.api, string(bench.HTTP), bench.ParseAPI), "api",
+		"the client: http, http-bare, go, etcd or etcd-shared")
+	fs.Var(parsed(&f.Mix, "put=50,get=50", bench.ParseMix), "mix", "the weights of the operations put and get")
+	fs.Var(between(&f.Clients, 1, maxBenchClients), "clients", "number of concurrent clients")
+	fs.Var(parsed(&f.valueBytes, "256", config.ParseSize), "value-size", "size of a value, such as 256 or 4KiB")
+	fs.Var(between(&f.Keys, 1, bench.MaxKeys), "keys", "number of keys")
+	fs.Var(parsed(&f.Duration, "10s", positive), "duration", "how long to measure")
+	fs.Var(between(&f.rate, 0, maxBenchRate), "rate", "requests a second of all clients together; 0 is a closed loop")
+	fs.Var(parsed(&f.Consistency, "linearizable", consistency), "consistency",
+		"of gets: linearizable, leader or stale (etcd's serializable)")
+	fs.Var((*nonEmpty)(&f.Prefix), "prefix", "the start of all keys")
 	fs.Var((*nonEmpty)(&f.user), "user", "log in to etcd as this user, with the token as the password")
 	fs.StringVar(&f.workload, "workload", "random", "random (puts and gets) or kubernetes")
 	fs.Var((*nonEmpty)(&f.rows), "rows", "kubernetes: the loads and rows to run, with commas (default all but big)")
@@ -98,19 +100,21 @@ table counts them and the exit code is 1. --timeout limits each request.` + kube
 		if err != nil {
 			return err
 		}
-		chosenBy := "--api " + input.Word(f.api)
+		chosenBy := "--api " + string(f.api)
 		if kubernetes {
-			f.api, chosenBy = string(bench.Etcd), "--workload kubernetes"
+			f.api, chosenBy = bench.Etcd, "--workload kubernetes"
 		}
-		l, err := f.load()
-		if err != nil {
-			return err
+		if limit := min(maxInputBytes, maxBenchFlightBytes/f.Clients); f.valueBytes > uint64(limit) {
+			return usagef("bad value for --value-size: want at most %d bytes with %d clients", limit, f.Clients)
 		}
+		l := f.Load
+		l.Prefix += strings.ToLower(rand.Text()[:10]) + "-"
+		l.Rate, l.ValueBytes = float64(f.rate), int(f.valueBytes)
 		t, err := f.target(conn, l, chosenBy)
 		if err != nil {
 			return err
 		}
-		var kube kubebench.Config
+		var kube bench.KubeConfig
 		if kubernetes {
 			if kube, err = f.kubeConfig(fs, t, l); err != nil {
 				return err
@@ -133,47 +137,16 @@ table counts them and the exit code is 1. --timeout limits each request.` + kube
 	return cmd
 }
 
-func (f benchFlags) load() (l bench.Load, err error) {
-	between := func(flag string, n, low, high int) error {
-		if n < low || n > high {
-			return usagef("bad value %d for %s: want %d to %d", n, flag, low, high)
-		}
-		return nil
-	}
-	if err := cmp.Or(between("--clients", f.clients, 1, maxBenchClients), between("--keys", f.keys, 1, bench.MaxKeys), between("--rate", f.rate, 0, maxBenchRate)); err != nil {
-		return l, err
-	}
-	l = bench.Load{Prefix: f.prefix + strings.ToLower(rand.Text()[:10]) + "-", Keys: f.keys, Clients: f.clients, Rate: float64(f.rate)}
-	if l.Mix, err = bench.ParseMix(f.mix); err != nil {
-		return l, usagef("bad value %q for --mix: %w", f.mix, err)
-	}
-	size, err := config.ParseSize(f.valueSize)
-	if limit := min(maxInputBytes, maxBenchFlightBytes/f.clients); err == nil && size > uint64(limit) {
-		err = fmt.Errorf("want at most %d bytes with %d clients", limit, f.clients)
-	}
-	if err != nil {
-		return l, usagef("bad value %q for --value-size: %w", f.valueSize, err)
-	}
-	l.ValueBytes = int(size)
-	if l.Consistency, err = parseConsistency(f.consistency); err != nil {
-		return l, err
-	}
-	l.Duration, err = positiveDuration("--duration", f.duration)
-	return l, err
-}
-
 // target returns the cluster and the client. chosenBy is the flag that has chosen the client.
 func (f benchFlags) target(conn *connection, l bench.Load, chosenBy string) (t bench.Target, err error) {
-	cl, err := conn.dial() // checks the endpoints and completes their URLs
+	cl, err := conn.dial() // checks the flags
 	if err != nil {
 		return t, err
 	}
 	defer cl.Close()
-	t = bench.Target{Endpoints: cl.Endpoints(), Token: conn.token, User: f.user, TLS: conn.trust, Timeout: conn.limit}
-	t.API, err = bench.ParseAPI(f.api)
+	t = bench.Target{Endpoints: conn.endpoints, Token: conn.token, User: f.user, TLS: conn.trust, Timeout: conn.limit}
+	t.API = f.api
 	switch {
-	case err != nil:
-		return t, usagef("bad value %q for --api: %w", f.api, err)
 	case t.API.IsEtcd() && l.Consistency == kv.Leader:
 		return t, usagef("etcd's API has no --consistency leader: use linearizable or stale")
 	case t.API.IsEtcd() && t.Endpoints[0] == client.DefaultEndpoint && !conn.cmd.Flags().Changed("endpoints"):
@@ -205,7 +178,7 @@ func runBench(ctx context.Context, conn *connection, t bench.Target, l bench.Loa
 		cleanErr := bench.Clean(context.WithoutCancel(ctx), t, l, sent)
 		show("")
 		if cleanErr != nil {
-			err = errors.Join(err, fmt.Errorf("keys with the prefix %q may be left, because their delete failed: %s", l.Prefix, advice.Line(cleanErr)))
+			err = errors.Join(err, fmt.Errorf("keys with the prefix %q may be left, because their delete failed: %s", l.Prefix, cli.Line(cleanErr)))
 		}
 	}()
 	if ctx.Err() != nil {
@@ -229,23 +202,16 @@ func runBench(ctx context.Context, conn *connection, t bench.Target, l bench.Loa
 	if err := printBench(conn, t, l, r); err != nil {
 		return err
 	}
-	if r.Unsent > 0 {
-		fmt.Fprintf(conn.app.err, "sett: %d requests were never sent, so the latencies are too low; lower --rate or raise --clients\n", r.Unsent)
-	}
 	switch {
 	case r.Errors > 0:
-		return fmt.Errorf("%d of %d requests failed; the first: %s", r.Errors, r.Errors+r.Count, advice.Line(r.FirstError))
+		return fmt.Errorf("%d of %d requests failed; the first: %s", r.Errors, r.Errors+r.Count, cli.Line(r.FirstError))
 	case ctx.Err() != nil:
 		return errors.New("interrupted; the figures cover the time until then")
+	case r.Unsent > 0:
+		return fmt.Errorf("%d requests were never sent, so the latencies are too low; lower --rate or raise --clients",
+			r.Unsent)
 	}
 	return nil
-}
-
-// showStatus writes a line that replaces the last one, if standard error is a terminal.
-func (a *app) showStatus(text string) {
-	if isTerminal(a.err) {
-		fmt.Fprint(verbatim(a.err), "\r\x1b[K"+text)
-	}
 }
 
 // benchOutput is the JSON output of sett bench.
@@ -299,7 +265,7 @@ func printBench(conn *connection, t bench.Target, l bench.Load, r bench.Result) 
 		Seconds: float64(r.Took.Milliseconds()) / 1000, benchStats: newBenchStats(r.Stats), Unsent: r.Unsent, Operations: map[string]benchStats{},
 	}
 	if r.FirstError != nil {
-		out.FirstError = advice.Line(r.FirstError)
+		out.FirstError = cli.Line(r.FirstError)
 	}
 	rows := [][]string{{"OPERATION", "OPS", "ERRORS", "OPS/S", "MEAN", "P50", "P90", "P99", "P99.9", "MAX"}}
 	for op, s := range r.ByOp {

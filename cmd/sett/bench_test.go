@@ -15,8 +15,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/settkv/sett/internal/testing/long"
-	"github.com/settkv/sett/internal/testing/procs"
+	"github.com/settkv/sett/test/long"
+	"github.com/settkv/sett/test/procs"
 )
 
 func TestBenchWithEachAPILeavesOtherKeysAlone(t *testing.T) {

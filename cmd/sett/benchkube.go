@@ -11,9 +11,8 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/cli/bench"
-	"github.com/settkv/sett/internal/cli/kubebench"
+	"github.com/settkv/sett/cmd/sett/bench"
+	"github.com/settkv/sett/kv/input"
 )
 
 const kubeBenchHelp = `
@@ -66,8 +65,8 @@ func (f benchFlags) isKubernetes(fs *pflag.FlagSet) (bool, error) {
 }
 
 // kubeConfig returns the run that the flags describe. l has their parsed values.
-func (f benchFlags) kubeConfig(fs *pflag.FlagSet, t bench.Target, l bench.Load) (kubebench.Config, error) {
-	cfg := kubebench.Config{Target: t, Prefix: l.Prefix, Scale: f.scale, Rate: f.rate, Compact: f.compact}
+func (f benchFlags) kubeConfig(fs *pflag.FlagSet, t bench.Target, l bench.Load) (bench.KubeConfig, error) {
+	cfg := bench.KubeConfig{Target: t, Prefix: l.Prefix, Scale: f.scale, Rate: f.rate, Compact: f.compact}
 	if f.rows != "" {
 		for name := range strings.SplitSeq(f.rows, ",") {
 			cfg.Rows = append(cfg.Rows, input.Word(name))
@@ -79,13 +78,13 @@ func (f benchFlags) kubeConfig(fs *pflag.FlagSet, t bench.Target, l bench.Load) 
 	if fs.Changed("keys") {
 		cfg.Pods = l.Keys
 	}
-	loads, err := kubebench.Loads(cfg.Rows)
+	loads, err := bench.KubeLoads(cfg.Rows)
 	switch {
 	case err != nil:
 		return cfg, usagef("bad value %q for --rows: %w", f.rows, err)
 	case !(f.scale > 0 && f.scale <= maxBenchScale):
 		return cfg, usagef("bad value %v for --scale: want more than 0, and at most %d", f.scale, maxBenchScale)
-	case cfg.Pods+cfg.Rate > 0 && !slices.Contains(loads, kubebench.Big):
+	case cfg.Pods+cfg.Rate > 0 && !slices.Contains(loads, bench.KubeBig):
 		return cfg, usagef("with --workload kubernetes, --keys and --rate need --rows big")
 	}
 	return cfg, nil
@@ -94,22 +93,22 @@ func (f benchFlags) kubeConfig(fs *pflag.FlagSet, t bench.Target, l bench.Load) 
 // kubeBenchOutput is the JSON output of sett bench --workload kubernetes.
 type kubeBenchOutput struct {
 	Scale float64         `json:"scale"`
-	Rows  []kubebench.Row `json:"rows"`
+	Rows  []bench.KubeRow `json:"rows"`
 }
 
 // runKubeBench runs the loads and prints their rows, also those before a failure or an interrupt.
-func runKubeBench(ctx context.Context, conn *connection, cfg kubebench.Config) error {
+func runKubeBench(ctx context.Context, conn *connection, cfg bench.KubeConfig) error {
 	out := kubeBenchOutput{Scale: cfg.Scale}
 	table := [][]string{{"ROW", "OPS", "ERRORS", "OPS/S", "P50", "P99", "WORK AT SCALE 1"}}
-	cfg.Report = func(r kubebench.Row) {
+	cfg.Report = func(r bench.KubeRow) {
 		cells := kubeBenchCells(r)
 		out.Rows, table = append(out.Rows, r), append(table, cells)
 		conn.app.showStatus(fmt.Sprintf("measured %s: %s ops/s, %d errors", cells[0], cells[3], r.Errors))
 	}
-	loads, err := kubebench.Loads(cfg.Rows)
+	loads, err := bench.KubeLoads(cfg.Rows)
 	for i := 0; i < len(loads) && err == nil; i++ {
 		conn.app.showStatus("running " + loads[i])
-		err = kubebench.Run(ctx, cfg, loads[i])
+		err = bench.RunKube(ctx, cfg, loads[i])
 	}
 	conn.app.showStatus("")
 	if len(out.Rows) > 0 {
@@ -118,7 +117,7 @@ func runKubeBench(ctx context.Context, conn *connection, cfg kubebench.Config) e
 	return err
 }
 
-func kubeBenchCells(r kubebench.Row) []string {
+func kubeBenchCells(r bench.KubeRow) []string {
 	if r.LeftOut {
 		return []string{r.Name, "", "", "", "", "", r.Work + " (left out: it needs --compact)"}
 	}

@@ -17,8 +17,8 @@ import (
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 
 	"github.com/settkv/sett/backup"
-	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/long"
 )
 
 // emptyBackup is a backup without keys.

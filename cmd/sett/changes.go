@@ -5,15 +5,14 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
 	"github.com/settkv/sett/wire"
 )
 
@@ -24,6 +23,7 @@ func (a *app) selectionFlags(cmd *cobra.Command, q *kv.Selection) {
 	fs.StringArrayVar(&q.Prefixes, "prefix", nil, "only keys with this prefix; repeat it for several")
 	fs.StringArrayVar(&q.Patterns, "match", nil, matchUsage)
 	fs.Var((*nonEmpty)(&q.Author), "author", "only changes by this token, user or address")
+	prepare(cmd, func([]string) error { return checkPrefixes(cmd, q.Prefixes) })
 	prepare(cmd, func(args []string) error { return a.completeSelection(q, args) })
 }
 
@@ -31,9 +31,6 @@ func (a *app) selectionFlags(cmd *cobra.Command, q *kv.Selection) {
 func (a *app) completeSelection(q *kv.Selection, args []string) (err error) {
 	if !q.Until.IsZero() && q.Until.Nanosecond() == 0 { // the table shows whole seconds
 		q.Until = q.Until.Add(time.Second - time.Millisecond)
-	}
-	if slices.ContainsFunc(q.Prefixes, func(p string) bool { return strings.Contains(p, "*") }) {
-		a.warnOf("in --prefix, * is an ordinary character; --match takes a pattern")
 	}
 	if len(args) > 0 {
 		q.From, q.To, err = parseRevisions(args[0])
@@ -66,9 +63,10 @@ func (a *app) changesCommand() *cobra.Command {
 		Long: `List the revisions that the cluster still keeps, with their times and authors. It lists
 the last 50, unless REV, --since or --limit is given. It shows only keys that the token may read,
 and authors only with the permission audit. --output json prints a line for each revision.
+The exit code is 3 if no change matches REV, --prefix, --match or --author.
 
 A TARGET is the backup-target of a cluster: a directory or s3://BUCKET/PREFIX. The command then
-lists the changes that are saved there, and needs no cluster.
+lists the changes that are saved there, and needs no cluster. It exits with 1 if the list spans a gap.
 
   sett changes --prefix shop/ --since 1h
   sett changes --kind delete --author deploy-ci --keys
@@ -84,6 +82,9 @@ lists the changes that are saved there, and needs no cluster.
 	keys := cmd.Flags().Bool("keys", false, "name the keys of each revision, up to 10000")
 	conn := a.connectionFlags(cmd)
 	cmd.RunE = func(*cobra.Command, []string) error {
+		if len(*kinds) == 0 && cmd.Flags().Changed("kind") {
+			return usagef("--kind is empty; give it a value, or leave the flag out")
+		}
 		for _, k := range *kinds {
 			q.Kinds = append(q.Kinds, kv.ChangeKind(k))
 		}
@@ -115,14 +116,24 @@ func (c *connection) changes(ctx context.Context, cl *client.Client, q kv.Change
 		if q.To, q.Until = page.Next, (time.Time{}); page.Next != 0 {
 			continue
 		}
-		if listed == 0 {
-			fmt.Fprintln(c.app.err, "sett: no change matches")
-		}
 		if page.OldestRevision > 1 && q.From <= page.OldestRevision && !q.Since.After(page.OldestTime) {
 			fmt.Fprintln(c.app.err, "sett: "+historyReach(page.OldestRevision, page.OldestTime))
 		}
+		if listed == 0 {
+			return c.app.noChange(q.Selection)
+		}
 		return nil
 	}
+}
+
+// noChange ends an empty list of changes. That is an error if q names keys, an author or revisions, which may be
+// mistyped. A quiet time is none.
+func (a *app) noChange(q kv.Selection) error {
+	if len(q.Prefixes)+len(q.Patterns) > 0 || q.Author != "" || q.From != 0 {
+		return kv.Errorf(kv.CodeNotFound, "no change matches")
+	}
+	a.tell("no change matches")
+	return nil
 }
 
 // historyReach says how far back the history goes.
@@ -183,18 +194,11 @@ func describeRevision(r *kv.RevisionSummary) string {
 	var parts []string
 	for i, n := range []uint64{r.Created, r.Updated, r.Deleted, r.Expired} {
 		if n > 0 {
-			parts = append(parts, []string{"created ", "updated ", "deleted ", "expired "}[i]+keyCount(n))
+			parts = append(parts, []string{"created ", "updated ", "deleted ", "expired "}[i]+counted(n, "key"))
 		}
 	}
 	if r.Prefix == "" {
 		return strings.Join(parts, ", ")
 	}
 	return strings.Join(parts, ", ") + " in " + shownName(r.Prefix)
-}
-
-func keyCount(n uint64) string {
-	if n == 1 {
-		return "1 key"
-	}
-	return fmt.Sprintf("%d keys", n)
 }

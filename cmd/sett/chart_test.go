@@ -39,9 +39,9 @@ func TestChartSchemaListsTheSettings(t *testing.T) {
 	}
 	// The chart sets these itself, or can't work with them.
 	known := strings.Fields(`config id data-dir http-addr http-advertise probe-addr probe-tls etcd-addr etcd-advertise raft-addr raft-advertise
-		gossip-addr gossip-advertise bootstrap-expect join nonvoter cluster-secret cluster-secret-file gossip-key insecure
+		gossip-addr gossip-advertise bootstrap-expect join nonvoter cluster-secret cluster-secret-file insecure
 		tls-cert tls-key tls-client-ca backup-target backup-interval backup-keep backup-keep-for
-		secure tls-names hold-feature-level`)
+		secure tls-names hold-feature-level home`)
 	settings := values.Properties["settings"]
 	known = append(known, slices.DeleteFunc(settings.PropertyNames.Enum, func(name string) bool { return name == "badger" })...)
 	for _, name := range settings.Properties["badger"].PropertyNames.Enum {

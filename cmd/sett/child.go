@@ -8,7 +8,7 @@ import (
 	"syscall"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/cli/supervise"
+	"github.com/settkv/sett/cmd/sett/supervise"
 )
 
 // exitCannotStart is the exit code of shells for a command that is not found.

@@ -16,10 +16,10 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/settkv/sett/internal/cli/survey"
-	"github.com/settkv/sett/internal/testing/faultnet"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/cmd/sett/status"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/faultnet"
+	"github.com/settkv/sett/test/long"
 )
 
 // result is the result of a command line.
@@ -136,6 +136,9 @@ func (f *fake) serve(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusCreated)
 	case isKey:
 		w.WriteHeader(http.StatusNoContent)
+	case r.URL.Query().Get("start") == "k":
+		_, _ = io.WriteString(w, `{"revision":12,"count":1,"more":false,
+			"items":[{"key":"k","value":"v","create_revision":5,"mod_revision":7,"version":2}]}`)
 	case r.URL.Path == "/v1/txn":
 		_, _ = io.WriteString(w, `{"succeeded":true,"revision":12,"results":[{"get":{"key":"k","value":"v","create_revision":5,"mod_revision":7,"version":2}}]}`)
 	case r.URL.Path == "/v1/cluster":
@@ -181,7 +184,7 @@ func TestExitCodes(t *testing.T) {
 		{"incr k", 0},
 		{"append k v", 0},
 		{"members", 0},
-		{"status", 0},
+		{"status", 1}, // n2 is gone
 		{"health", 0},
 		{"join --id n4 --raft-addr h:1 --http-addr h:2", 0},
 		{"leave --force", 0},
@@ -359,13 +362,14 @@ func TestStatusTable(t *testing.T) {
 	r := sett(t, "", env, "status")
 	lines := strings.Split(strings.TrimSpace(r.out), "\n")
 	if len(lines) != 5 || !strings.HasPrefix(lines[1], "n1  ready") || !strings.Contains(lines[1], "2.0MiB") ||
-		!strings.HasPrefix(lines[2], "n2  unreachable (gone to the leader)  ") ||
-		!strings.HasPrefix(lines[4], "n2 is unreachable (gone to the leader): cannot connect to ") {
+		!strings.HasPrefix(lines[2], "n2  down  ") ||
+		!strings.HasPrefix(lines[4], "n2 is down: cannot connect to ") {
 		t.Errorf("%s%s", r.out, r.stderr)
 	}
 	r = sett(t, "", env, "status", "--output", "json")
-	var nodes []survey.Node
-	if err := json.Unmarshal([]byte(r.out), &nodes); err != nil || len(nodes) != 2 || nodes[0].Keys != 4 || nodes[1].Lag != 2 {
+	var nodes []status.Node
+	if err := json.Unmarshal([]byte(r.out), &nodes); err != nil || len(nodes) != 2 || nodes[0].Keys != 4 ||
+		nodes[1].Lag != 2 || nodes[1].Health != "unreachable (gone to the leader)" {
 		t.Errorf("%s: %v", r.out, err)
 	}
 	r = sett(t, "", env, "members", "--output", "json")
@@ -384,7 +388,7 @@ func TestSilentEndpoints(t *testing.T) {
 	f := newFake(t)
 	env := []string{"SETT_ENDPOINTS=" + f.URL + "," + f.gone + "," + faultnet.DeadAddr(t), "SETT_TIMEOUT=1m"}
 	r := sett(t, "", env, "status", "--output", "json")
-	var nodes []survey.Node
+	var nodes []status.Node
 	if err := json.Unmarshal([]byte(r.out), &nodes); err != nil || len(nodes) != 3 || nodes[1].ID != "n2" || nodes[2].ID != "" {
 		t.Errorf("%s: %v", r.out, err)
 	}
@@ -446,13 +450,14 @@ func TestArgumentsWithADash(t *testing.T) {
 	t.Parallel()
 	f := newFake(t)
 	env := []string{"SETT_ENDPOINTS=" + f.URL}
+	const dash = " is not a flag of sett, put -- before the arguments, or before a command to run; see "
 	for line, want := range map[string]string{
-		"put k -5":         `; if -5 is not a flag, put -- before the arguments: sett put -- KEY [VALUE]; see "sett put --help"`,
+		"put k -5":         "; if -5" + dash + `"sett put --help"`,
 		"put k --abc":      `unknown flag: --abc; see "sett put --help"`,
-		"get -x":           `; if -x is not a flag, put -- before the arguments: sett get -- KEY; see "sett get --help"`,
-		"del -x":           `; if -x is not a flag, put -- before the arguments: sett del -- KEY; see "sett del --help"`,
-		"lock x sh -c ls":  `; if -c is for the command, put -- before the command: sett lock NAME [-- COMMAND [ARG...]]; see "sett lock --help"`,
+		"get -x":           "; if -x" + dash + `"sett get --help"`,
+		"lock x sh -c ls":  "; if -c" + dash + `"sett lock --help"`,
 		"status --x":       `unknown flag: --x; see "sett status --help"`,
+		"status -x":        `'x' in -x; see "sett status --help"`,
 		"ls --limit x a b": `; see "sett ls --help"`,
 	} {
 		r := sett(t, "", env, strings.Fields(line)...)
@@ -470,13 +475,16 @@ func TestErrorLines(t *testing.T) {
 	f := newFake(t)
 	env := []string{"SETT_ENDPOINTS=" + f.URL, "SETT_TIMEOUT=1m"}
 	for line, want := range map[string]string{
-		"put guarded v":               "sett: what; to do\n",
-		"get old":                     "sett: what; to do\n",
-		"get k --no-flag":             "sett: unknown flag: --no-flag; see \"sett get --help\"\n",
-		"snapshot save f --rate 1000": "sett: --rate is in bytes per second, 262144 or more: nodes close slower connections\n",
+		"put guarded v":   "sett: what; to do\n",
+		"get old":         "sett: what; to do\n",
+		"get k --no-flag": "sett: unknown flag: --no-flag; see \"sett get --help\"\n",
+		"snapshot save f --rate 1000": "sett: invalid argument \"1000\" for \"--rate\" flag: " +
+			"want 262144 bytes per second or more: " +
+			"nodes close slower connections; see \"sett snapshot save --help\"\n",
 		"dev --data-dir= --nodes 0": "sett: invalid argument \"\" for \"--data-dir\" flag: " +
 			"it is empty; give it a value (is a shell variable unset?); see \"sett dev --help\"\n",
-		"put k --ttl x v":   "sett: bad value \"x\" for --ttl: want a duration such as 30s, 1h30m or 7d, or a number of seconds\n",
+		"put k --ttl x v": "sett: invalid argument \"x\" for \"--ttl\" flag: want a duration such as 30s, 1h30m or 7d, " +
+			"or a number of seconds; see \"sett put --help\"\n",
 		"serve --id a/b":    "sett: bad value \"a/b\" for id (flag --id): want 1 to 128 letters, digits, dots, dashes or underscores\n",
 		"get k --output x":  "sett: bad value \"x\" for --output (or SETT_OUTPUT): want table, wide, json or raw\n",
 		"get k --timeout x": "sett: bad value \"x\" for --timeout (or SETT_TIMEOUT): want a duration such as 30s, 1h30m or 7d, or a number of seconds\n",

@@ -9,9 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
 	"github.com/settkv/sett/wire"
 )
 
@@ -22,44 +21,41 @@ func (a *app) compactCommand() *cobra.Command {
 afterwards, whatever undo-window says. REV may be a time, such as 1h (ago) or now.
 
 "sett compact now" also erases the values that the newest revision has replaced or deleted,
-such as a secret. Backups keep their copies. A standby of feature level 5 repeats the erasure.`,
+such as a secret. Backups keep their copies. A standby repeats the erasure.
+
+The exit code is 4 if a pin keeps a part of that history.`,
 	}
 	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
-		res, err := a.compact(ctx, cl, args[0])
-		if err != nil {
+		res, err := compact(ctx, cl, args[0], input.Word(args[0]) == "now")
+		switch {
+		case err != nil:
 			return err
+		case len(res.HeldBy) > 0:
+			err = fmt.Errorf("these pins keep the later history, and its deleted values: %s; "+
+				"run sett unpin, and compact again", strings.Join(res.HeldBy, ", "))
 		}
-		sentence := fmt.Sprintf("compacted to revision %d", res.To)
-		if len(res.HeldBy) > 0 {
-			sentence += " only, which these pins hold: " + strings.Join(res.HeldBy, ", ")
+		printed := conn.printResult(wire.Compaction(res), res.To, fmt.Sprintf("compacted to revision %d", res.To))
+		if err != nil {
+			return &codedError{exitPrecondition, err}
 		}
-		return conn.printResult(wire.Compaction(res), res.To, sentence)
+		return printed
 	})
 }
 
-// compact discards the history before a revision or a time. For "now" it warns if deleted values stay readable.
-func (a *app) compact(ctx context.Context, cl *client.Client, before string) (kv.Compaction, error) {
-	if input.Word(before) != "now" {
-		rev, err := revisionOrTime(ctx, cl, before)
-		if err != nil {
-			return kv.Compaction{}, err
-		}
-		return cl.Compact(ctx, rev)
+// compact discards all history, or that before a revision or a time.
+func compact(ctx context.Context, cl *client.Client, before string, all bool) (kv.Compaction, error) {
+	if all {
+		return cl.CompactAll(ctx)
 	}
-	res, err := cl.CompactAll(ctx)
-	switch {
-	case err != nil || res.Erased:
-	case len(res.HeldBy) > 0:
-		a.warnOf("pins keep deleted values readable; to erase them, run sett unpin and compact again")
-	default:
-		a.warnOf("below feature level 4, watches can still read the values that the newest revision has replaced; " +
-			"to erase them, write any other key and compact again")
+	rev, err := revisionOrTime(ctx, cl, before)
+	if err != nil {
+		return kv.Compaction{}, err
 	}
-	return res, err
+	return cl.Compact(ctx, rev)
 }
 
 func (a *app) pinCommand() *cobra.Command {
-	var ttl string
+	var ttl time.Duration
 	cmd := &cobra.Command{
 		Use:   "pin REV --ttl 1h",
 		Short: "Keep history from REV (a revision or a time) on, and print the pin's id",
@@ -67,23 +63,17 @@ func (a *app) pinCommand() *cobra.Command {
 	}
 	var o client.OnceOptions
 	onceFlag(cmd, &o.IdempotencyKey)
-	cmd.Flags().StringVar(&ttl, "ttl", "", fmt.Sprintf("how long to keep the history, at most %s", kv.MaxPinTTL))
+	cmd.Flags().Var(parsed(&ttl, "", positive), "ttl",
+		fmt.Sprintf("how long to keep the history, at most %s", kv.MaxPinTTL))
 	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
 		rev, err := revisionOrTime(ctx, cl, args[0])
 		if err != nil {
 			return err
 		}
-		if ttl == "" {
-			return usagef("pin needs --ttl, how long to hold the history, such as 1h")
+		if ttl == 0 || ttl > kv.MaxPinTTL {
+			return usagef("pin needs --ttl, how long to hold the history, such as 1h and at most %s", kv.MaxPinTTL)
 		}
-		d, err := config.ParseDuration(ttl)
-		if err != nil {
-			return usagef("bad value %q for --ttl: %w", ttl, err)
-		}
-		if d <= 0 || d > kv.MaxPinTTL {
-			return usagef("bad value %q for --ttl: want more than 0 and at most %s", ttl, kv.MaxPinTTL)
-		}
-		pin, err := cl.Pin(ctx, rev, d, o)
+		pin, err := cl.Pin(ctx, rev, ttl, o)
 		if err != nil {
 			return err
 		}

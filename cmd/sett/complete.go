@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/cli/contexts"
+	"github.com/settkv/sett/cmd/sett/contexts"
 	"github.com/settkv/sett/kv"
 )
 
@@ -65,7 +65,6 @@ func firstArgument(complete cobra.CompletionFunc) cobra.CompletionFunc {
 func (c *connection) completion(list completer) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
 		c.app.in = strings.NewReader("") // --token-file - must not wait for the terminal
-		c.triesOnce = true
 		cl, err := c.dial()
 		if err != nil {
 			return offer(nil, typed)

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -14,10 +15,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/cli/contexts"
-	"github.com/settkv/sett/internal/cli/survey"
+	"github.com/settkv/sett/cmd/sett/contexts"
+	"github.com/settkv/sett/cmd/sett/status"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
 )
 
 // connection holds the flags of every client command.
@@ -41,17 +42,18 @@ type connection struct {
 	limit time.Duration
 	// knowsStandby is set once the user needs no note that the cluster is a standby.
 	knowsStandby bool
-	silent       silentSite
 	// saves is the node whose data the command saves, if it has chosen one. The endpoints may name both sites.
-	saves *survey.Node
-	// triesOnce is set if the command does not wait for a node that is down.
-	triesOnce bool
+	saves *status.Node
+	// besideDev is true if only the current context chooses the cluster, while sett dev runs another one.
+	besideDev bool
+	// marksItem is true if the next item in JSON must say that its cluster requires tokens.
+	marksItem bool
 }
 
 // connectionFlags adds the flags of a client command to cmd. Their defaults come from the
 // environment and from the context.
 func (a *app) connectionFlags(cmd *cobra.Command) *connection {
-	c := &connection{printer: a.outputFlag(cmd), cmd: cmd, triesOnce: cmd.Name() == "health"}
+	c := &connection{printer: a.outputFlag(cmd), cmd: cmd}
 	addProfileFlags(cmd, &c.flags, func(variable string) string { return " (environment: " + variable + ")" })
 	c.user.add(cmd)
 	timeout := cmp.Or(a.getenv("SETT_TIMEOUT"), client.DefaultTimeout.String())
@@ -71,7 +73,11 @@ func (c *connection) resolve() error {
 	if c.trust != nil {
 		return nil
 	}
-	name, t, err := c.app.chooseContext(c.context, c.flags.Endpoints)
+	_ = c.parseTimeout() // dial reports the error
+	r := c.app.contextRequest()
+	r.Name, r.Endpoints = c.context, c.flags.Endpoints
+	r.OwnCA, r.Patience = r.OwnCA || c.flags.CACert != "", c.limit/3
+	name, t, err := contexts.Choose(contexts.Path(c.app.getenv), r)
 	if err != nil {
 		return err
 	}
@@ -84,10 +90,21 @@ func (c *connection) resolve() error {
 	if c.user.name != "" {
 		t.Token, t.TokenFile = "", ""
 	}
-	c.context, c.endpoints = name, t.Endpoints
+	if c.cmd.Flags().Changed("cacert") && t.CACert == "" {
+		return usagef("--cacert is empty (is a shell variable unset?); give it a file, or leave the flag out")
+	}
+	named := c.context != "" || c.app.getenv("SETT_CONTEXT") != "" ||
+		len(c.flags.Endpoints)+len(c.app.environProfile().Endpoints) > 0
+	if empty := c.app.emptyVariable("SETT_CONTEXT", "SETT_ENDPOINTS"); empty != "" && !named {
+		return usagef("%s is empty (is a shell variable unset?); for %s, unset it",
+			empty, cmp.Or(name, client.DefaultEndpoint))
+	}
+	c.besideDev = name != "" && !named && contexts.BesideDev(contexts.Path(c.app.getenv), t)
+	c.context = name
 	c.tokenFrom = c.tokenSource(t)
-	if len(c.endpoints) == 0 {
-		c.endpoints = []string{strings.TrimPrefix(client.DefaultEndpoint, "http://")} // see chooseScheme
+	c.endpoints, err = c.urls(t)
+	if err != nil {
+		return asUsage(err)
 	}
 	c.profile, c.files = t, input.Source(c.app.readCredential).Once()
 	c.token, c.trust, err = t.Credentials(c.files)
@@ -100,11 +117,36 @@ func (c *connection) resolve() error {
 	return c.useAdminSecret()
 }
 
+// urls returns the complete endpoints of t, or the default one.
+func (c *connection) urls(t contexts.Profile) ([]string, error) {
+	if len(t.Endpoints) == 0 {
+		t.Endpoints = []string{strings.TrimPrefix(client.DefaultEndpoint, "http://")}
+	}
+	t.Token = cmp.Or(t.Token, c.user.name) // a user's password needs TLS as a token does
+	return t.URLs()
+}
+
+// withPasswords returns endpoints with the passwords that the user has given for them. A client's results hide them.
+func (c *connection) withPasswords(endpoints []string) []string {
+	given, _ := c.urls(c.profile) // resolve has checked them
+	endpoints = slices.Clone(endpoints)
+	for _, g := range given {
+		if i := slices.Index(endpoints, input.WithoutPassword(g)); i >= 0 {
+			endpoints[i] = g
+		}
+	}
+	return endpoints
+}
+
 // getenv returns a variable without the blanks and the line end around it. So a blank variable counts as unset.
-func (a *app) getenv(name string) string {
-	for _, kv := range a.environ {
-		if v, ok := strings.CutPrefix(kv, name+"="); ok {
-			return input.Secret(v)
+func (a *app) getenv(name string) string { return input.Secret(input.Variable(a.environ, name)) }
+
+// emptyVariable returns the first of the variables that is set and names nothing, or "".
+func (a *app) emptyVariable(names ...string) string {
+	for _, name := range names {
+		isSet := func(variable string) bool { return strings.HasPrefix(variable, name+"=") }
+		if slices.ContainsFunc(a.environ, isSet) && len(endpointList(a.getenv(name))) == 0 {
+			return name
 		}
 	}
 	return ""
@@ -115,14 +157,16 @@ func (c *connection) dial(endpoints ...string) (cl *client.Client, err error) {
 	if err := cmp.Or(c.parseTimeout(), c.resolve()); err != nil {
 		return nil, err
 	}
+	if c.besideDev {
+		return nil, usagef("sett dev runs, but the current context is %s; choose one with --context %[1]s or "+
+			"--endpoints, or run sett context unset", c.context)
+	}
 	if len(endpoints) == 0 {
-		c.chooseScheme()
 		endpoints = c.endpoints
 	}
 	cl, err = client.New(client.Config{
-		Endpoints: endpoints, Timeout: c.limit, TLS: c.trust,
+		Endpoints: c.withPasswords(endpoints), Timeout: c.limit, TLS: c.trust,
 		Token: c.token, User: c.user.name, Password: c.user.password,
-		OnStandbyChange: c.warnOfSilentSite,
 	})
 	return cl, asUsage(err)
 }
@@ -133,18 +177,17 @@ func (c *connection) parseTimeout() (err error) {
 }
 
 // surveyor returns a surveyor of the endpoints of cl, which is a result of dial.
-func (c *connection) surveyor(cl *client.Client) *survey.Surveyor {
-	return &survey.Surveyor{Client: cl, Timeout: c.limit, Dial: c.dial, Warn: c.warn}
+func (c *connection) surveyor(cl *client.Client) *status.Surveyor {
+	return &status.Surveyor{Client: cl, Timeout: c.limit, Dial: c.dial, Warn: c.warn}
 }
 
 // do calls fn with a client and a context that ends after --timeout or at a signal.
 func (c *connection) do(fn func(context.Context, *client.Client) error) error {
-	limited := func(ctx context.Context, cl *client.Client) error {
+	return c.stream(func(ctx context.Context, cl *client.Client) error {
 		ctx, cancel := context.WithTimeout(ctx, c.limit)
 		defer cancel()
 		return fn(ctx, cl)
-	}
-	return c.askForStandby(func() error { return c.stream(limited) })
+	})
 }
 
 // stream is like do, but the context ends only at a signal. --timeout bounds the start of each
@@ -160,13 +203,19 @@ func (c *connection) stream(fn func(context.Context, *client.Client) error) erro
 
 // untilSignal is stream with a client that outlasts the call.
 func (c *connection) untilSignal(cl *client.Client, fn func(context.Context, *client.Client) error) error {
-	ctx, stop := signal.NotifyContext(c.cmd.Context(), syscall.SIGINT, syscall.SIGTERM)
-	defer stop()
-	err := fn(ctx, cl)
+	err := c.prepareWith(cl, fn)
 	if !errors.Is(err, kv.ErrStandby) {
 		c.noteStandby(cl)
 	}
 	return err
+}
+
+// prepareWith is untilSignal for a step before the command's work. It prints no note about a standby, because either
+// site describes itself or tells the time, and the other one may then do the work.
+func (c *connection) prepareWith(cl *client.Client, fn func(context.Context, *client.Client) error) error {
+	ctx, stop := signal.NotifyContext(c.cmd.Context(), syscall.SIGINT, syscall.SIGTERM)
+	defer stop()
+	return fn(ctx, cl)
 }
 
 // action is the work of a client command. It must not wait for standard input, because signals only end its context.

@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/cli/contexts"
+	"github.com/settkv/sett/cmd/sett/contexts"
+	"github.com/settkv/sett/internal/network"
 	"github.com/settkv/sett/kv"
 )
 
@@ -16,8 +16,8 @@ func (a *app) contextCommand() *cobra.Command {
 	cmd.AddCommand(a.contextSetCommand(), a.contextListCommand(), &cobra.Command{
 		Use:   "use NAME",
 		Short: "Make a context the current one",
-		Long: `Make a context the current one. Client commands use it unless --context, SETT_CONTEXT,
---endpoints or SETT_ENDPOINTS names another cluster.
+		Long: `Make a context the current one. Client commands use it unless --context or --endpoints
+names another cluster. It fails while SETT_CONTEXT or SETT_ENDPOINTS names another one.
 
   sett context use prod`,
 		Args: cobra.ExactArgs(1), ValidArgsFunction: firstArgument(a.completeContexts),
@@ -44,12 +44,15 @@ func (a *app) contextCommand() *cobra.Command {
 		Use:     "delete NAME",
 		Aliases: []string{"del", "rm", "remove"},
 		Short:   "Delete a context",
-		Long: `Delete a context from this machine. Its token stays valid in the cluster.
+		Long: `Delete a context from this machine. That also deletes the token file that sett init has
+made for it. The token stays valid in the cluster.
 
   sett context delete staging`,
 		Args: cobra.ExactArgs(1), ValidArgsFunction: firstArgument(a.completeContexts),
 		RunE: func(_ *cobra.Command, args []string) error {
-			return a.changeContexts("deleted the context "+args[0], func(f *contexts.File) error { return f.Delete(args[0]) })
+			return a.changeContexts("deleted the context "+args[0], func(f *contexts.File) error {
+				return f.Delete(contexts.Path(a.getenv), args[0])
+			})
 		},
 	})
 	return cmd
@@ -64,17 +67,18 @@ func (a *app) changeContexts(done string, change func(*contexts.File) error) err
 }
 
 func (a *app) useContext(name string) error {
-	err := a.changeContexts("the current context is "+name, func(f *contexts.File) error { return f.Use(name) })
-	for _, variable := range []string{"SETT_CONTEXT", "SETT_ENDPOINTS", "SETT_TOKEN", "SETT_TOKEN_FILE"} {
-		if err == nil && a.getenv(variable) != "" {
-			a.warnOf(variable + " is set, and ranks above the current context")
-		}
-	}
-	return err
+	return a.changeContexts("the current context is "+name, func(f *contexts.File) error {
+		return f.Use(contexts.Path(a.getenv), name, a.contextRequest())
+	})
+}
+
+func (a *app) hasCurrentContext() bool {
+	f, err := contexts.Read(contexts.Path(a.getenv))
+	return err == nil && f.Current != ""
 }
 
 func (a *app) printCurrentContext() error {
-	name, _, err := a.chooseContext("", nil)
+	name, _, err := a.chooseContext()
 	if err != nil {
 		return err
 	}
@@ -95,8 +99,8 @@ func (a *app) contextSetCommand() *cobra.Command {
 input or a pipe.
 
 Contexts are in sett/contexts.json under $XDG_CONFIG_HOME or ~/.config, on Windows under
-%APPDATA%. Only you can read that file. A context's token is never sent to the endpoints of
---endpoints or SETT_ENDPOINTS, unless the context has them too.
+%APPDATA%. Only you can read that file. A context's token goes only to its endpoints, and to
+other nodes of the same cluster that its --cacert verifies.
 
   sett context set prod --use --endpoints https://n1:8080,https://n2:8080 \
     --cacert ca.pem --token-file -
@@ -119,7 +123,10 @@ Contexts are in sett/contexts.json under $XDG_CONFIG_HOME or ~/.config, on Windo
 			if f.Contexts[name], err = withFlags(cmd, f.Contexts[name], flags); err != nil {
 				return err
 			}
-			return asUsage(f.Contexts[name].Check(a.readCredential))
+			if err := f.Contexts[name].Check(a.readCredential); err != nil || !*use {
+				return asUsage(err)
+			}
+			return f.Use(contexts.Path(a.getenv), name, a.contextRequest())
 		})
 		// A script must give --use. Its next command may be meant for the node on this machine.
 		if err == nil && first && !cmd.Flags().Changed("use") {
@@ -166,12 +173,12 @@ func (a *app) contextListCommand() *cobra.Command {
 		for _, name := range f.Names() {
 			t := f.Contexts[name]
 			cacert, cert := contexts.PEMName(t.CACert), contexts.PEMName(t.Cert)
-			c := contextOutput{name, name == f.Current, t.Endpoints, cacert, cert, t.Token+t.TokenFile != ""}
-			list = append(list, c)
 			var shown []string
-			for _, endpoint := range c.Endpoints {
-				shown = append(shown, input.WithoutPassword(endpoint))
+			for _, endpoint := range t.Endpoints {
+				shown = append(shown, network.WithoutLogin(endpoint))
 			}
+			c := contextOutput{name, name == f.Current, shown, cacert, cert, t.Token+t.TokenFile != ""}
+			list = append(list, c)
 			rows = append(rows, []string{
 				name, yesNo(c.Current), strings.Join(shown, ","), yesNo(c.HasToken), c.CACert, c.Cert,
 			})
@@ -181,9 +188,12 @@ func (a *app) contextListCommand() *cobra.Command {
 	return cmd
 }
 
-// chooseContext calls contexts.Choose with the values of --context and --endpoints.
-func (a *app) chooseContext(flagName string, flagEndpoints []string) (string, contexts.Profile, error) {
-	return contexts.Choose(contexts.Path(a.getenv), contexts.Request{
-		Name: flagName, Endpoints: flagEndpoints, EnvironName: a.getenv("SETT_CONTEXT"), Environ: a.environProfile(),
-	})
+// chooseContext calls contexts.Choose for a command without client flags.
+func (a *app) chooseContext() (string, contexts.Profile, error) {
+	return contexts.Choose(contexts.Path(a.getenv), a.contextRequest())
+}
+
+func (a *app) contextRequest() contexts.Request {
+	env := a.environProfile()
+	return contexts.Request{EnvironName: a.getenv("SETT_CONTEXT"), Environ: env, OwnCA: env.CACert != ""}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/base/files"
-	"github.com/settkv/sett/internal/cli/contexts"
+	"github.com/settkv/sett/cmd/sett/contexts"
+	"github.com/settkv/sett/internal/files"
 )
 
 // storeFlag adds --store to a command that makes an administrator's token.
@@ -27,7 +28,11 @@ func storeFlag(cmd *cobra.Command, c *connection) *bool {
 
 // offerToStore stores an administrator's token in the context in use, if the user wants that. A script must give
 // --store: a stored token can rank above SETT_TOKEN, so its later commands would run as the administrator.
-func (c *connection) offerToStore(token string, store bool) error {
+// printed is the result of printToken.
+func (c *connection) offerToStore(token string, store bool, printed error) error {
+	if printed != nil && !errors.Is(printed, errUnprinted) {
+		return printed
+	}
 	if c.context != "" && !c.cmd.Flags().Changed("store") {
 		store = c.app.accepts("Store the token in the context " + c.context + "?")
 		if !store {
@@ -35,9 +40,9 @@ func (c *connection) offerToStore(token string, store bool) error {
 		}
 	}
 	if !store {
-		return nil
+		return printed
 	}
-	return c.storeToken(token)
+	return cmp.Or(printed, c.storeToken(token))
 }
 
 // storeToken replaces the token of the context in use.
@@ -80,11 +85,11 @@ func (c *connection) contextHolds(ctx context.Context, cl *client.Client, name s
 	return err == nil && id.Name == name
 }
 
-// followRotation gives the context in use the successor of its token. It only warns, because the rotation is done.
-func (c *connection) followRotation(token string) {
+// followRotation gives the context in use the successor of its token, unless that is in a file of the user.
+func (c *connection) followRotation(token string) error {
 	if file := c.profile.TokenFile; file != "" && !c.app.keepsFile(file) {
-		c.app.warnOf(file + " has the revoked token; write the new one into it")
-	} else if err := c.storeToken(token); err != nil {
-		c.app.warnOf(err.Error())
+		c.app.tell("%s has the revoked token; write the new one into it", file)
+		return nil
 	}
+	return c.storeToken(token)
 }

@@ -155,13 +155,15 @@ func TestDataCommands(t *testing.T) {
 		{"ls --limit 1", "", 0, "a\n", "GET /v1/kv keys_only=1&limit=1"},
 		{"ls --limit 3", "", 0, "a\nb/\n\xffb\n", "GET /v1/kv keys_only=1&limit=3|GET /v1/kv after=C&keys_only=1&limit=1"},
 		{"ls --output json", "", 0, formA + "\n" + `{"common_prefix":"b/"}` + "\n" + formB + "\n", "GET /v1/kv|GET /v1/kv after=C"},
-		{"ls --limit 1 --output table", "", 0, "KEY  REVISION  VERSION  SIZE\n\"a\"  3         1        1\n", "GET /v1/kv limit=1"},
+		{"ls --limit 1 --output table", "", 0,
+			"KEY  REVISION  VERSION  SIZE  EXPIRES\n\"a\"  3         1        1     never\n", "GET /v1/kv limit=1"},
 		{"ls --count", "", 0, "2\n", "GET /v1/kv count_only=1"},
 		{"ls a --count --output json", "", 0, `{"count":2,"revision":9}` + "\n", "GET /v1/kv count_only=1&prefix=a"},
 		{"ls --count --match b* --match a,*", "", 0, "2\n", "GET /v1/kv count_only=1&match=a%2C%2A&match=b%2A"},
 		{"ls old", "", 1, "gone", "-"},
 		{"ls --count --limit 2", "", 2, "--count counts all keys: leave out --limit and --delimiter", ""},
-		{"ls --consistency strong", "", 2, `bad value "strong" for --consistency: want linearizable, leader or stale`, ""},
+		{"ls --consistency strong", "", 2, `invalid argument "strong" for "--consistency" flag: ` +
+			`want linearizable, leader or stale; see "sett ls --help"`, ""},
 		{"ls a b", "", 2, "-", ""},
 
 		{"del --prefix a", "", 0, "deleted 2 keys at revision 10\n", "DELETE /v1/kv prefix=a"},
@@ -182,11 +184,13 @@ func TestDataCommands(t *testing.T) {
 		{"del", "", 2, "del takes a KEY or --prefix P; --paged and --dry-run need --prefix", ""},
 		{"del k --paged", "", 2, "del takes a KEY or --prefix P; --paged and --dry-run need --prefix", ""},
 
-		{"txn", `{"then":[]}`, 0, `{"succeeded":false,"revision":9,"results":[]}` + "\n", `POST /v1/txn  {"then":[]}`},
-		{"txn -f -", `{"then":[ ]}`, 0, `{"succeeded":false,"revision":9,"results":[]}` + "\n", `POST /v1/txn  {"then":[ ]}`},
-		{"txn --consistency stale --max-staleness 5s --revision 3", `{}`, 0, `{"succeeded":false,"revision":9,"results":[]}` + "\n", `POST /v1/txn consistency=stale&max_staleness=5s&revision=3 {}`},
-		{"txn --consistency strong", `{}`, 2, `bad value "strong" for --consistency: want linearizable, leader or stale`, ""},
-		{"txn", "no JSON", 2, "the JSON body is malformed", "-"},
+		{"txn", `{"then":[]}`, 4, "-", `POST /v1/txn  {"then":[]}`},
+		{"txn -f -", `{"then":[ ]}`, 4, "-", `POST /v1/txn  {"then":[ ]}`},
+		{"txn --consistency stale --max-staleness 5s --revision 3", `{}`, 4, "-",
+			`POST /v1/txn consistency=stale&max_staleness=5s&revision=3 {}`},
+		{"txn --consistency strong", `{}`, 2, `invalid argument "strong" for "--consistency" flag: ` +
+			`want linearizable, leader or stale; see "sett txn --help"`, ""},
+		{"txn", "no JSON", 2, "-", "-"},
 		{"txn -f /nonexistent", "", 1, "open /nonexistent: no such file or directory", ""},
 
 		{"export", "", 0, `{"begin":true,"revision":9,"prefix":""}` + "\n" + formA + "\n" + formB + "\n" + `{"end":true,"count":2,"revision":9}` + "\n", "GET /v1/kv"},
@@ -208,15 +212,16 @@ func TestDataCommands(t *testing.T) {
 		{"watch --prefix p", "", 1, "-", "GET /v1/watch prefix=p"},
 		{"watch --prefix p --prefix q --match px", "", 1, "-", "GET /v1/watch match=px&prefix=p&prefix=q"},
 		{"watch k --prefix p", "", 2, "watch takes a KEY or --prefix, not both", ""},
-		{"watch --from 0", "", 2, "bad value 0 for --from: revisions begin at 1; leave it out to watch from now on", ""},
+		{"watch --from 0", "", 2, `invalid argument "0" for "--from" flag: ` +
+			`want a revision from 1 on; see "sett watch --help"`, ""},
 
 		{"compact 9", "", 0, "compacted to revision 7\n", `POST /v1/compact  {"revision":9}`},
 		{"compact 9 --output json", "", 0, `{"compacted_to":7,"held_by":[]}` + "\n", "-"},
 		{"compact 0", "", 2, `bad value "0" for REV: want a revision, such as 12`, ""},
 		{"pin 7 --ttl 1h", "", 0, "p1\n", `POST /v1/pins  {"revision":7,"ttl":"1h0m0s"}`},
 		{"pin 7 --ttl 60 --output json", "", 0, `{"id":"p1","revision":7,"expires_at":"2030-01-02T15:04:05Z"}` + "\n", "-"},
-		{"pin 7", "", 2, "pin needs --ttl, how long to hold the history, such as 1h", ""},
-		{"pin 7 --ttl 25h", "", 2, `bad value "25h" for --ttl: want more than 0 and at most 24h0m0s`, ""},
+		{"pin 7", "", 2, "pin needs --ttl, how long to hold the history, such as 1h and at most 24h0m0s", ""},
+		{"pin 7 --ttl 25h", "", 2, "pin needs --ttl, how long to hold the history, such as 1h and at most 24h0m0s", ""},
 		{"pins", "", 0, "ID  REVISION  EXPIRES\np1  7         2030-01-02T15:04:05Z\n", "GET /v1/pins"},
 		{"pins --output json", "", 0, `{"pins":[{"id":"p1","revision":7,"expires_at":"2030-01-02T15:04:05Z"}]}` + "\n", "-"},
 		{"unpin p1", "", 0, "p1 holds nothing any more\n", "DELETE /v1/pins/p1"},
@@ -289,6 +294,23 @@ func TestWatchOfOneKeyExecutesNoMarks(t *testing.T) {
 		r := sett(t, "", env, "watch", key, "--initial", "--exec", "echo $SETT_EVENT_TYPE $SETT_EVENT_KEY $(cat)")
 		if !strings.HasPrefix(r.out, want) {
 			t.Errorf("%s: %+v, want %q first", key, r, want)
+		}
+	}
+}
+
+// A command that reloads a server must be able to do so once for a transaction, and once for the current keys.
+func TestWatchExecMarksTheLastEventOfARevision(t *testing.T) {
+	t.Parallel()
+	env := []string{"SETT_ENDPOINTS=" + newRanges(t).URL, "PATH=" + os.Getenv("PATH")}
+	const changes = "10 put 0\n10 delete 1\n11 expire 1\n"
+	for args, want := range map[string]string{
+		"watch":             changes,
+		"watch --initial":   "9 reset 0\n9 put 0\n9 synced 1\n" + changes,
+		"watch a --initial": "9 put 1\n10 ",
+	} {
+		line := append(strings.Fields(args), "--exec", "echo $SETT_EVENT_REVISION $SETT_EVENT_TYPE $SETT_EVENT_LAST")
+		if r := sett(t, "", env, line...); !strings.HasPrefix(r.out, want) {
+			t.Errorf("%s: %+v, want %q first", args, r, want)
 		}
 	}
 }
@@ -372,7 +394,8 @@ func TestExportWritesFileCompletelyOrNotAtAll(t *testing.T) {
 	if err != nil || strings.Count(string(whole), "\n") != 4 {
 		t.Fatalf("%q, %v", whole, err)
 	}
-	if r := sett(t, "", env, "export", name, "--output", "json"); r.code != 0 || r.out != `{"count":2,"revision":9}`+"\n" {
+	r := sett(t, "", env, "export", name, "--force", "--output", "json")
+	if r.code != 0 || r.out != `{"count":2,"revision":9}`+"\n" {
 		t.Errorf("%+v", r)
 	}
 	if r := sett(t, "", env, "import", name); r.code != 0 || r.out != "loaded 2 lines, the last at revision 12\n" {
@@ -381,7 +404,7 @@ func TestExportWritesFileCompletelyOrNotAtAll(t *testing.T) {
 
 	f.stream = formA + "\n" + `{"error":{"code":"compacted","detail":"gone","oldest_revision":12}}` + "\n"
 	for _, target := range []string{name, filepath.Join(dir, "new")} {
-		if r := sett(t, "", env, "export", target); r.code != exitOther {
+		if r := sett(t, "", env, "export", "--force", target); r.code != exitOther {
 			t.Errorf("%+v", r)
 		}
 	}

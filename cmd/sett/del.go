@@ -19,7 +19,7 @@ func (a *app) delCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "del KEY | del [--match 'PATTERN'] --prefix P",
 		Aliases: []string{"rm", "delete"},
-		Short:   "Delete a key (exit code 3 if it is absent), or all keys with a prefix",
+		Short:   "Delete a key, or all keys with a prefix (exit code 3 if there is none)",
 		Args:    cobra.MaximumNArgs(1),
 	}
 	cmd.Flags().Var((*nonEmpty)(&prefix), "prefix", "delete all keys with this prefix, in one transaction")
@@ -44,7 +44,7 @@ func (a *app) delCommand() *cobra.Command {
 		}
 		r, err := cl.Delete(ctx, args[0], o)
 		if err != nil {
-			return withPrefixAdvice(err, args[0], "deletes")
+			return err
 		}
 		return conn.printWrite("deleted", r)
 	})
@@ -56,10 +56,11 @@ func (c *connection) deletePrefix(ctx context.Context, cl *client.Client, prefix
 	if err != nil {
 		return err
 	}
+	if r.Deleted == 0 {
+		return noMatch(prefix)
+	}
 	err = c.printResult(wire.Deleted{Deleted: r.Deleted, Revision: r.Revision, Pages: r.Pages}, r.Revision, fmt.Sprintf("deleted %d keys at revision %d", r.Deleted, r.Revision))
 	switch {
-	case r.Deleted == 0:
-		c.app.warnPrefix(prefix)
 	case c.output == outputJSON || c.output == outputRaw:
 	case r.Pages == nil:
 		fmt.Fprintln(c.app.err, undoHint(r.Revision))

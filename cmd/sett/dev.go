@@ -6,12 +6,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/settkv/sett/internal/cli/daemon"
-	"github.com/settkv/sett/internal/cli/devcluster"
+	"github.com/settkv/sett/cmd/sett/contexts"
+	"github.com/settkv/sett/cmd/sett/daemon"
+	"github.com/settkv/sett/cmd/sett/dev"
 )
 
 func (a *app) devCommand() *cobra.Command {
-	var o devcluster.Options
+	o := dev.Options{Nodes: 3}
 	cmd := &cobra.Command{
 		Use:   "dev",
 		Short: "Run a local cluster for development",
@@ -20,18 +21,18 @@ loopback, with consecutive HTTP ports. etcd's API is on 2379 and up, if those po
 are free. Ctrl-C or closing the terminal stops all of them.
 
 The data is in a temporary directory that is removed at the end. With --data-dir it
-stays, and the same command brings the cluster back with it.`,
+stays, and the same command brings the cluster back with it.
+
+While it runs beside a current context, a command must name its cluster with --context
+or --endpoints.`,
 		Args: cobra.NoArgs,
 	}
-	cmd.Flags().IntVar(&o.Nodes, "nodes", 3, "number of nodes")
+	cmd.Flags().Var(between(&o.Nodes, 1, dev.MaxNodes), "nodes", "number of nodes")
 	cmd.Flags().Var((*nonEmpty)(&o.Dir), "data-dir", "directory for data and logs, kept at exit (default a temporary one)")
 	cmd.Flags().IntVar(&o.HTTPBase, "http-base", 8080, "HTTP port of the first node; 0 picks free ports")
 	cmd.Flags().IntVar(&o.EtcdBase, "etcd-base", 2379, "port of etcd's API on the first node; 0 picks free ports, and is the default with --http-base 0")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		daemon.CatchHangups()
-		if o.Nodes < 1 || o.Nodes > devcluster.MaxNodes {
-			return usagef("bad value %d for --nodes: want 1 to %d", o.Nodes, devcluster.MaxNodes)
-		}
 		if o.HTTPBase == 0 && !cmd.Flags().Changed("etcd-base") {
 			o.EtcdBase = 0
 		}
@@ -46,13 +47,20 @@ stays, and the same command brings the cluster back with it.`,
 			return fmt.Errorf("find this program: %w", err)
 		}
 		o.Program, o.Environ, o.Out = program, a.environ, a.out
-		if name, _, err := a.chooseContext("", nil); err == nil && name != "" {
-			a.warnOf(fmt.Sprintf("commands go to the context %q; for this cluster give them --endpoints, "+
-				"or run sett context unset", name))
+		var endpoints []string
+		for i := 0; i < o.Nodes && o.HTTPBase != 0; i++ {
+			port := o.HTTPBase + i
+			endpoints = append(endpoints, fmt.Sprint("127.0.0.1:", port), fmt.Sprint("localhost:", port))
+		}
+		switch end, err := contexts.MarkDev(contexts.Path(a.getenv), endpoints); {
+		case err == nil:
+			defer end()
+		case a.hasCurrentContext():
+			return fmt.Errorf("other commands would go to the current context, and not notice sett dev: %w", err)
 		}
 		ctx, cancel := daemon.WhileTerminal(cmd.Context())
 		defer cancel()
-		return devcluster.Run(ctx, o)
+		return dev.Run(ctx, o)
 	}
 	return cmd
 }

@@ -19,9 +19,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/testing/long"
-	"github.com/settkv/sett/internal/testing/nocloud"
-	"github.com/settkv/sett/internal/testing/procs"
+	"github.com/settkv/sett/test/long"
+	"github.com/settkv/sett/test/nocloud"
+	"github.com/settkv/sett/test/procs"
 )
 
 // beSett in the environment makes this test binary run as sett, and so do its child processes. The
@@ -108,18 +108,22 @@ func (d *devRun) until(pattern string) []string {
 	}
 }
 
-func TestDevWarnsOfACurrentContext(t *testing.T) {
+func TestDevStopsCommandsAtTheCurrentContext(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
-	set := program(t, "context", "set", "production", "--endpoints", "127.0.0.1:1", "--use")
+	set := program(t, "context", "set", "production", "--endpoints", newFake(t).URL, "--use")
 	if out, err := set.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	dev := program(t, "dev", "--nodes", "1", "--http-base", "0", "--data-dir", t.TempDir())
 	dev.Env = set.Env
 	d := follow(t, dev)
-	d.until(`warning: commands go to the context "production"`)
 	d.endpoints(1)
+	put := program(t, "put", "k", "v")
+	put.Env = set.Env
+	if out, err := put.CombinedOutput(); err == nil || !strings.Contains(string(out), "sett dev runs") {
+		t.Errorf("%v: %s", err, out)
+	}
 	if err := d.end(); err != nil {
 		t.Error(err)
 	}

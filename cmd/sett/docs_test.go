@@ -29,6 +29,9 @@ func TestDocsNameCommandsThatExist(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		if filepath.Base(name) == "CHANGELOG.md" { // older releases had other commands
+			text = regexp.MustCompile(`(?s)^.*?\n## .*?\n## `).Find(text)
+		}
 		code, foreign := false, false // in a code block; in one of another program
 		for i, line := range strings.Split(string(text), "\n") {
 			if strings.HasPrefix(strings.TrimSpace(line), "```") {

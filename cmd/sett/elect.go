@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/cli/supervise"
+	"github.com/settkv/sett/cmd/sett/supervise"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )

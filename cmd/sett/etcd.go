@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/cobra"
 	etcdversion "go.etcd.io/etcd/api/v3/version"
 
-	"github.com/settkv/sett/internal/cli/daemon"
-	"github.com/settkv/sett/internal/standin"
-	"github.com/settkv/sett/internal/standin/etcdflags"
+	"github.com/settkv/sett/cmd/sett/daemon"
+	"github.com/settkv/sett/cmd/sett/standin"
+	"github.com/settkv/sett/cmd/sett/standin/etcdflags"
 )
 
 func (a *app) etcdCommand() *cobra.Command {

@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/cli/certs"
-	"github.com/settkv/sett/internal/testing/long"
-	"github.com/settkv/sett/internal/testing/procs"
+	"github.com/settkv/sett/internal/certs"
+	"github.com/settkv/sett/internal/wait"
+	"github.com/settkv/sett/test/long"
+	"github.com/settkv/sett/test/procs"
 )
 
 func freeURLs(t *testing.T, scheme string, n int) (urls []string) {
@@ -123,7 +123,7 @@ func TestStandInClusterWithPeerCertificates(t *testing.T) {
 	sett(t, "", nil, "put", "k", "v", "--endpoints", clients[0])
 	ready2, _ := startStandIn(t, line(2, "ours", "existing"))
 	ready2()
-	for ctx := t.Context(); ; sleep.For(ctx, 20*time.Millisecond) { // n2 must vote before n0 may stop
+	for ctx := t.Context(); ; wait.For(ctx, 20*time.Millisecond) { // n2 must vote before n0 may stop
 		if _, body := httpDo(t, "POST", clients[0]+"/v3/cluster/member/list", ""); strings.Contains(body, `"n2"`) && !strings.Contains(body, "isLearner") {
 			break
 		}
@@ -175,7 +175,7 @@ func TestStandInWithDataIgnoresStaleFlags(t *testing.T) {
 	}
 }
 
-// The founder loses its data while the others are down, and forms an empty cluster. Nobody restarts its process.
+// The founder loses its data while the others are down. It lists them, so it forms no cluster meanwhile.
 func TestStandInFounderRejoinsByItself(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
@@ -191,7 +191,7 @@ func TestStandInFounderRejoinsByItself(t *testing.T) {
 	ready0()
 	ready1()
 	ready2()
-	for ctx := t.Context(); ; sleep.For(ctx, 20*time.Millisecond) {
+	for ctx := t.Context(); ; wait.For(ctx, 20*time.Millisecond) {
 		_, body := httpDo(t, "POST", clients[0]+"/v3/cluster/member/list", "")
 		if !strings.Contains(body, "isLearner") {
 			break
@@ -202,8 +202,9 @@ func TestStandInFounderRejoinsByItself(t *testing.T) {
 	stop1()
 	stop2()
 	must(t, os.RemoveAll(filepath.Join(dir, "0")))
-	ready0, _ = start(0, "new")
-	ready0()
+	const founder = "--name n0 --data-dir %s/0 --listen-client-urls %s --listen-peer-urls %s " +
+		"--initial-cluster n0=%[3]s,n1=%s,n2=%s"
+	ready0, _ = startStandIn(t, fmt.Sprintf(founder, dir, clients[0], peers[0], peers[1], peers[2]))
 	start(1, "existing")
 	start(2, "existing")
 	ready0()

@@ -18,9 +18,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/cli/certs"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/internal/certs"
+	"github.com/settkv/sett/kv/input"
+	"github.com/settkv/sett/test/long"
 )
 
 // getReady requests /readyz at an address, with TLS unless cfg is nil.

@@ -4,16 +4,14 @@ package main
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
-	"os"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/internal/wait"
+	"github.com/settkv/sett/test/long"
 )
 
 // Two of three listed members form a cluster. The third is removed before it starts. The second moves, and is removed too.
@@ -36,7 +34,7 @@ func TestStandInMembersFromAMajorityToOne(t *testing.T) {
 	}
 	awaitMember := func(text string) {
 		t.Helper()
-		for deadline := time.Now().Add(time.Minute); ; sleep.For(t.Context(), 50*time.Millisecond) {
+		for deadline := time.Now().Add(time.Minute); ; wait.For(t.Context(), 50*time.Millisecond) {
 			r := runNoted(t, "", nil, "members", "--endpoints", clients[0])
 			if strings.Contains(r.out, text) {
 				return
@@ -77,39 +75,5 @@ func TestStandInMembersFromAMajorityToOne(t *testing.T) {
 	}
 	if all := stop0() + log.String(); !strings.Contains(all, "established TCP streaming connection with remote peer") {
 		t.Errorf("no member has logged a connection:\n%s", all)
-	}
-}
-
-// The first member begins a new cluster, as after a restore. The second is emptied in etcd's way, and added to it.
-func TestStandInWithoutMemberDoesNotGoOnBesideANewCluster(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	dir := t.TempDir()
-	clients, peers := freeURLs(t, "http", 2), freeURLs(t, "http", 2)
-	line := func(i int, more string) string {
-		return fmt.Sprintf("--name n%d --data-dir %s/%[1]d --listen-client-urls %[3]s --advertise-client-urls %[3]s "+
-			"--listen-peer-urls %s --initial-advertise-peer-urls %[4]s %s", i, dir, clients[i], peers[i], more)
-	}
-	both := fmt.Sprintf("--initial-cluster n0=%s,n1=%s", peers[0], peers[1])
-	ready0, stop0 := startStandIn(t, line(0, both))
-	ready1, stop1 := startStandIn(t, line(1, both))
-	ready0()
-	ready1()
-	stop0()
-	stop1()
-	must(t, errors.Join(os.RemoveAll(dir+"/0"), os.Remove(dir+"/1/member/snap"), os.Remove(dir+"/1/member/wal")))
-	ready0, _ = startStandIn(t, line(0, "--initial-cluster n0="+peers[0]))
-	ready0()
-	for range 2 {
-		var log bytes.Buffer
-		cmd := program(t, strings.Fields("etcd "+line(1, both+" --initial-cluster-state existing"))...)
-		cmd.Stderr = &log
-		must(t, cmd.Start())
-		kill := time.AfterFunc(time.Minute, func() { _ = cmd.Process.Kill() })
-		err := cmd.Wait()
-		kill.Stop()
-		if err == nil || !strings.Contains(log.String(), "To join that one, empty the whole directory") {
-			t.Fatalf("%v\n%s", err, &log)
-		}
 	}
 }

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/settkv/sett/internal/transfer"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/snapshot/restore"
 )
 
 // The exit codes. Scripts depend on them, so they must not change.
@@ -45,7 +45,7 @@ func exitCode(err error) int {
 	if e, ok := errors.AsType[*codedError](err); ok {
 		return e.code
 	}
-	if errors.Is(err, transfer.ErrUsage) {
+	if errors.Is(err, restore.ErrUsage) {
 		return exitUsage
 	}
 	e, ok := errors.AsType[*kv.Error](err)

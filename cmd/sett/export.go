@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/cli/backups"
+	"github.com/settkv/sett/cmd/sett/rolling"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
 )
 
 type revisionOutput struct {
@@ -29,23 +29,24 @@ the JSON form of each key, {"end":true,"count":N,"revision":R}. All come from on
 revision, even while writes continue.
 
 FILE appears once it is complete and on disk. Standard output is complete if the exit
-code is 0. The last line marks a complete export, and sett import checks it. FILE replaces
-an earlier export of the same format, and any other file only with --force.
+code is 0. The last line marks a complete export, and sett import checks it. An existing
+FILE is replaced only with --force. A --prefix that no key has exits with 3.
 
 --format badger writes a file for badger restore and DB.Load of Badger v2, v3 and v4, with
-keys, values, expiry and user metadata. Warnings name what Badger can't hold.
+keys, values, expiry and user metadata. A leased key gets its lease's time to live. Notes name
+what Badger can't hold.
 
 --format etcd writes the file of etcdctl snapshot save, with all keys, leases, users and
-roles. etcdutl snapshot restore makes a cluster of etcd from it. Warnings name what etcd
+roles. etcdutl snapshot restore makes a cluster of etcd from it. Notes name what etcd
 can't hold.`,
 		Args: a.fileArgument(cobra.MaximumNArgs(1)),
 	}
 	var reading kv.ReadOptions
 	a.readFlags(cmd, &reading)
-	cmd.Flags().Var(lastOnly{(*nonEmpty)(&prefix), a}, "prefix", "only keys with this prefix")
+	cmd.Flags().Var((*nonEmpty)(&prefix), "prefix", "only keys with this prefix")
 	cmd.Flags().StringVar(&format, "format", "sett",
 		"sett (lines of JSON), badger (a file for badger restore) or etcd (a snapshot of all data)")
-	force := cmd.Flags().Bool("force", false, "replace FILE even if it is no earlier export")
+	force := cmd.Flags().Bool("force", false, "replace FILE if it exists")
 	prepare(cmd, func(args []string) error {
 		switch {
 		case format != "sett" && format != "badger" && format != "etcd":
@@ -74,10 +75,10 @@ can't hold.`,
 			default:
 				res, err = a.exportLines(ctx, cl, w, prefix, reading)
 			}
-			if err == nil && res.Count == 0 {
-				a.warnPrefix(prefix)
+			if err == nil && res.Count == 0 && prefix != "" {
+				err = kv.Errorf(kv.CodeNotFound, "no key has the prefix %q", prefix)
 			}
-			return err
+			return withPrefixMistake(err, prefix)
 		}
 		if len(args) == 0 || isOutput(args[0]) {
 			return export(a.out)
@@ -85,16 +86,16 @@ can't hold.`,
 		if err := local(args[0]); err != nil {
 			return err
 		}
-		path, err := input.Path(args[0])
-		if err != nil {
+		if _, err := input.Path(args[0]); err != nil {
 			return usagef("bad value %q for FILE: %w", args[0], err)
 		}
-		if !*force {
-			if err := a.checkExportFile(path, format); err != nil {
-				return err
-			}
+		old := input.Stat(args[0])
+		empty := old != nil && old.Mode().IsRegular() && old.Size() == 0 // as mktemp leaves it
+		path, err := rolling.CheckFile(args[0], *force || empty)
+		if err != nil {
+			return err
 		}
-		if err := backups.WriteWhole(path, export); err != nil {
+		if err := rolling.WriteWhole(path, export); err != nil {
 			return err
 		}
 		if format == "etcd" {
@@ -108,11 +109,18 @@ can't hold.`,
 	return cmd
 }
 
+// describeExport says on standard error how the file differs from the cluster.
+func (a *app) describeExport(notes ...string) {
+	for _, text := range notes {
+		fmt.Fprintln(a.err, "sett: "+text)
+	}
+}
+
 // exportLines writes lines of JSON.
 func (a *app) exportLines(
 	ctx context.Context, cl *client.Client, w io.Writer, prefix string, o kv.ReadOptions,
 ) (client.ExportResult, error) {
-	bar, done := a.progress("export", -1)
+	bar, done := a.progress("export")
 	defer done()
 	buf := bufio.NewWriterSize(io.MultiWriter(w, bar), 256<<10)
 	res, err := cl.Export(ctx, buf, prefix, o)
@@ -126,10 +134,10 @@ func (a *app) exportLines(
 func (a *app) exportForBadger(
 	ctx context.Context, cl *client.Client, w io.Writer, prefix string, o kv.ReadOptions,
 ) (client.ExportResult, error) {
-	bar, done := a.progress("export", -1)
+	bar, done := a.progress("export")
 	res, err := cl.ExportBadger(ctx, io.MultiWriter(w, bar), prefix, o)
 	done()
-	a.warnOf(res.Notes...)
+	a.describeExport(res.Notes...)
 	return res.ExportResult, err
 }
 
@@ -143,11 +151,11 @@ func (a *app) exportForEtcd(
 	}
 	defer snap.File.Close()
 	defer context.AfterFunc(ctx, func() { _ = snap.File.Close() })() // this ends the reading
-	a.warnOf(snap.Notes...)
+	a.describeExport(snap.Notes...)
 	if level == kv.Stale {
-		a.warnOf(fmt.Sprintf("no quorum was asked, so other nodes may have writes after revision %d", snap.Revision))
+		a.describeExport(fmt.Sprint("no quorum was asked, so other nodes may have writes after revision ", snap.Revision))
 	}
-	bar, done := a.progress("export", -1)
+	bar, done := a.progress("export")
 	defer done()
 	_, err = io.Copy(io.MultiWriter(w, bar), snap.File)
 	return snap.Revision, cmp.Or(ctx.Err(), err)

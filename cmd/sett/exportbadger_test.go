@@ -3,12 +3,12 @@ package main
 import (
 	"bytes"
 	"encoding/binary"
+	"net/http"
 	"os"
 	"path/filepath"
 	"testing"
 
-	"github.com/settkv/sett/internal/testing/check"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/test/check"
 )
 
 func TestExportForBadgerSelectsKeysAndWarns(t *testing.T) {
@@ -20,21 +20,6 @@ func TestExportForBadgerSelectsKeysAndWarns(t *testing.T) {
 	if !bytes.Contains(file, []byte("app/a\x12\x03old")) || bytes.Contains(file, []byte("other")) {
 		t.Errorf("the file is %q", file)
 	}
-}
-
-func TestExportForBadgerReplacesOnlyItsOwnOutput(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	o := newOperator(t, t.TempDir())
-	const export = "export --format badger DIR/"
-	o.do(export+"out", "put a 1", export+"out", export+"out", "export DIR/json", "backup DIR/all")
-	ofBadger := "\x10\x00\x00\x00\x00\x00\x00\x00\x0a\x0e\x0a\x01a\x12\x011\x1a\x01\x00\x20\x01\x32\x01\x00"
-	writeBackupFile(t, o.dir, "original", []byte(ofBadger))
-	for _, name := range []string{"original", "json", "all"} {
-		o.spares(name, export+name, exitOther, "no earlier export")
-	}
-	o.spares("out", "export DIR/out", exitOther, "no earlier export")
-	o.do(export+"original --force", export+"original")
 }
 
 func TestFailedExportForBadgerLeavesNoWholeFile(t *testing.T) {
@@ -52,4 +37,13 @@ func TestFailedExportForBadgerLeavesNoWholeFile(t *testing.T) {
 	if r.code == 0 || len(r.out) < 8 || uint64(len(r.out)-8) >= binary.LittleEndian.Uint64([]byte(r.out)) {
 		t.Errorf("the exit code is %d, and the output %q; want a truncated frame", r.code, r.out)
 	}
+}
+
+func TestExportForBadgerRefusesAReservedKey(t *testing.T) {
+	t.Parallel()
+	o := newOperator(t, t.TempDir())
+	o.do("put !badger!head 1", "put app/a 1")
+	o.run("export --format badger DIR/out", exitOther, `reserves.*"!badger!head"`)
+	o.requests("GET /v1/snapshot?format=badger", nil, http.StatusConflict, "reserves")
+	o.run("export --format badger --prefix app/ DIR/out", exitDone, "exported 1 keys") // so there was no file
 }

@@ -16,8 +16,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/settkv/sett/internal/testing/check"
-	"github.com/settkv/sett/internal/testing/faultnet"
+	"github.com/settkv/sett/test/check"
+	"github.com/settkv/sett/test/faultnet"
 )
 
 func TestAdviceIsShownUnlessItIsSwitchedOff(t *testing.T) {
@@ -37,6 +37,7 @@ func TestAdviceIsShownUnlessItIsSwitchedOff(t *testing.T) {
 	}
 	o.run("serve --print-config --ignore-advice no-backups", exitUsage, "no-backups.*no-backup,")
 	o.run("serve --print-config --ignore-advice disk-full", exitUsage, "only advice")
+	o.run("serve --print-config --ignore-advice backup-weakened", exitDone, "backup-weakened")
 }
 
 func TestTargetOnTheDiskOfTheDataGetsAdvice(t *testing.T) {

@@ -12,7 +12,9 @@ import (
 
 // Every flag of a number or a switch must use package input, also those of commands that are added later.
 func TestFlagsOfAllCommandsAreTyped(t *testing.T) {
-	values := map[string][2]string{"int": {"010", "10"}, "uint": {"010", "10"}, "uint64": {"010", "10"}, "bool": {"yes", "true"}}
+	// pflag rejects 2e0, and reads 010 as eight. Some flags of the type int end below ten.
+	values := map[string][2]string{"int": {"2e0", "2"}, "uint64": {"010", "10"}, "bool": {"yes", "true"}}
+	values["uint"] = values["uint64"]
 	checked := 0
 	var check func(*cobra.Command)
 	check = func(cmd *cobra.Command) {
@@ -71,7 +73,7 @@ func TestEmptyValuesOfFlagsAreNoticed(t *testing.T) {
 		{line: "put k v --token --if-absent", code: 2, stderr: "the next flag"},
 		{line: "put k --content-type -f value.json", code: 2, stderr: "the next flag"},
 		{line: "policy put p --allow a/=read"},
-		{line: "token create a --policy p --ttl=", stderr: "valid forever"},
+		{line: "token create a --policy p --ttl=", code: 2, stderr: "--ttl forever"},
 		{line: "token create b --policy p --ttl forever"},
 	})
 }

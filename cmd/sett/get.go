@@ -19,6 +19,7 @@ func (a *app) getCommand() *cobra.Command {
 
 With --prefix, print each key and then its value, each followed by a line end. All come from
 one revision. --output raw prints only the values, and --output json a line for each key.
+The exit code is 3 if no key has the prefix.
 
   sett get app/mode
   sett get --prefix app/ -o json`,
@@ -38,7 +39,7 @@ one revision. --output raw prints only the values, and --output json a line for 
 		case len(args) == 0 || o.Limit != 0:
 			return usagef("get takes a KEY or --prefix PREFIX; --limit needs --prefix")
 		}
-		err := conn.do(func(ctx context.Context, cl *client.Client) error {
+		return conn.do(func(ctx context.Context, cl *client.Client) error {
 			if conn.output == outputDefault || conn.output == outputRaw {
 				item, _, err := cl.Get(ctx, args[0], o.ReadOptions)
 				if err != nil {
@@ -46,19 +47,32 @@ one revision. --output raw prints only the values, and --output json a line for 
 				}
 				return a.writeVerbatim(item.Value)
 			}
-			// The response with the bare value does not tell whether a content type was stored with it.
-			r, err := cl.View(ctx, kv.Txn{Then: []kv.Op{{Kind: kv.OpGet, Key: args[0]}}}, o.ReadOptions)
+			item, err := conn.storedItem(ctx, cl, args[0], o.ReadOptions)
 			if err != nil {
 				return err
 			}
-			if r.Ops[0].Item == nil {
-				return kv.Errorf(kv.CodeNotFound, "there is no such key at revision %d", r.Revision)
-			}
-			return conn.printItems([]kv.ScanEntry{{Item: *r.Ops[0].Item}})
+			return conn.printItems([]kv.ScanEntry{{Item: *item}})
 		})
-		return withPrefixAdvice(err, args[0], "prints")
 	}
 	return cmd
+}
+
+// storedItem reads a key. Unlike Client.Get, it learns the stored content type, and whether tokens are required.
+func (c *connection) storedItem(
+	ctx context.Context, cl *client.Client, key string, o kv.ReadOptions,
+) (*kv.Item, error) {
+	if err := (kv.ClusterSettings{MaxKeyBytes: kv.MaxKeyBytesBound}).CheckKey(key); err != nil {
+		return nil, err
+	}
+	page, err := cl.List(ctx, client.KeyRange(key), client.ListOptions{ReadOptions: o})
+	if err != nil {
+		return nil, err
+	}
+	if len(page.Items) == 0 {
+		return nil, kv.Errorf(kv.CodeNotFound, "there is no such key at revision %d", page.Revision)
+	}
+	c.marksItem = page.RequiresTokens
+	return &page.Items[0], nil
 }
 
 func (c *connection) printValues(entries []kv.ScanEntry) error {
@@ -80,7 +94,7 @@ func (c *connection) printItems(entries []kv.ScanEntry) error {
 	if c.output == outputJSON {
 		return c.printEntries(entries)
 	}
-	rows := [][]string{{"KEY", "BYTES", "REVISION", "CREATED AT", "VERSION", "CONTENT TYPE", "EXPIRES", "VALUE"}}
+	rows := [][]string{{"KEY", "BYTES", "REVISION", "CREATE REVISION", "VERSION", "CONTENT TYPE", "EXPIRES", "VALUE"}}
 	for _, e := range entries {
 		item := &e.Item
 		rows = append(rows, []string{

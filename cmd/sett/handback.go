@@ -6,14 +6,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/settkv/sett/internal/standin/handback"
+	"github.com/settkv/sett/cmd/sett/standin/takeover"
 )
 
 func (a *app) handbackCommand() *cobra.Command {
-	var cfg handback.Config
+	var cfg takeover.Handback
 	cmd := &cobra.Command{
 		Use:   "handback --data-dir DIR",
-		Short: "Give the data directory of a stopped stand-in back to etcd",
+		Short: "Give the data directory of a stopped sett etcd back to etcd",
 		Long: `Write etcd's database and log into the data directory of a stopped sett etcd. Run it
 on each member, and then start etcd 3.4 to 3.7 with the same flags. etcd has all
 acknowledged writes, the leases, the users and the members, under a new cluster id.
@@ -26,7 +26,7 @@ It changes none of Sett's data. If it is interrupted, run it again.`,
 			if cfg.Dir == "" {
 				return asUsage(errors.New("give the member's --data-dir"))
 			}
-			res, err := handback.Run(cmd.Context(), cfg)
+			res, err := takeover.HandBack(cmd.Context(), cfg)
 			if err != nil {
 				return wholeCause(err)
 			}
@@ -40,5 +40,6 @@ It changes none of Sett's data. If it is interrupted, run it again.`,
 	flags.Var((*nonEmpty)(&cfg.Dir), "data-dir", "the member's data directory")
 	flags.Var((*nonEmpty)(&cfg.WALDir), "wal-dir", "the directory for etcd's log (default that of the last start)")
 	flags.Var((*nonEmpty)(&cfg.KeyFile), "encryption-key-file", "the key of Sett's data (default that of the last start)")
+	flags.BoolVar(&cfg.Force, "force", false, "hand back encrypted data, or a cluster with tokens that etcd can't hold")
 	return cmd
 }

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/test/long"
 )
 
 func TestServeOutlivesHangups(t *testing.T) {

@@ -14,14 +14,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/cmd/sett/cli"
+	"github.com/settkv/sett/cmd/sett/status"
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/base/authority"
-	"github.com/settkv/sett/internal/base/finding"
-	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/base/signpost"
-	"github.com/settkv/sett/internal/cli/advice"
-	"github.com/settkv/sett/internal/cli/survey"
+	"github.com/settkv/sett/internal/certs"
+	"github.com/settkv/sett/internal/health"
+	"github.com/settkv/sett/internal/network"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
 )
 
 func (a *app) healthCommand() *cobra.Command {
@@ -41,7 +41,7 @@ has not, if no write can commit, or if the endpoints belong to two clusters that
 writes. The output says how many more voters may fail.
 
 Standard error lists the findings, as in sett status; advice only with --cluster. The exit
-code is also 1 if one is grave, as for a standby that needs attention. In a node's own
+code is also 1 if one is critical, as for a standby that needs attention. In a node's own
 environment, such as its container, only --cluster checks findings: a lost source must not
 restart its standby.
 
@@ -64,7 +64,7 @@ probe-addr and a context, the http-addr of SETT_HTTP_ADDR or of that file is ask
 		if err != nil {
 			return err
 		}
-		others, grave := survey.Verdict(health.Findings)
+		others, grave := status.Verdict(health.Findings)
 		conn.printFindings(others)
 		if grave != nil {
 			return grave
@@ -92,21 +92,17 @@ func (c *connection) probe(ctx context.Context, cl *client.Client, live bool) (e
 			if err != nil {
 				return err
 			}
-			defer cl.Close()
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %s", setting, advice.Line(err))
+		return fmt.Errorf("%s: %s", setting, cli.Line(err))
 	}
+	defer cl.Close() // it may be the caller's, which a second Close does not harm
 	if setting != "" || len(c.profile.Endpoints) == 0 {
 		if secure := c.ownNodeByTLS(ctx, cl); secure != nil {
-			cl.Close()
 			cl = secure
 			defer cl.Close()
 		}
-	}
-	if setting != "" {
-		defer cl.Close()
 	}
 	state, check := "ready", cl.ReadyNode
 	if live {
@@ -114,12 +110,12 @@ func (c *connection) probe(ctx context.Context, cl *client.Client, live bool) (e
 	}
 	id, err := check(ctx)
 	if err != nil {
-		line := advice.Line(err)
+		line := cli.Line(err)
 		if id != "" {
 			line += " (says " + id + ")"
 		}
 		if setting != "" {
-			line = advice.Reword(line, kv.HintEndpoint, "check that the node runs, and listens on this "+setting)
+			line = cli.Reword(line, kv.HintEndpoint, "check that the node runs, and listens on this "+setting)
 		} else if len(cl.Endpoints()) > 1 {
 			line += " (this is the first endpoint only; --cluster checks the cluster)"
 		}
@@ -155,24 +151,24 @@ func isThisMachine(endpoint string) bool {
 	if err != nil {
 		return false
 	}
-	host, own := strings.ToLower(u.Hostname()), authority.MachineHosts()
+	host, own := strings.ToLower(u.Hostname()), certs.MachineHosts()
 	short, _, _ := strings.Cut(host, ".")
-	return signpost.IsLoopback(host) || slices.Contains(own, host) || slices.Contains(own, short)
+	return network.IsLoopback(host) || slices.Contains(own, host) || slices.Contains(own, short)
 }
 
 // checkFindings prints the warnings of a ready node, and returns an error if it has a grave finding.
 func (c *connection) checkFindings(ctx context.Context, cl *client.Client) error {
-	list, err := survey.NodeFindings(ctx, cl)
+	list, err := status.NodeFindings(ctx, cl)
 	if err != nil {
 		return err
 	}
-	others, grave := survey.Verdict(finding.WithoutAdvice(list, finding.AllAdvice))
+	others, grave := status.Verdict(health.WithoutAdvice(list, health.AllAdvice))
 	c.printFindings(others)
 	if grave != nil {
 		return grave
 	}
 	if err := cl.CheckOldSource(ctx); err != nil { // it needs no token
-		return errors.New(advice.Line(err))
+		return errors.New(cli.Line(err))
 	}
 	return nil
 }
@@ -199,7 +195,7 @@ func (c *connection) localNode() (none config.Config) {
 	}
 	loaded, err := config.Load(config.Sources{Environ: environ})
 	if err != nil {
-		a.warnOf("probe-addr and http-addr are not used: " + advice.Line(err))
+		a.warnOf("probe-addr and http-addr are not used: " + cli.Line(err))
 		return none
 	}
 	return loaded.Config

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/settkv/sett/internal/testing/faultnet"
+	"github.com/settkv/sett/test/faultnet"
 )
 
 func TestHealthUsesProbeAddr(t *testing.T) {

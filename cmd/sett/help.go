@@ -41,9 +41,25 @@ func (g flagGroup) take(rest *[]*pflag.Flag) (taken []*pflag.Flag) {
 	return taken
 }
 
-// printHelp prints the help of cmd. Unlike cobra's, it groups the flags and fits the terminal.
+// printHelp prints the help of cmd. That of the root command has only the everyday commands.
 func (a *app) printHelp(cmd *cobra.Command, _ []string) {
-	p := &helpPage{width: min(max(cmp.Or(screenColumns(a.out), plainHelpWidth), minHelpWidth), maxHelpWidth)}
+	if cmd.HasParent() {
+		a.printWholeHelp(cmd)
+		return
+	}
+	p := a.newHelpPage()
+	p.overview()
+	fmt.Fprint(cmd.OutOrStdout(), p.String())
+}
+
+func (a *app) newHelpPage() *helpPage {
+	columns, _ := screenSize(a.out)
+	return &helpPage{width: min(max(cmp.Or(columns, plainHelpWidth), minHelpWidth), maxHelpWidth)}
+}
+
+// printWholeHelp prints all commands and flags of cmd. Unlike cobra's help, it groups the flags and fits the terminal.
+func (a *app) printWholeHelp(cmd *cobra.Command) {
+	p := a.newHelpPage()
 	p.text(cmp.Or(cmd.Long, cmd.Short))
 	if cmd.HasSubCommands() {
 		fmt.Fprintf(p, "\nUsage:\n  %s [command]\n", cmd.CommandPath())

@@ -10,11 +10,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/cmd/sett/cli"
+	"github.com/settkv/sett/cmd/sett/supervise"
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/cli/advice"
-	"github.com/settkv/sett/internal/cli/supervise"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
 	"github.com/settkv/sett/wire"
 )
 
@@ -34,9 +34,9 @@ The exit code is that of COMMAND; or 4 if --wait has passed, 6 if the claim was 
 // holder has the flags and the state of sett lock and sett elect. sett queue work uses its name and its command.
 type holder struct {
 	*connection
-	ttl, wait string
-	name      string
-	command   []string
+	ttl        time.Duration
+	wait, name string
+	command    []string
 }
 
 // acquirer claims a lock or a leadership. With try it does not wait for other holders.
@@ -44,7 +44,8 @@ type acquirer func(ctx context.Context, s *client.Session, try bool) (supervise.
 
 func (a *app) holderFlags(cmd *cobra.Command) *holder {
 	h := &holder{connection: a.connectionFlags(cmd)}
-	cmd.Flags().StringVar(&h.ttl, "ttl", client.DefaultSessionTTL.String(), "time to live of the lease: how long others wait if this process dies")
+	cmd.Flags().Var(parsed(&h.ttl, client.DefaultSessionTTL.String(), positive), "ttl",
+		"time to live of the lease: how long others wait if this process dies")
 	cmd.Flags().StringVar(&h.wait, "wait", "", "how long to wait in the queue; 0 only tries (default --timeout if that flag is given, else forever)")
 	return h
 }
@@ -97,21 +98,17 @@ func (h *holder) supervised(ttl time.Duration) (*supervise.Command, error) {
 
 // hold acquires a claim, and keeps it while the command runs or until a signal arrives.
 func (h *holder) hold(acquire acquirer) error {
-	ttl, err := positiveDuration("--ttl", h.ttl)
-	if err != nil {
-		return err
-	}
 	wait, err := h.patience()
 	if err != nil {
 		return err
 	}
-	cmd, err := h.supervised(ttl)
+	cmd, err := h.supervised(h.ttl)
 	if err != nil {
 		return err
 	}
 	defer cmd.PassInterrupt() // after the release
 	return h.stream(func(ctx context.Context, cl *client.Client) error {
-		s, err := cl.NewSession(ctx, client.SessionOptions{TTL: ttl, Margin: 2 * cmd.Grace})
+		s, err := cl.NewSession(ctx, client.SessionOptions{TTL: h.ttl, Margin: 2 * cmd.Grace})
 		if err != nil {
 			return err
 		}
@@ -159,7 +156,7 @@ func (h *holder) release(ctx context.Context, s *client.Session) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), min(max(time.Until(s.Deadline()), time.Second), client.DefaultTimeout))
 	defer cancel()
 	if err := s.Close(ctx); err != nil && !ended {
-		h.app.warnOf(fmt.Sprintf("%q stays claimed until its lease expires: %s", h.name, advice.Line(err)))
+		h.app.warnOf(fmt.Sprintf("%q stays claimed until its lease expires: %s", h.name, cli.Line(err)))
 	}
 }
 

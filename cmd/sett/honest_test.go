@@ -18,7 +18,7 @@ func TestNoCommandSucceedsAtAnotherServer(t *testing.T) {
 	defer page.Close()
 	for _, line := range []string{
 		"put k v", "get k", "del k", "del --prefix p", "append k v", "incr k", "ls", "txn", "import", "export", "compact 1", "pins", "unpin p",
-		"policy put p", "token list", "token revoke t", "quota set a/ --keys 1", "usage", "auth enable",
+		"policy put p --yes", "token list", "token revoke t", "quota set a/ --keys 1", "usage", "auth enable",
 		"remove n1", "promote n1", "demote n1", "transfer-leader", "members", "status", "health", "snapshot save -",
 	} {
 		r := sett(t, "{}", []string{"SETT_ENDPOINTS=" + page.URL}, strings.Fields(line)...)

@@ -5,9 +5,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/transfer"
-	"github.com/settkv/sett/internal/transfer/source"
+	"github.com/settkv/sett/kv/input"
+	"github.com/settkv/sett/snapshot/restore"
+	"github.com/settkv/sett/snapshot/restore/source"
 )
 
 const badgerImportHelp = `From Badger, the newest version of each key is put, with its expiry. User metadata N
@@ -42,15 +42,18 @@ func (a *app) importCommand() *cobra.Command {
   - a backup of Sett, a backup target, or a snapshot of etcd
 
 Other keys of the cluster stay. On a terminal the command asks before it replaces a value,
-unless the data comes from standard input.
+unless the data comes from standard input. A key that has the same value, content type and
+expiry is skipped, if the token may read the keys.
 
 An incremental backup of Sett without its full one brings home the last writes of a lost site.
 A key that this cluster has changed too, or may have, stays as it is and is listed as a conflict.
-The exit code is 4 if there are conflicts and no key changes.
+The other keys are imported, and the exit code is 4.
 
-The base64 of Consul and etcd is decoded. Their leases, sessions and flags are dropped,
-with a warning. Leased keys of sett export are skipped, with a warning. If the format is
-ambiguous, the error asks for --format.
+The base64 of Consul and etcd is decoded. Leased keys are skipped and counted. Consul's flags
+and sessions are dropped only with --force. If the format is ambiguous, the error asks for --format.
+
+Empty input exits with 1, and a --prefix that it lacks with 3. A backup of a cluster that
+required tokens goes into an open cluster only with --keys-only.
 
 A truncated export or array is rejected. A FILE is checked for that before anything is
 loaded. If an entry is invalid, the error names it and says how many were loaded before it.
@@ -60,7 +63,8 @@ Loading the same input again does no harm.
 
 --from-etcd and --from-etcd-snapshot replace all data by that of a running etcd, or of its
 snapshot or db file. They keep revisions, versions and leases, so that Kubernetes continues
-where it stopped. Stop etcd's clients first. The cluster's revision must be below etcd's.
+where it stopped. The import fails if etcd takes a write meanwhile, so stop its clients first.
+The cluster's revision must be below etcd's.
 Users, passwords and roles come too, and if etcd required a login, the cluster does from then
 on. If the import fails, neither keys nor users change. With --prefix only those keys are
 replaced, in ordinary transactions and without revisions or users.`,
@@ -77,7 +81,7 @@ replaced, in ordinary transactions and without revisions or users.`,
 	partial := cmd.Flags().Bool("partial", false, "load a truncated input up to its end")
 	etcd.addFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		c := source.Config{Addresses: args, Options: transfer.Import(), Stdin: a.typedInput}
+		c := source.Config{Addresses: args, Options: restore.Import(), Stdin: a.typedInput}
 		c.JSON.Partial = *partial
 		err := etcd.checkFlags(cmd, args)
 		switch {

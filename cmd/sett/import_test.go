@@ -57,13 +57,13 @@ func TestCommandsReadTheirFiles(t *testing.T) {
 	)
 	long := "[" + strings.Repeat(fmt.Sprintf(`{"key":"long","value":%q},`, strings.Repeat(".", 300_000)), 5) + `{"key":"bad"}]`
 	runWriteSteps(t, []writeStep{
-		{line: "import FILE", in: powerShellText(`[{"key":"a","flags":1,"value":"c2hvcA=="}]`), out: "loaded 1 ", stderr: "warning: dropped the Consul flags"},
+		{line: "import --force FILE", in: powerShellText(`[{"key":"a","flags":1,"value":"c2hvcA=="}]`), out: "loaded 1 "},
 		{line: "get a", out: "shop"},
 		{line: "import -", in: `[{"key":"a","value":"dHdv"}]`, code: 1, stderr: "--format"},
 		{line: "import - --format Consul", in: `[{"key":"a","value":"dHdv"}]`, out: "loaded 1 "},
 		{line: "get a", out: "two"},
 		{line: "import --format etcd", in: "\x1f\x8b\x08\x00\x00", code: 1, stderr: "decompress"},
-		{line: "import", in: `{"key":"Yg==","value":"Yg=="}` + "\n" + `{"key":"Yw==","value":null}`, code: 1, stderr: "look like base64"},
+		{line: "import", in: `{"key":"Yg==","value":"Yg=="}`, code: 1, stderr: "may be base64"},
 		{line: "incr n -1e3", out: "-1000"},
 		{line: "import --format csv", code: 2, stderr: "--format"},
 		{line: "import --format sett", in: `{"key":"YQ==","create_revision":2,"mod_revision":2,"value":"YQ=="}`, out: "loaded 1 "},
@@ -78,6 +78,7 @@ func TestCommandsReadTheirFiles(t *testing.T) {
 		{line: "import FILE", in: "\uFEFF\n" + cut, code: 1, stderr: "--partial"},
 		{line: "get cut", code: 3, stderr: "no such key"},
 		{line: "import", in: powerShellText(cut), code: 1, stderr: "--partial"},
+		{line: "del cut"},
 		{line: "import FILE", in: powerShellText(cut + `{"end":true,"count":1}` + "\n"), out: "loaded 1 "},
 		{line: "import FILE", in: cut + `{"end":true,"count":1,}`, code: 1, stderr: "line 3: "},
 		{line: "get cut", out: "é"},
@@ -94,7 +95,7 @@ func TestCommandsReadTheirFiles(t *testing.T) {
 		{line: "policy get q", out: "read"},
 		{line: "policy put q -f -", in: `{"prefixs":[]}`, code: 2, stderr: "prefixs"},
 
-		{line: "put raw -f FILE", in: powerShellText("a\n"), stderr: "UTF-16"},
+		{line: "put raw -f FILE", in: powerShellText("a\n")},
 		{line: "append raw -f -", in: "b\r\n"},
 		{line: "get raw", out: powerShellText("a\n") + "b\r\n"},
 	})

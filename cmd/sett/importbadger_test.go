@@ -12,8 +12,8 @@ import (
 	"github.com/dgraph-io/badger/v2/pb"
 
 	"github.com/settkv/sett/backup"
-	"github.com/settkv/sett/internal/testing/check"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/test/check"
+	"github.com/settkv/sett/test/long"
 	"github.com/settkv/sett/wire"
 )
 
@@ -56,18 +56,18 @@ func TestImportTakesBackupsOfBadger(t *testing.T) {
 		{line: "import", in: gzipped.String()[:gzipped.Len()-1], code: exitOther, stderr: "truncated"},
 		{line: "import --format badger", in: `{"key":"a"}`, code: exitOther, stderr: "no backup of Badger"},
 		{line: "import --format etcd", in: full, code: exitOther, stderr: "leave out --format"},
-		{line: "import --format badger FILE", out: "0 keys from Badger, up to revision 1\n", stderr: "has no keys"},
+		{line: "import --format badger FILE", code: exitOther, stderr: "has no keys"},
 		{line: "import FILE", in: full, out: "loaded 4 keys"},
 		{line: "get a", out: "second"},
 		{line: "get d -o json", out: "badger-meta=7"},
 		{line: "get d -o json", out: "2100-01-01T00:00:00"},
 		{line: "import", in: increment, out: "deleted 2 keys of the cluster"},
 		{line: "ls", out: "a\nd\n"},
-		{line: "import -o json", in: increment + full, out: `"applied":2,"deleted":0`},
+		{line: "import -o json", in: increment + full, out: `"applied":0,"deleted":0,"skipped":0,"skipped_equal":2`},
 		{line: "get a", out: "third"},
-		{line: "import FILE", in: gzipped.String(), out: "loaded 4 keys"},
-		{line: "import", in: zstd.String(), out: "loaded 4 keys"},
-		{line: "import --partial FILE", in: cut, out: "loaded 4 keys", stderr: "may be missing"},
+		{line: "import FILE", in: gzipped.String(), out: "loaded 3 keys"},
+		{line: "import", in: zstd.String(), out: "skipped 4 that"},
+		{line: "import --partial FILE", in: cut, out: "skipped 4 that", stderr: "may be missing"},
 	})
 }
 
@@ -90,7 +90,7 @@ func TestImportNamesKeysOfBadgerThatItCannotKeep(t *testing.T) {
 		steps = append(steps, []writeStep{
 			{line: "import", in: in, code: exitOther, stderr: warning},
 			{line: "restore FILE", in: in, code: exitOther, stderr: warning},
-			{line: "restore FILE --dry-run --prefix a", in: in, out: "would add 1", stderr: "does not mark"},
+			{line: "restore FILE --dry-run --prefix a", in: in, out: "would add 1"},
 			{line: "import --badger-skip-unfit", in: in, out: "skipped 1 keys", stderr: warning},
 			{line: "del a"},
 		}...)
@@ -98,7 +98,7 @@ func TestImportNamesKeysOfBadgerThatItCannotKeep(t *testing.T) {
 	operand := badgerFrame(badgerRecord("sum", "2", 2, badgerOperand))
 	runWriteSteps(t, append(steps, []writeStep{
 		{line: "import --badger-keep-empty", in: badgerFrame(badgerRecord("k", "", 1, badgerLogged)), out: "loaded 1"},
-		{line: "import", in: badgerFrame(badgerRecord("sum", "1", 1, badgerOperand)), stderr: "single merge operand"},
+		{line: "import --force", in: badgerFrame(badgerRecord("sum", "1", 1, badgerOperand))},
 		{line: "import", in: operand, code: exitOther, stderr: "unmerged"},
 		{line: "import", in: operand + badgerFrame(badgerRecord("sum", "3", 2, badgerDiscards))},
 		{line: "get sum", out: "3"},
@@ -118,7 +118,7 @@ func TestRestoreTakesBackupsOfBadger(t *testing.T) {
 	o.run("snapshot verify DIR/full", exitDone, "4 entries in the format of Badger")
 	o.run("restore DIR/full --dry-run", exitDone, "would add 4, change 0 and delete 1")
 	o.run("restore DIR/full --prefix b", exitDone, "added 1, changed 0 and deleted 0")
-	revision := o.run("restore DIR/full DIR/increment", exitDone, `restored 2 keys at revision (\d+)`)[1]
+	revision := o.run("restore --force DIR/full DIR/increment", exitDone, `restored 2 keys at revision (\d+)`)[1]
 	o.run("ls", exitDone, "^a\nd\n$")
 	o.run("get d -o json", exitDone, "badger-meta=7.*2100-01-01")
 	o.do("undo --yes " + revision)
@@ -137,12 +137,12 @@ func TestSeveralFilesOfBadgerReviveNoKey(t *testing.T) {
 	o.run("import DIR/full DIR/json", exitOther, "json: .*nothing was loaded")
 	o.run("import DIR/idle DIR/increment DIR/full", exitDone, "input 1 has no keys")
 	o.run("ls", exitDone, "^a\nd\n$")
-	o.run("restore DIR/increment --dry-run", exitDone, "unless the input includes the full one")
+	o.run("restore DIR/increment --dry-run", exitDone, "needs --force: .*incremental")
 
 	o.do("export --format badger DIR/monday", "del a", "export --format badger DIR/tuesday")
 	o.run("restore DIR/monday DIR/tuesday", exitOther, "name it alone")
 	o.run("import DIR/full DIR/tuesday", exitOther, "name it alone")
-	o.run("restore DIR/tuesday", exitDone, "restored 1 keys")
+	o.run("restore --force DIR/tuesday", exitDone, "restored 1 keys")
 }
 
 func TestRoutesNameTheCommandForBadger(t *testing.T) {

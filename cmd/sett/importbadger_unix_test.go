@@ -3,18 +3,21 @@
 package main
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	badger "github.com/dgraph-io/badger/v2"
 	"github.com/dgraph-io/badger/v2/options"
 
-	"github.com/settkv/sett/internal/testing/check"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/test/check"
+	"github.com/settkv/sett/test/long"
 )
 
 // fillBadger returns an open database with 1000 keys in one table, whose values are in several logs.
@@ -62,6 +65,7 @@ func TestImportTakesADirectoryOfBadger(t *testing.T) {
 		o.importUnchanged(dir, flags, exitOther, "--badger-value-dir")
 		o.importUnchanged(dir, flags+" --badger-value-dir "+values, exitDone, "loaded 1000 keys")
 		o.run("get k999", exitDone, "^0{497}999")
+		o.do("del --prefix k")
 	}
 }
 
@@ -107,10 +111,42 @@ func TestImportRejectsABrokenDirectoryOfBadger(t *testing.T) {
 	}
 	o.run("ls", exitDone, "^$")
 	o.run("restore "+good, exitDone, "restored 1000 keys")
-	o.importUnchanged(good, "", exitDone, "loaded 1000 keys")
+	o.importUnchanged(good, "", exitDone, "loaded 0 keys.*skipped 1000 that")
 
 	own := t.TempDir()
 	serveNode(t, own)
 	o.run("import "+own+"/data", exitUsage, "a node of Sett")
 	o.run("import "+own+"/data/raft/log", exitUsage, "a node of Sett")
+}
+
+func TestSingleMergeOperandOfABackupNeedsForce(t *testing.T) {
+	t.Parallel()
+	o := newOperator(t, t.TempDir())
+	db, err := badger.Open(badger.DefaultOptions(filepath.Join(o.dir, "db")).WithLogger(nil).WithMaxTableSize(1 << 20))
+	check.Must(t, err)
+	save := func(name string, since uint64) uint64 {
+		var file bytes.Buffer
+		last, err := db.Backup(&file, since)
+		check.Must(t, err)
+		writeBackupFile(t, o.dir, name, file.Bytes())
+		return last + 1
+	}
+	check.Must(t, db.Update(func(txn *badger.Txn) error { return txn.Set([]byte("list"), []byte("a")) }))
+	concat := func(old, operand []byte) []byte { return slices.Concat(old, operand) }
+	list := db.GetMergeOperator([]byte("list"), concat, time.Hour)
+	once := db.GetMergeOperator([]byte("once"), concat, time.Hour)
+	check.Must(t, once.Add([]byte("x")))
+	since := save("full", 0)
+	check.Must(t, list.Add([]byte("b")))
+	save("increment", since)
+	list.Stop()
+	once.Stop()
+	check.Must(t, db.Close())
+
+	o.run("import DIR/increment", exitOther, "single merge operand.*--force") // the value is ab, and the file has b
+	o.run("get list", exitNotFound, "")
+	o.do("snapshot verify DIR/full", "import DIR/full --force")
+	o.run("get once", exitDone, "^x$")
+	o.do("del once", "import DIR/db")
+	o.run("get once", exitDone, "^x$")
 }

@@ -14,8 +14,8 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/long"
 )
 
 // etcdFile writes a member's db file with the lease 7 and one key of that lease, unless that is "", and returns its path.
@@ -67,14 +67,15 @@ func TestImportFromEtcdSnapshot(t *testing.T) {
 	from := func(key string, rev int64) string { return "import --from-etcd-snapshot " + etcdFile(t, key, rev) }
 	first, saved := from("/a", 40), filepath.Join(t.TempDir(), "backup")
 	runWriteSteps(t, []writeStep{
-		{line: from("", 0), out: "imported 0 keys and 0 leases at revision 1", stderr: "never had a key"},
+		{line: from("", 0), code: exitOther, stderr: "never had a key"},
+		{line: from("", 0) + " --force", out: "imported 0 keys and 0 leases at revision 1", stderr: "never had a key"},
 		{line: first, out: "imported 1 keys and 1 leases at revision 40"},
 		{line: "export", out: `"create_revision":2,"mod_revision":40,"version":3`},
 		{line: "lease renew 7"},
 		{line: "export " + saved + ".json", out: "1 keys"},
-		{line: "import " + saved + ".json", out: "loaded 0 lines", stderr: "skipped 1 of 1 lines"},
+		{line: "import " + saved + ".json", out: "loaded 0 lines, the last at revision 40; skipped 1"},
 		{line: "get /a -o table", out: "lease 0000000000000007"},
-		{line: "restore --dry-run " + etcdFile(t, "/b", 40), out: "add 1, change 0 and delete 1", stderr: "be open"},
+		{line: "restore --dry-run " + etcdFile(t, "/b", 40), out: "add 1, change 0 and delete 1"},
 		{line: "snapshot save " + saved, out: "revision 40"},
 		{line: "snapshot inspect " + saved, out: "leased     1\n"},
 		{line: "export --format etcd " + saved + ".db", out: "exported revision 40 for etcd"},
@@ -85,9 +86,9 @@ func TestImportFromEtcdSnapshot(t *testing.T) {
 		{line: first + " --replace", code: exitOther, stderr: "revision 40, but this cluster has reached revision 41"},
 		{line: "restore --keep-revisions " + saved, code: exitOther, stderr: "revision 40, but this cluster has reached revision 41"},
 		{line: from(strings.Repeat("k", 5000), 90) + " --replace", code: exitOther, stderr: "sett settings set max-key-bytes 5000; no key was imported"},
-		{line: from("/c", 90) + " --replace", out: "at revision 90", stderr: "idempotency keys"},
+		{line: from("/c", 90) + " --replace", out: "at revision 90"},
 		{line: "get b", code: exitNotFound, stderr: "no such key at revision 90"},
-		{line: "restore " + saved, out: "restored 1 keys at revision 91", stderr: "idempotency keys"},
+		{line: "restore " + saved, out: "restored 1 keys at revision 91"},
 		{line: "lease renew 7", code: exitNotFound, stderr: "restored from a backup"},
 
 		{line: first + " --from-etcd 127.0.0.1:1", code: exitUsage, stderr: "not both"},
@@ -109,7 +110,7 @@ func TestImportFromEtcdClosesTheClusterBeforeTheKeysArrive(t *testing.T) {
 	}
 	closed := writeStep{line: "get /a", code: exitCode(&kv.Error{Code: kv.CodeUnauthenticated}), stderr: "token"}
 	runWriteSteps(t, []writeStep{
-		{line: from("/a", 40) + " --without-users", out: "imported 1 keys", stderr: "open to everybody"},
+		{line: from("/a", 40) + " --without-users", out: "imported 1 keys"},
 		{line: "get /a", out: "v"},
 		{line: from("/a", 50) + " --replace", out: "imported 1 keys", stderr: "imported 1 users and 0 roles; clients must log in"},
 		closed,

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/test/long"
 )
 
 func TestImportMergesTheIncrementOfARestoredBackup(t *testing.T) {
@@ -17,7 +17,7 @@ func TestImportMergesTheIncrementOfARestoredBackup(t *testing.T) {
 		"backup --since DIR/full DIR/last")
 	home.do("put both own", "del gone")
 	const conflicts = `(?s)conflict  both\nconflict  gone\n.*`
-	home.run("import DIR/last", exitDone, conflicts+"added 1, changed 1 and deleted 1 keys; 2 keys in conflict")
+	home.run("import DIR/last", exitPrecondition, conflicts+"added 1, changed 1 and deleted 1 keys; 2 keys in conflict")
 	home.run("import DIR/last", exitPrecondition, conflicts+"added 0, changed 0 and deleted 0 keys; 2 keys")
 	home.run("ls", exitDone, "^added\nboth\nchanged\n$")
 	home.run("get both", exitDone, "^own")
@@ -49,9 +49,9 @@ func TestRestoreSaysWhatItsSourceLacks(t *testing.T) {
 	}
 	o.run("restore DIR/export", exitOther, `only the keys with the prefix "a/"`)
 	o.run("restore DIR/deletes", exitOther, "it has no keys")
-	o.run("restore --dry-run DIR/badger", exitDone, "may have only some keys")
+	o.run("restore --dry-run DIR/badger", exitDone, "has only a prefix")
 	o.run("restore --dry-run DIR/stream", exitDone, "may have only some keys")
-	o.run("restore --dry-run DIR/leased", exitDone, "1 keys had a lease.*count as absent")
+	o.run("restore --dry-run DIR/leased", exitDone, "1 keys of the input count as absent")
 	o.run("node restore --data-dir DIR/node DIR/long", exitOther, "4096")
-	o.run("node restore --data-dir DIR/node DIR/export --prefix /a", exitOther, "no key with the prefix")
+	o.run("node restore --data-dir DIR/node DIR/export --prefix /a --force", exitNotFound, "no key with the prefix")
 }

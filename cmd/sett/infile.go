@@ -5,8 +5,8 @@ import (
 	"io"
 	"os"
 
-	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/cli/advice"
+	"github.com/settkv/sett/cmd/sett/cli"
+	"github.com/settkv/sett/kv/input"
 )
 
 // openFile opens the named file, or standard input if the name is "" or "-". The caller must close it.
@@ -20,7 +20,7 @@ func (a *app) openFile(name string) (io.ReadCloser, error) {
 		return nil, usagef("bad file name %q: %w", name, err)
 	}
 	f, err := os.Open(path)
-	if err != nil && advice.IsFileReference(name) {
+	if err != nil && cli.IsFileReference(name) {
 		err = fmt.Errorf("%w; leave out the @", err)
 	}
 	if err != nil {

@@ -3,18 +3,21 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"math"
+	"os"
 	"os/signal"
 	"regexp"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/settkv/sett/cmd/sett/contexts"
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/cli/contexts"
-	"github.com/settkv/sett/internal/cli/initialize"
 )
 
 // storeContextWithin bounds the work of sett init after the node is ready.
@@ -23,10 +26,11 @@ const storeContextWithin = time.Minute
 // initFlags holds the flags of sett init.
 type initFlags struct {
 	*printer
-	secretFile, context, timeout string
-	nodes                        int
-	noContext                    bool
-	given                        contexts.Profile
+	secretFile, context string
+	timeout             time.Duration
+	nodes               int
+	noContext, revoke   bool
+	given               contexts.Profile
 }
 
 func (a *app) initCommand() *cobra.Command {
@@ -37,10 +41,12 @@ func (a *app) initCommand() *cobra.Command {
 host:port or URL of its http-addr; the defaults are 127.0.0.1 and 8080. The command waits
 for all those nodes. If they have a cluster already, it forms none.
 
-It then stores and selects a context with the endpoints. For secure nodes, the context
-also has their authority and an administrator's token. The secret is never sent.
+It then stores a context with the endpoints, and selects it if none is selected. For secure
+nodes, the context also has their CA certificate and an administrator's token, named
+init-USER@HOST-RANDOM. The secret is never sent.
 
-Run it again on another machine, or after a new secret or member. It revokes no token.
+Run it again after a new secret or member. Once the nodes have dropped an old secret,
+--revoke-earlier ends all tokens that sett init has made, including those named admin-RANDOM.
 
   sett init host1 --cluster-secret-file secret
   sett init host1 --cluster-secret-file secret --nodes 2   # the third host comes later
@@ -50,18 +56,17 @@ Run it again on another machine, or after a new secret or member. It revokes no 
 	f, fs := &initFlags{printer: a.outputFlag(cmd)}, cmd.Flags()
 	fs.Var((*nonEmpty)(&f.secretFile), "cluster-secret-file",
 		"file with the secret of secure nodes (environment: SETT_CLUSTER_SECRET_FILE, or SETT_CLUSTER_SECRET)")
-	fs.IntVar(&f.nodes, "nodes", 0, "wait for this many voters, at least a majority of join (default all of join)")
+	fs.Var(between(&f.nodes, 1, math.MaxInt), "nodes",
+		"wait for this many voters, at least a majority of join (default all of join)")
 	fs.Var((*nonEmpty)(&f.context), "context", "name of the context (default this cluster's context, or default)")
 	fs.BoolVar(&f.noContext, "no-context", false, "only form the cluster: write no file, and make no token")
-	fs.StringVar(&f.timeout, "timeout", "2m", "how long to wait for the nodes")
-	fs.StringVar(&f.given.CACert, "cacert", "", "CA certificates that verify nodes with tls-cert")
+	fs.BoolVar(&f.revoke, "revoke-earlier", false, "make a new token, and revoke those of earlier runs on any machine")
+	fs.Var(parsed(&f.timeout, "2m", positive), "timeout", "how long to wait for the nodes")
+	fs.Var((*nonEmpty)(&f.given.CACert), "cacert", "CA certificates that verify nodes with tls-cert")
 	fs.StringVar(&f.given.Cert, "cert", "", "client certificate, for nodes that require one")
 	fs.StringVar(&f.given.Key, "key", "", "private key of --cert")
 	cmd.MarkFlagsMutuallyExclusive("context", "no-context")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if fs.Changed("nodes") && f.nodes < 1 {
-			return usagef("bad value %d for --nodes: want 1 or more", f.nodes)
-		}
 		if len(args) == 0 && a.getenv("SETT_ENDPOINTS") != "" {
 			return usagef("sett init does not use SETT_ENDPOINTS: give it the address of one node")
 		}
@@ -77,7 +82,7 @@ Run it again on another machine, or after a new secret or member. It revokes no 
 }
 
 // target reads the files of the flags. It takes no token from anywhere.
-func (f *initFlags) target(addr string) (t *initialize.Target, err error) {
+func (f *initFlags) target(addr string) (t *contexts.InitTarget, err error) {
 	a := f.app
 	if f.context != "" && !regexp.MustCompile(`^[\pL\pN][\pL\pN_.@-]{0,127}$`).MatchString(f.context) {
 		return nil, fmt.Errorf("bad name %q for --context: want letters, digits, dots, dashes or underscores", f.context)
@@ -85,7 +90,7 @@ func (f *initFlags) target(addr string) (t *initialize.Target, err error) {
 	if err := f.given.MakeStorable(a.readCredential); err != nil {
 		return nil, err
 	}
-	t = &initialize.Target{Given: f.given, Warn: a.warnOf, Wait: func(why string) { fmt.Fprintln(a.err, "waiting:", why) }}
+	t = &contexts.InitTarget{Given: f.given, Warn: a.warnOf, Wait: func(why string) { fmt.Fprintln(a.err, "waiting:", why) }}
 	_, t.Trust, err = f.given.Credentials(a.readCredential)
 	if err != nil {
 		return nil, err
@@ -94,15 +99,22 @@ func (f *initFlags) target(addr string) (t *initialize.Target, err error) {
 	if err != nil {
 		return nil, err
 	}
-	scheme := "http"
-	if len(t.Secrets) > 0 || f.given.CACert+f.given.Cert != "" {
-		scheme = "https"
-	}
-	t.Endpoint, err = initialize.ParseAddress(addr, scheme)
+	t.Endpoint, err = contexts.ParseAddress(addr, len(t.Secrets) > 0 || f.given.CACert+f.given.Cert != "")
 	if strings.HasPrefix(t.Endpoint, "http://") {
 		t.Secrets = nil // a node can prove them only with TLS
 	}
+	if err == nil && f.revoke && len(t.Secrets) == 0 {
+		err = errors.New("--revoke-earlier needs TLS and --cluster-secret-file")
+	}
+	t.Owner, t.Revokes = a.owner(), f.revoke
 	return t, err
+}
+
+// owner returns USER@HOST for the person who runs the command.
+func (a *app) owner() string {
+	host, _ := os.Hostname() // the user alone helps too
+	name := cmp.Or(a.getenv("SUDO_USER"), a.getenv("USER"), a.getenv("USERNAME"), "uid"+strconv.Itoa(os.Getuid()))
+	return name + "@" + host
 }
 
 func (f *initFlags) secrets() ([][]byte, error) {
@@ -118,43 +130,32 @@ func (f *initFlags) secrets() ([][]byte, error) {
 	return loaded.Config.Secrets()
 }
 
-func (f *initFlags) run(ctx context.Context, t *initialize.Target) error {
-	limit, err := positiveDuration("--timeout", f.timeout)
-	if err != nil {
-		return err
-	}
+func (f *initFlags) run(ctx context.Context, t *contexts.InitTarget) error {
 	path := contexts.Path(f.app.getenv)
 	if !f.noContext {
 		if err := contexts.Update(path, func(*contexts.File) error { return nil }); err != nil {
 			return fmt.Errorf("no context can be stored (--no-context needs none): %w", err)
 		}
 	}
-	forming, cancel := context.WithTimeout(ctx, limit)
+	forming, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
 	c, err := t.Form(forming, f.nodes)
 	if err != nil {
 		return err
 	}
-	if f.noContext {
-		return f.report(c, initialize.Stored{})
-	}
 	ctx, cancel = context.WithTimeout(ctx, storeContextWithin)
 	defer cancel()
-	s, err := t.Store(ctx, c, path, f.context)
+	var s contexts.Stored
+	if !f.noContext {
+		s, err = t.Store(ctx, c, path, f.context)
+	}
 	if err != nil {
 		return fmt.Errorf("the cluster is ready, but no context was stored (sett init can run again): %w", err)
 	}
-	f.warnOfVariables(s)
-	return f.report(c, s)
-}
-
-// warnOfVariables names the variables because of which the next command may not use the context.
-func (f *initFlags) warnOfVariables(s initialize.Stored) {
-	for _, variable := range []string{"SETT_CONTEXT", "SETT_ENDPOINTS", "SETT_TOKEN", "SETT_TOKEN_FILE", "SETT_CACERT"} {
-		if f.app.getenv(variable) != "" {
-			f.app.warnOf(variable + " is set, and ranks above the context " + s.Name)
-		}
+	if f.revoke {
+		err = c.Revoke(ctx, s.NewToken, func(name string) { f.app.tell("revoked the token %s", name) })
 	}
+	return cmp.Or(f.report(c, s), err)
 }
 
 // initOutput is the result of sett init in JSON.
@@ -167,9 +168,9 @@ type initOutput struct {
 	TokenFile string   `json:"token_file,omitzero"`
 }
 
-func (f *initFlags) report(c *initialize.Cluster, s initialize.Stored) error {
-	if c.Open {
-		f.app.warnOf("the cluster needs no token, so everybody who reaches it can read and write; see the setting secure")
+func (f *initFlags) report(c *contexts.FormedCluster, s contexts.Stored) error {
+	if c.Closed != "" {
+		defer f.app.tell("the node serves only its own machine, and fails the check %s", c.Closed)
 	}
 	if f.output == outputJSON {
 		return f.printJSON(initOutput{c.Info.ID, c.Formed, s.Name, s.Endpoints, contexts.PEMName(s.CACert), s.TokenFile})
@@ -186,8 +187,12 @@ func (f *initFlags) report(c *initialize.Cluster, s initialize.Stored) error {
 		text += "\nmade the administrator's token " + s.NewToken
 	}
 	if s.Name != "" {
-		text += fmt.Sprintf("\nthe current context is %s, with %s\nother programs connect like this:\n  %s",
-			s.Name, strings.Join(s.Endpoints, ","), curlLine(s.Profile))
+		format := "\nthe current context is %s, with %s"
+		if inUse, _, _ := f.app.chooseContext(); inUse != s.Name {
+			format = "\nstored the context %s, with %s\ncommands go to another cluster, unless they have --context %[1]s"
+		}
+		text += fmt.Sprintf(format, s.Name, strings.Join(s.Endpoints, ","))
+		text += "\nother programs connect like this:\n  " + curlLine(s.Profile)
 	}
 	return f.app.printf("%s\n", text)
 }

@@ -14,10 +14,10 @@ import (
 	"testing"
 
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/testing/check"
-	"github.com/settkv/sett/internal/testing/long"
-	"github.com/settkv/sett/internal/testing/procs"
 	"github.com/settkv/sett/node"
+	"github.com/settkv/sett/test/check"
+	"github.com/settkv/sett/test/long"
+	"github.com/settkv/sett/test/procs"
 )
 
 // workstation runs commands with a home directory of its own.
@@ -91,7 +91,6 @@ func TestInitKeepsTheOperatorLoggedIn(t *testing.T) {
 	restart := func(dir string, secret byte) {
 		if n != nil {
 			check.Must(t, n.Shutdown(t.Context()))
-			awaitUnlocked(t, dir)
 		}
 		n = startNewNode(t, "n1", func(c *config.Config) {
 			c.Secure, c.HTTPAddr = true, addr
@@ -128,6 +127,7 @@ func TestInitKeepsTheOperatorLoggedIn(t *testing.T) {
 	if out, _ := o.init(other, 2); out.Context != "default-2" {
 		t.Errorf("another cluster got %+v", out)
 	}
+	o.want(exitDone, "default\n", "context current")
 	o.want(exitDone, "v", "get k --context default --endpoints https://"+addr)
 }
 

@@ -13,8 +13,8 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/base/signpost"
-	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/network"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 )
 
@@ -96,7 +96,7 @@ func adviseOfLoopback(err error, spec kv.MemberSpec) error {
 
 // hostAndPort returns an advertised HTTP address as HOST:PORT. Nodes of sett etcd advertise a URL.
 func hostAndPort(addr string) string {
-	at, err := signpost.Parse(addr)
+	at, err := network.ParseAddress(addr)
 	if err != nil {
 		return addr
 	}
@@ -104,34 +104,34 @@ func hostAndPort(addr string) string {
 }
 
 // askSign returns the sign of the node at addr. It waits for half of --timeout for a node that does not listen yet.
-func (c *connection) askSign(ctx context.Context, addr string) (sign signpost.Sign, err error) {
-	at, err := signpost.Parse(addr)
+func (c *connection) askSign(ctx context.Context, addr string) (sign network.Sign, err error) {
+	at, err := network.ParseAddress(addr)
 	if err != nil {
-		return sign, usagef("bad address %q: %w", signpost.WithoutLogin(addr), err)
+		return sign, usagef("bad address %q: %w", network.WithoutLogin(addr), err)
 	}
 	patience := c.limit / 2
 	for began := time.Now(); ; {
 		err = at.Try(func(to string) (err error) {
-			sign, err = signpost.Ask(ctx, to, patience/time.Duration(len(at.Ports)))
+			sign, err = network.AskSign(ctx, to, patience/time.Duration(len(at.Ports)))
 			return err
 		})
 		if err == nil {
 			return sign, nil
 		}
-		if signpost.Unreachable(err) == "" || time.Since(began) >= patience || !sleep.For(ctx, startPause) {
+		if network.Unreachable(err) == "" || time.Since(began) >= patience || !wait.For(ctx, startPause) {
 			break
 		}
 	}
 	remedy := "start it with sett serve, or check the address"
-	if errors.Is(err, signpost.ErrNoSign) || errors.Is(err, signpost.ErrClosed) {
+	if errors.Is(err, network.ErrNoSign) || errors.Is(err, network.ErrClosed) {
 		remedy = "give --id, --raft-addr and --http-addr, as the node's /readyz prints them"
 	}
-	cause := cmp.Or(signpost.Unreachable(err), err.Error())
+	cause := cmp.Or(network.Unreachable(err), err.Error())
 	return sign, kv.NotApplied(kv.CodeConflict, "can't find the node at %s (%s): %s", addr, cause, remedy)
 }
 
 // confirmMember handles a node at addr that has a cluster already. It succeeds if that is the cluster of cl.
-func confirmMember(ctx context.Context, cl *client.Client, addr string, sign signpost.Sign) (kv.Member, error) {
+func confirmMember(ctx context.Context, cl *client.Client, addr string, sign network.Sign) (kv.Member, error) {
 	info, err := cl.Cluster(ctx)
 	if err != nil {
 		return kv.Member{}, err

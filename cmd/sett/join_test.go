@@ -14,13 +14,13 @@ import (
 	"time"
 
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/base/signpost"
-	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/cli/certs"
-	"github.com/settkv/sett/internal/testing/check"
-	"github.com/settkv/sett/internal/testing/faultnet"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/internal/certs"
+	"github.com/settkv/sett/internal/network"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/node"
+	"github.com/settkv/sett/test/check"
+	"github.com/settkv/sett/test/faultnet"
+	"github.com/settkv/sett/test/long"
 )
 
 func secretOf(b byte) [][]byte { return [][]byte{bytes.Repeat([]byte{b}, 32)} }
@@ -50,7 +50,7 @@ func awaitPhrase(t *testing.T, want string, get func() string) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	for got := get(); !strings.Contains(got, want); got = get() {
-		if !sleep.For(ctx, 20*time.Millisecond) {
+		if !wait.For(ctx, 20*time.Millisecond) {
 			t.Fatalf("want %q in %s", want, got)
 		}
 	}
@@ -64,7 +64,7 @@ func checksOf(n *node.Node) func() string {
 
 func portsOf(t *testing.T, n *node.Node) []string {
 	t.Helper()
-	sign, err := signpost.Ask(t.Context(), n.HTTPAddr(), time.Minute)
+	sign, err := network.AskSign(t.Context(), n.HTTPAddr(), time.Minute)
 	check.Must(t, err)
 	return []string{n.HTTPAddr(), n.EtcdAddr(), sign.RaftAddr, n.GossipAddr()}
 }
@@ -85,8 +85,8 @@ func TestNodeJoinsAtAnyPortOfAMemberThatRequiresCertificates(t *testing.T) {
 	}
 	raftAddr := member.Consensus().Configuration()[0].Addr
 	for _, addr := range portsOf(t, member) {
-		got, err := signpost.Ask(t.Context(), addr, time.Minute)
-		want := signpost.Sign{RaftAddr: raftAddr, Encrypted: true, Gossip: addr == member.GossipAddr()}
+		got, err := network.AskSign(t.Context(), addr, time.Minute)
+		want := network.Sign{RaftAddr: raftAddr, Encrypted: true, Gossip: addr == member.GossipAddr()}
 		if err != nil || got != want {
 			t.Errorf("an unauthenticated client learns %+v at %s: %v", got, addr, err)
 		}
@@ -147,7 +147,7 @@ func TestJoinAddsTheNodeAtAnAddress(t *testing.T) {
 	}
 	for want, change := range map[string]func(*config.Config){
 		"another cluster-secret":     func(c *config.Config) { c.ClusterSecrets = secretOf(2) },
-		"only one of the leader":     func(c *config.Config) { c.ClusterSecrets = nil },
+		"closes the connections":     func(c *config.Config) { c.ClusterSecrets = nil },
 		"other machines can't reach": func(c *config.Config) { c.HTTPAdvertise, c.ClusterName = "0.0.0.0:0", "other" },
 		`named "other"`:              func(c *config.Config) { c.ClusterName = "other" },
 	} {

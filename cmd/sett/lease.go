@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -97,7 +97,7 @@ renewal it warns of an outage of the cluster, and outlasts it. It does not revok
 			err = conn.printRenewal(l)
 		}
 		failures := outage{conn: conn}
-		for pause := l.TTL / 3; err == nil && sleep.For(ctx, pause); {
+		for pause := l.TTL / 3; err == nil && wait.For(ctx, pause); {
 			try, cancel := context.WithTimeout(ctx, min(l.TTL/3, client.DefaultTimeout))
 			if _, err = cl.Renew(try, id); err == nil {
 				pause = l.TTL / 3

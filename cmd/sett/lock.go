@@ -6,12 +6,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/cli/supervise"
+	"github.com/settkv/sett/cmd/sett/supervise"
 	"github.com/settkv/sett/kv"
 )
 
 func (a *app) lockCommand() *cobra.Command {
-	var limit int
+	limit := 1
 	cmd := &cobra.Command{
 		Use:   "lock NAME [-- COMMAND [ARG...]]",
 		Short: "Run a command under a lock, or hold the lock until a signal arrives",
@@ -22,17 +22,17 @@ print the key and the fence, and hold the lock until a signal arrives.
 		Example: "  sett lock migrations -- ./migrate.sh\n  sett lock nightly --wait 0 -- ./report.sh",
 	}
 	h := a.holderFlags(cmd)
-	cmd.Flags().IntVar(&limit, "limit", 1, "number of holders at the same time")
+	cmd.Flags().Var(between(&limit, 1, kv.MaxLockLimit), "limit", "number of holders at the same time")
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		switch rest, err := h.split(args); {
 		case err != nil:
 			return err
 		case len(rest) > 0:
 			return usagef("put -- between NAME and the command: sett lock NAME -- COMMAND")
-		case limit < 1 || limit > kv.MaxLockLimit:
-			return usagef("bad value %d for --limit: want 1 to %d", limit, kv.MaxLockLimit)
-		case h.command == nil && (h.name == "list" || h.name == "ls" || h.name == "status"):
-			a.warnOf("this takes a lock with the name " + h.name + "; sett ls NAME/ lists the claims of a lock")
+		case h.command == nil && (h.name == "list" || h.name == "ls" || h.name == "status") &&
+			!cmd.Flags().Changed("wait"):
+			return usagef("sett lock has no command %s: sett ls NAME/ lists the claims of a lock. "+
+				"To hold a lock of that name, add --wait forever", h.name)
 		}
 		return h.hold(func(ctx context.Context, s *client.Session, try bool) (supervise.Grant, error) {
 			m := s.Semaphore(h.name, limit)

@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/test/long"
 )
 
 // atTerminal starts a script of bash, in which $0 is sett, at a new terminal. It returns the other end of that.

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/cmd/sett/cli"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -24,7 +25,8 @@ func (a *app) lsCommand() *cobra.Command {
 		Long: `List all keys, or those that begin with PREFIX, one per line. All come from one revision.
 On a terminal, a key with control characters is quoted; a pipe gets every key unescaped.
 --output json prints each key with its value as a line of JSON.
---output table shows revision, version and size.
+--output table shows revision, version, size and expiry.
+The exit code is 3 if PREFIX or --match matches no key, but --count then prints 0.
 
   sett ls app/
   sett ls --prefix app/ --delimiter /
@@ -55,8 +57,8 @@ func (c *connection) printCount(ctx context.Context, cl *client.Client, prefix s
 	if err != nil {
 		return err
 	}
-	if n == 0 {
-		c.app.warnPrefix(prefix)
+	if n == 0 && cli.PrefixMistake(strings.TrimLeft(prefix, "/")) != "" {
+		return noMatch(prefix)
 	}
 	return c.printResult(countOutput{n, uint64(rev)}, n, fmt.Sprint(n))
 }
@@ -71,6 +73,7 @@ type countOutput struct {
 func (c *connection) list(
 	ctx context.Context, cl *client.Client, prefix string, o client.ListOptions, show func([]kv.ScanEntry) error,
 ) error {
+	found := false
 	for left, bounded := o.Limit, o.Limit > 0; ; {
 		o.Limit = min(left, kv.MaxRangeLimit)
 		page, err := cl.List(ctx, kv.PrefixRange(prefix), o)
@@ -78,8 +81,10 @@ func (c *connection) list(
 			return err
 		}
 		entries := entriesOf(page, o.Reverse)
-		if len(entries) == 0 && o.After == "" && !page.More {
-			c.app.warnPrefix(prefix)
+		c.marksItem = page.RequiresTokens
+		found = found || len(entries) > 0
+		if !found && !page.More && (prefix != "" || o.Match != nil) {
+			return noMatch(prefix)
 		}
 		if len(entries) > 0 || !page.More {
 			if err := show(entries); err != nil {
@@ -116,11 +121,12 @@ func nameOf(e kv.ScanEntry) string { return e.Item.Key + e.CommonPrefix }
 
 func (c *connection) printEntries(entries []kv.ScanEntry) error {
 	if c.output == outputTable {
-		rows := [][]string{{"KEY", "REVISION", "VERSION", "SIZE"}}
+		rows := [][]string{{"KEY", "REVISION", "VERSION", "SIZE", "EXPIRES"}}
 		for _, e := range entries {
-			row := []string{fmt.Sprintf("%q", nameOf(e)), "", "", ""}
-			if e.CommonPrefix == "" {
-				row = []string{row[0], fmt.Sprint(e.Item.ModRevision), fmt.Sprint(e.Item.Version), strconv.Itoa(len(e.Item.Value))}
+			row := []string{fmt.Sprintf("%q", nameOf(e)), "", "", "", ""}
+			if it := &e.Item; e.CommonPrefix == "" {
+				size := strconv.Itoa(len(it.Value))
+				row = []string{row[0], fmt.Sprint(it.ModRevision), fmt.Sprint(it.Version), size, keyExpiry(it)}
 			}
 			rows = append(rows, row)
 		}
@@ -134,7 +140,8 @@ func (c *connection) printEntries(entries []kv.ScanEntry) error {
 		case e.CommonPrefix != "":
 			text = wire.AppendCommonPrefix(text, e.CommonPrefix)
 		default:
-			text = wire.AppendItem(text, &e.Item, nil)
+			text = wire.MarkItem(wire.AppendItem(text, &e.Item, nil), c.marksItem)
+			c.marksItem = false
 		}
 		text = append(text, '\n')
 	}

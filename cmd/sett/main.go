@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,9 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/settkv/sett/internal/cli/advice"
-	"github.com/settkv/sett/internal/cli/cmdline"
-	"github.com/settkv/sett/internal/cli/supervise"
+	"github.com/settkv/sett/cmd/sett/cli"
+	"github.com/settkv/sett/cmd/sett/supervise"
+	"github.com/settkv/sett/internal/network"
 	"github.com/settkv/sett/kv"
 )
 
@@ -46,13 +47,14 @@ type app struct {
 func (a *app) run(ctx context.Context, args []string) int {
 	a.out, a.err = screenOf(a.out), screenOf(a.err)
 	root := a.root()
-	if err := cmdline.CheckCommand(root, args); err != nil {
+	line := cli.NegativeLast(root, args)
+	if err := cmp.Or(cli.CheckCommand(root, args), cli.CheckRepeats(root, line)); err != nil {
 		return a.fail(asUsage(err), "")
 	}
 	if len(args) > 0 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd) {
 		a.addCompletions()
 	}
-	root.SetArgs(cmdline.NegativeLast(root, args))
+	root.SetArgs(line)
 	cmd, err := root.ExecuteContextC(ctx)
 	switch {
 	case err == nil:
@@ -60,7 +62,7 @@ func (a *app) run(ctx context.Context, args []string) int {
 	case errors.Is(err, errReported):
 		return exitCode(err)
 	case !a.parsed:
-		return a.fail(asUsage(cmdline.Explain(cmd, err)), "")
+		return a.fail(asUsage(cli.Explain(cmd, err)), "")
 	case cmd.HasAlias(cmd.CalledAs()): // the user may have expected another command, as with rm for remove
 		return a.fail(err, fmt.Sprintf(" (%s is an alias of %s)", cmd.CalledAs(), cmd.CommandPath()))
 	}
@@ -69,12 +71,15 @@ func (a *app) run(ctx context.Context, args []string) int {
 
 // fail prints an error and a note in one line, and returns the exit code.
 func (a *app) fail(err error, note string) int {
-	line := advice.Line(err)
+	line := cli.Line(err)
 	for _, c := range a.connections {
 		if c.token != "" { // the advice to give a token would mislead
 			const causes = " is mistyped, expired, revoked or from another cluster"
-			line = advice.Reword(line, kv.HintToken, "the token of "+c.tokenFrom+causes)
+			line = cli.Reword(line, kv.HintToken, "the token of "+c.tokenFrom+causes)
 		}
+	}
+	if !a.parsed { // the error may quote an endpoint that stands in the wrong place
+		line = network.WithoutLogins(line)
 	}
 	fmt.Fprintln(a.err, "sett: "+line+note)
 	return exitCode(err)
@@ -113,9 +118,11 @@ failed, 5 cluster unavailable, 6 outcome unknown.`,
 			root.AddCommand(c)
 		}
 	}
-	group("Run", a.serveCommand(), a.initCommand(), a.devCommand(), a.etcdCommand(), a.precheckCommand(),
-		a.handbackCommand())
-	group("Keys", a.putCommand(), a.getCommand(), a.delCommand(), a.incrCommand(), a.appendCommand(), a.touchCommand(), a.lsCommand(), a.txnCommand(), a.watchCommand())
+	group("Run", a.serveCommand(), a.withOnce(a.initCommand()), a.devCommand(), a.etcdCommand(),
+		a.precheckCommand(), a.handbackCommand())
+	group("Keys", a.putCommand(), a.getCommand(), a.editCommand(), a.delCommand(), a.incrCommand(), a.appendCommand(),
+		a.touchCommand(), a.lsCommand(), a.txnCommand(), a.watchCommand())
+	group("Files", a.syncCommand())
 	group("Coordination", a.leaseCommand(), a.lockCommand(), a.electCommand(), a.queueCommand())
 	group("History and space", a.changesCommand(), a.undoCommand(), a.historyCommand(), a.compactCommand(), a.pinCommand(), a.pinsCommand(), a.unpinCommand(), a.usageCommand(), a.quotaCommand())
 	group("Backup and recovery", a.exportCommand(), a.importCommand(), a.snapshotCommand(), a.backupCommand(),
@@ -123,17 +130,18 @@ failed, 5 cluster unavailable, 6 outcome unknown.`,
 	group("Cluster", a.membersCommand(), a.statusCommand(), a.healthCommand(), a.topCommand(), a.benchCommand(),
 		a.joinCommand(), a.leaveCommand(), a.removeCommand(), a.scaleCommand(), a.promoteCommand(), a.demoteCommand(), a.transferLeaderCommand(), a.settingsCommand(), a.contextCommand())
 	group("Security", a.secretCommand(), a.certCommand(), a.authCommand(), a.whoamiCommand(), a.tokenCommand(), a.policyCommand(), a.auditCommand())
-	root.AddCommand(a.versionCommand(), a.manCommand())
+	root.AddCommand(a.versionCommand(), a.manCommand(), chownCommand("/backups"))
 	refuseNodeCommands(root, runtime.GOOS)
 	root.Version = buildVersion()
 	root.InitDefaultCompletionCmd()
+	a.addHelpCommand(root)
 	for _, c := range root.Commands() {
 		if c.HasSubCommands() {
 			// By default cobra prints the help if the subcommand is missing, and exits with 0.
-			c.RunE = func(c *cobra.Command, _ []string) error { return asUsage(cmdline.MissingSubcommand(c)) }
+			c.RunE = func(c *cobra.Command, _ []string) error { return asUsage(cli.MissingSubcommand(c)) }
 		}
 	}
-	cmdline.WrapFlags(root)
+	cli.WrapFlags(root)
 	return root
 }
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/settkv/sett/internal/cli/manpage"
+	"github.com/settkv/sett/cmd/sett/cli"
 )
 
 func (a *app) manCommand() *cobra.Command {
@@ -18,7 +18,7 @@ func (a *app) manCommand() *cobra.Command {
 			if err := os.MkdirAll(args[0], 0o755); err != nil {
 				return err
 			}
-			return manpage.Write(args[0], cmd.Root())
+			return cli.WriteManPages(args[0], cmd.Root())
 		},
 	}
 }

@@ -17,6 +17,7 @@ var updateManual = flag.Bool("update", false, "write docs/reference/cli.md")
 
 const cliHead = `# Command line
 
+<!-- generated -->
 <!-- Generated from the commands: go test ./cmd/sett -run TestCommandsPage -update -->
 
 One binary is the server, the client and the administration tool. An empty value of a flag is an error, so that an unset shell variable does not change the meaning of a command.
@@ -50,6 +51,9 @@ func TestCommandsPage(t *testing.T) {
 	var describe func(*cobra.Command)
 	describe = func(cmd *cobra.Command) {
 		for _, sub := range cmd.Commands() {
+			if sub.Hidden {
+				continue
+			}
 			if sub.HasSubCommands() && sub.Name() != "completion" {
 				describe(sub)
 				continue
@@ -68,6 +72,7 @@ func TestCommandsPage(t *testing.T) {
 		}
 	}
 	describe(a.root())
+	b.WriteString("\n<!-- end generated -->\n")
 
 	if *updateManual {
 		if err := os.WriteFile(page, []byte(b.String()), 0o644); err != nil {

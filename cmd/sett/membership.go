@@ -5,11 +5,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/cli/survey"
+	"github.com/settkv/sett/cmd/sett/status"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -88,17 +89,32 @@ func (a *app) transferLeaderCommand() *cobra.Command {
 		Short: "Transfer leadership (default: to the most up-to-date voter)",
 		Args:  cobra.MaximumNArgs(1),
 	}
+	force := cmd.Flags().Bool("force", false, "transfer although leadership will return to one of preferred-leaders")
 	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
 		if len(args) > 0 && args[0] == "" {
 			return usagef("the ID is empty; leave it out to hand leadership to any member")
+		}
+		if err := checkPreferredLeaders(ctx, cl, cmp.Or(args...)); err != nil && !*force {
+			return err
 		}
 		leader, err := cl.Transfer(ctx, cmp.Or(args...))
 		if err != nil {
 			return err
 		}
-		conn.warnOfPreferredLeaders(ctx, cl, leader)
 		return conn.printDone(wire.Leader{Leader: leader}, "%s leads", leader)
 	})
+}
+
+// checkPreferredLeaders returns an error if the node to would not keep the leadership. "" stands for any other voter.
+func checkPreferredLeaders(ctx context.Context, cl *client.Client, to string) error {
+	info, _ := cl.Cluster(ctx) // the transfer reports the error
+	ids := info.Settings.PreferredLeaderIDs()
+	stays := slices.ContainsFunc(ids, func(id string) bool { return id == to || to == "" && id != info.Leader })
+	if len(ids) == 0 || stays {
+		return nil
+	}
+	return kv.NotApplied(kv.CodeConflict, "leadership would return to %s; change the cluster setting %s, "+
+		"or transfer it for a short time with --force", strings.Join(ids, " or "), preferredLeaders)
 }
 
 func (a *app) membersCommand() *cobra.Command {
@@ -125,7 +141,7 @@ func (a *app) membersCommand() *cobra.Command {
 		rows := [][]string{{"ID", "ROLE", "VOTER", "STATE", "APPLIED", "LAG", "INSTALL", "HTTP", "RAFT", "GOSSIP", "VERSION", "SERVER ID"}}
 		for _, m := range slices.Concat(info.Members, info.Unstarted) {
 			rows = append(rows, []string{
-				m.ID, m.Role, yesNo(m.Voter), m.State, fmt.Sprint(m.AppliedIndex), fmt.Sprint(m.Lag), survey.Installed(m.Install),
+				m.ID, m.Role, yesNo(m.Voter), m.State, fmt.Sprint(m.AppliedIndex), fmt.Sprint(m.Lag), status.Installed(m.Install),
 				m.HTTPAddr, m.RaftAddr, m.GossipAddr, m.Version, m.ServerID,
 			})
 		}

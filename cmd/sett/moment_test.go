@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/test/check"
 )
 
 func TestRestoreFromATarget(t *testing.T) {
@@ -31,7 +31,7 @@ func TestRestoreFromATarget(t *testing.T) {
 	run("restore TARGET --at 1h", exitOther, "do not reach back that far")
 	run("restore TARGET --at 2999-01-01", exitUsage, "in the future")
 	run("restore TARGET --from-cluster other", exitOther, "no cluster's id begins")
-	run(restore+" --prefix a/ --prefix b --dry-run", exitDone, "only the last --prefix")
+	run(restore+" --prefix a/ --prefix b --dry-run", exitUsage, "given twice")
 	run("restore "+t.TempDir()+" --at now", exitUsage, "need one TARGET")
 
 	run(restore, exitDone, "restored 3 keys")

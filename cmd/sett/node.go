@@ -2,21 +2,24 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"log/slog"
 
 	"github.com/spf13/cobra"
 
+	"github.com/settkv/sett/cmd/sett/daemon"
+	"github.com/settkv/sett/cmd/sett/standin/datadir"
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/cli/daemon"
 	"github.com/settkv/sett/node"
 )
 
 func (a *app) nodeCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "node", Short: "Inspect, recover, restore or upgrade a stopped node's data directory"}
+	cmd := &cobra.Command{Use: "node", Short: "Inspect, move, recover, restore or upgrade a node's data directory"}
 	var keyFile string
 	cmd.PersistentFlags().Var((*nonEmpty)(&keyFile), "encryption-key-file", "the file of the node's badger.encryption_key_file, if its data is encrypted")
 	cmd.AddCommand(a.nodeInspectCommand(&keyFile), a.nodeRecoverCommand(&keyFile), a.nodeRestoreCommand(&keyFile), a.nodeUpgradeCommand(&keyFile))
+	cmd.AddCommand(a.nodeMoveCommand(&keyFile))
 	return cmd
 }
 
@@ -49,7 +52,7 @@ func (a *app) addDataDirFlags(cmd *cobra.Command, keyFile *string) func() (strin
 			}
 		}
 		keys, err = config.ReadKeyFile(cmp.Or(*keyFile, servedKeyFile))
-		return cmp.Or(dir, servedDir), keys, err
+		return datadir.ForCommand(cmp.Or(dir, servedDir)), keys, err
 	}
 }
 
@@ -78,6 +81,39 @@ needs space for a copy of them and of the Raft log.`,
 	cmd.Flags().BoolVar(&what.Keys, "keys", false, "print every key of the data store too: records, history, changes, outcomes")
 	cmd.Flags().BoolVar(&what.Log, "log", false, "print every entry of the Raft log too")
 	cmd.Flags().BoolVar(&what.Recover, "recover", false, "run crash recovery in the directory itself, which changes it; this needs no temporary space")
+	return cmd
+}
+
+func (a *app) nodeMoveCommand(keyFile *string) *cobra.Command {
+	var yes bool
+	cmd := &cobra.Command{
+		Use:   "move [--data-dir DIR] --yes",
+		Short: "Confirm that a node has moved, so that it keeps its data and its vote",
+		Long: `Confirm that a data directory has moved to another address or name, and is no copy.
+
+Away from its home, a node takes no part in its cluster. It joins as a new server
+and gets all data again, if a majority runs without it. This command saves that
+copy, and is the way back if a majority has moved at once.
+
+Run it on each moved node while the node waits, or at most a day before its start.
+Erase the former disks first: a majority of them would accept writes as a second cluster.`,
+		Args: cobra.NoArgs,
+	}
+	dataDir := a.addDataDirFlags(cmd, keyFile)
+	cmd.RunE = func(*cobra.Command, []string) error {
+		if !yes {
+			return asUsage(errors.New("make sure that no other copy of this data directory runs again, and add --yes"))
+		}
+		dir, _, err := dataDir()
+		if err == nil {
+			err = node.ConfirmMove(dir)
+		}
+		if err == nil {
+			fmt.Fprintln(a.out, "The move is confirmed. A waiting node goes on by itself; start a stopped one within a day.")
+		}
+		return err
+	}
+	cmd.Flags().BoolVar(&yes, "yes", false, "confirm that no other copy of the data directory will run")
 	return cmd
 }
 
@@ -126,7 +162,7 @@ The recovered cluster has a new id, so it rejects nodes with data of the old one
 				"the highest term, and of equal terms the highest index. Run this again with --yes on that node only.\n"+
 				"Writes that only the lost nodes had are lost then. If a majority of the voters can still be started, do that instead.\n", term, index)
 			if err := recovery.Preview(); err != nil {
-				warn(fmt.Sprint("could not compare the Raft log with the data: ", err))
+				return fmt.Errorf("compare the Raft log with the data: %w", err)
 			}
 		}
 		return err
@@ -142,16 +178,16 @@ func (a *app) nodeUpgradeCommand(keyFile *string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "upgrade [--data-dir DIR]",
 		Short: "Convert a data directory of format 1 into that of a cluster of one",
-		Long: `Convert a data directory of format 1, which version 0.0.1 wrote.
+		Long: `Convert a data directory of format 1, which the first release wrote.
 
 Stop all clients, and wait until sett status of the old version shows the same revision on
 every node. Stop all nodes with SIGTERM, and run this command on one of them, as the user
 that runs the node. Then start that node: it is a cluster of one. The others join it with
-empty data directories and without bootstrap-expect.
+empty data directories.
 
 Every key keeps its value, content type, expiry, version and both revisions. The cluster
 keeps its name and its settings. Older history counts as compacted. Pins, and the results
-of requests with an idempotency key, are not kept.
+of requests with an idempotency key, are not kept. The digests in sett status may change.
 
 The command needs free space for a second copy of the data. It moves the old data to
 DIR/format-1 and deletes none of it. If it is interrupted, run it again.

@@ -4,10 +4,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/transfer"
-	"github.com/settkv/sett/internal/transfer/source"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
+	"github.com/settkv/sett/snapshot/restore"
+	"github.com/settkv/sett/snapshot/restore/source"
 )
 
 func (a *app) nodeRestoreCommand(keyFile *string) *cobra.Command {
@@ -16,8 +16,8 @@ func (a *app) nodeRestoreCommand(keyFile *string) *cobra.Command {
 		Short: "Fill the empty data directory of a stopped node from a backup",
 		Long: `Fill the empty data directory of a stopped node from a full backup and those that continue
 it. Then start the node: it is a cluster of one with that data. Others join it with empty
-data directories and without bootstrap-expect. Restore only one member. If its settings
-name several, it serves once a majority of them has joined it.
+data directories. Restore only one member. If its settings name several, it serves once a
+majority of them has joined it.
 
 It is simpler to start empty nodes, and run sett restore TARGET.
 
@@ -27,6 +27,7 @@ It is simpler to start empty nodes, and run sett restore TARGET.
 
 Scheduled backups also bring back the tokens, policies, quotas and settings. From a TARGET
 these are the newest ones, also with --at. A snapshot of etcd brings its users and roles.
+Another backup of a cluster that required tokens needs --secure, or --keys-only for open data.
 
 The other flags are settings of sett serve, because some of them shape the files on disk.
 Give the node's --id too: it is kept in the directory. Bigger keys and values of other
@@ -35,16 +36,15 @@ formats need --max-key-bytes and --max-value-bytes.`,
 	}
 	config.AddFlags(cmd.Flags())
 	from := a.addSourceFlags(cmd)
-	o := transfer.NodeRestore()
+	o := restore.NodeRestore()
 	cmd.Flags().BoolVar(&o.DryRun, "dry-run", false, "only check the backup and the directory")
-	cmd.Flags().Var(lastOnly{(*nonEmpty)(&o.Prefix), a}, "prefix", "restore only the keys with this prefix")
-	var setup setupFlags
-	setup.add(cmd)
+	cmd.Flags().Var((*nonEmpty)(&o.Prefix), "prefix", "restore only the keys with this prefix")
+	addAcceptFlags(cmd, &o.Force, &o.AllowOpen)
+	addWithSetupFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := setup.check(false); err != nil {
+		if err := chooseSetup(cmd, o.AllowOpen, &o); err != nil {
 			return err
 		}
-		o.Setup = setup.choice(o.Setup)
 		cfg, opts, err := a.offlineConfig(cmd, *keyFile)
 		if err != nil {
 			return err
@@ -56,9 +56,9 @@ formats need --max-key-bytes and --max-value-bytes.`,
 			return err
 		}
 		defer release()
-		res, err := node.RestoreJob(cmd.Context(), cfg, opts, transfer.Job{Source: src, Options: o, Report: from.report})
+		res, err := node.RestoreJob(cmd.Context(), cfg, opts, restore.Job{Source: src, Options: o, Report: from.report})
 		if err != nil {
-			return transfer.BadData(err)
+			return withPrefixMistake(restore.BadData(err), o.Prefix)
 		}
 		if o.DryRun {
 			return a.printf("would restore %d entries\n", res.Keys)

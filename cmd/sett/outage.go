@@ -1,10 +1,9 @@
 package main
 
 import (
-	"errors"
 	"time"
 
-	"github.com/settkv/sett/internal/cli/advice"
+	"github.com/settkv/sett/cmd/sett/cli"
 	"github.com/settkv/sett/kv"
 )
 
@@ -43,11 +42,7 @@ func (o *outage) report(err error) error {
 	}
 	if time.Since(o.warned) > outageReportEvery {
 		o.warned = time.Now()
-		line := advice.Line(err)
-		if !errors.Is(err, kv.ErrStandby) {
-			line = "the cluster is unavailable, and the command keeps trying: " + line
-		}
-		o.conn.app.warnOf(line)
+		o.conn.app.warnOf("the cluster is unavailable, and the command keeps trying: " + cli.Line(err))
 	}
 	return nil
 }

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 )
 
@@ -24,7 +24,7 @@ func TestOutageIsToldAndAnUnknownAuthorityIsFinal(t *testing.T) {
 			var err error
 			for i := 0; i < 20 && err == nil; i++ {
 				err = o.report(failure)
-				sleep.For(t.Context(), time.Second)
+				wait.For(t.Context(), time.Second)
 			}
 			if (err != nil) != ends || strings.Count(stderr.String(), "keeps trying") != 1 {
 				t.Errorf("after %v: %v, with %q", failure, err, &stderr)

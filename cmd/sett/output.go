@@ -9,10 +9,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/settkv/sett/backup/target"
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/cli/advice"
+	"github.com/settkv/sett/cmd/sett/cli"
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
+	"github.com/settkv/sett/snapshot/target"
 	"github.com/settkv/sett/wire"
 )
 
@@ -144,21 +145,28 @@ func (c *printer) printWrite(verb string, r client.WriteResult) error {
 // warn prints warnings about the cluster to standard error.
 func (c *printer) warn(warnings []string) {
 	for _, w := range warnings {
-		fmt.Fprintln(c.app.err, c.fit("sett: warning: "+advice.OneLine(w)))
+		fmt.Fprintln(c.app.err, c.fit("sett: warning: "+cli.OneLine(w)))
 	}
 }
 
-// warnOf prints each warning that is not empty to standard error.
-func (a *app) warnOf(warnings ...string) {
-	for _, w := range warnings {
-		if w != "" {
-			fmt.Fprintln(a.err, "sett: warning: "+w)
-		}
+// warnOf prints a warning to standard error.
+func (a *app) warnOf(text string) { fmt.Fprintln(a.err, "sett: warning: "+text) }
+
+// counted returns n with a noun, such as "1 key" or "2 keys".
+func counted(n uint64, noun string) string {
+	if n == 1 {
+		return "1 " + noun
 	}
+	return fmt.Sprintf("%d %ss", n, noun)
 }
 
-// warnPrefix warns about a likely mistake in a prefix. Call it if no key has the prefix.
-func (a *app) warnPrefix(prefix string) { a.warnOf(advice.PrefixMistake(prefix)) }
+// noMatch returns the error for a filter that matches no key. It names a likely mistake in the prefix.
+func noMatch(prefix string) error {
+	if mistake := cli.PrefixMistake(prefix); mistake != "" {
+		return kv.Errorf(kv.CodeNotFound, "no key matches: %s", mistake)
+	}
+	return kv.Errorf(kv.CodeNotFound, "no key matches")
+}
 
 // isOutput reports whether name means standard output. A command that writes its data there must print nothing else.
 func isOutput(name string) bool {

@@ -3,15 +3,14 @@ package main
 import (
 	"context"
 	"fmt"
-	"iter"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/cli/advice"
+	"github.com/settkv/sett/cmd/sett/cli"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
 	"github.com/settkv/sett/wire"
 )
 
@@ -48,15 +47,16 @@ func (a *app) policyCommand() *cobra.Command {
 
 func (a *app) policyPutCommand() *cobra.Command {
 	var allow, cluster []string
-	var file string
+	var file, all string
 	cmd := &cobra.Command{
 		Use:     "put NAME [--allow PREFIX=PERMISSIONS]... [--cluster PERMISSIONS]",
 		Aliases: []string{"set"},
 		Short:   "Create or replace a policy",
 		Long: `Create or replace a policy. Each --allow grants permissions on the keys with a prefix:
 read, write, delete and watch, comma separated. The longest matching prefix decides; an
-empty list, or none, forbids everything. A prefix has no wildcards. --cluster grants
-permissions on the cluster: members, compact, snapshots, auth, debug and audit.
+empty list, or none, forbids everything. A prefix has no wildcards. --allow-all grants
+permissions on all other keys. --cluster grants permissions on the cluster: members,
+compact, snapshots, auth, debug and audit.
 
   sett policy put shop --allow shop/=read,write,delete,watch
 
@@ -68,42 +68,43 @@ body of PUT /v1/auth/policies/NAME. Only that form has ranges of keys.`,
 		Args: cobra.ExactArgs(1),
 	}
 	cmd.Flags().StringArrayVar(&allow, "allow", nil, "PREFIX=PERMISSIONS")
+	cmd.Flags().Var((*nonEmpty)(&all), "allow-all", "permissions on all keys that no --allow covers")
 	cmd.Flags().StringSliceVar(&cluster, "cluster", nil, "permissions on the cluster")
 	cmd.Flags().VarP((*nonEmpty)(&file), "file", "f", "read the policy from this JSON file; - is standard input")
-	yes := cmd.Flags().BoolP("yes", "y", false, "don't ask on a terminal before a policy without permissions is stored")
+	yes := cmd.Flags().BoolP("yes", "y", false, "store a policy that allows nothing, or whose prefix looks mistyped")
 	var p kv.Policy
 	prepare(cmd, func(args []string) (err error) {
 		switch {
-		case file == "" && len(allow)+len(cluster) == 0 && !*yes && a.canAsk(): // sett undo can't bring a policy back
-			a.warnOf("without --allow or --cluster, this removes all permissions of the policy " + shownName(args[0]))
-			p, err = policyOfFlags(args[0], nil, nil)
-			if err == nil {
-				err = a.confirm()
-			}
 		case file == "":
-			p, err = policyOfFlags(args[0], allow, cluster)
-		case len(allow)+len(cluster) > 0:
-			err = usagef("--file can't be combined with --allow or --cluster")
+			p, err = policyOfFlags(args[0], all, allow, cluster)
+		case len(all)+len(allow)+len(cluster) > 0:
+			err = usagef("--file can't be combined with --allow, --allow-all or --cluster")
 		default:
 			p, err = a.policyOfFile(args[0], file)
+		}
+		if mistake := cli.PolicyMistake(p); err == nil && mistake != "" && !*yes {
+			return usagef("%s; --yes stores the policy as it is", strings.TrimSuffix(mistake, "?"))
 		}
 		return err
 	})
 	return a.clientCommand(cmd, func(ctx context.Context, _ *connection, cl *client.Client, _ []string) error {
-		if err := cl.PutPolicy(ctx, p); err != nil {
-			return err
-		}
-		a.warnOf(advice.PolicyMistakes(p)...)
-		return nil
+		return cl.PutPolicy(ctx, p)
 	})
 }
 
-func policyOfFlags(name string, allow, cluster []string) (kv.Policy, error) {
+func policyOfFlags(name, all string, allow, cluster []string) (kv.Policy, error) {
 	p := kv.Policy{Name: name, Cluster: permissions(strings.Join(cluster, ","))}
+	if all != "" {
+		p.Rules = []kv.Rule{{All: true, Rights: permissions(all)}}
+	}
 	for _, text := range allow {
 		i := strings.LastIndexByte(text, '=')
 		if i < 0 {
 			return p, usagef("bad value %q for --allow: want PREFIX=PERMISSIONS, such as app/=read,write", text)
+		}
+		if i == 0 {
+			return p, usagef("bad value %q for --allow: the prefix is empty (is a shell variable unset?); "+
+				"--allow-all grants permissions on all keys", text)
 		}
 		p.Rules = append(p.Rules, kv.Rule{Prefix: text[:i], Rights: permissions(text[i+1:])})
 	}
@@ -147,35 +148,41 @@ func permissions(text string) (list []kv.Permission) {
 func (c *printer) printPolicies(policies []kv.Policy) error {
 	rows := [][]string{{"NAME", "ON", "PERMISSIONS"}}
 	for _, p := range policies {
-		rows = append(rows, []string{p.Name, "the cluster", joinPermissions(p.Cluster)})
-		for on, rights := range keyRules(p) {
-			rows = append(rows, []string{p.Name, on, rights})
+		rows = append(rows, []string{p.Name, "the cluster", c.clusterPermissions(p)})
+		for _, r := range keyRules(p) {
+			rows = append(rows, []string{p.Name, r.on, r.rights})
 		}
 	}
 	return c.printTable(wire.NewPolicies(policies), rows)
 }
 
-// keyRules describes the keys and the permissions of each prefix and range of p.
-func keyRules(p kv.Policy) iter.Seq2[string, string] {
-	return func(yield func(on, rights string) bool) {
-		for _, r := range p.Rules {
-			if !yield(fmt.Sprintf("%q", r.Prefix), joinPermissions(r.Rights)) {
-				return
-			}
-		}
-		for _, r := range p.Ranges {
-			on := fmt.Sprintf("from %q to %q", r.Range.Start, r.Range.End)
-			switch r.Range.End {
-			case "":
-				on = fmt.Sprintf("from %q on", r.Range.Start)
-			case r.Range.Start + "\x00":
-				on = fmt.Sprintf("the key %q", r.Range.Start)
-			}
-			if !yield(on, joinPermissions(r.Rights)) {
-				return
-			}
-		}
+// clusterPermissions lists the permissions of p on the cluster. It tells people that auth includes all others.
+func (c *printer) clusterPermissions(p kv.Policy) string {
+	if p.Has(kv.PermissionAuth) && c.output != outputRaw {
+		return joinPermissions(p.Cluster) + " (all permissions, on all keys)"
 	}
+	return joinPermissions(p.Cluster)
+}
+
+// keyRule describes some keys, and the permissions on them.
+type keyRule struct{ on, rights string }
+
+// keyRules describes each prefix and range of p.
+func keyRules(p kv.Policy) (list []keyRule) {
+	for _, r := range p.Rules {
+		list = append(list, keyRule{fmt.Sprintf("%q", r.Prefix), joinPermissions(r.Rights)})
+	}
+	for _, r := range p.Ranges {
+		on := fmt.Sprintf("from %q to %q", r.Range.Start, r.Range.End)
+		switch r.Range.End {
+		case "":
+			on = fmt.Sprintf("from %q on", r.Range.Start)
+		case r.Range.Start + "\x00":
+			on = fmt.Sprintf("the key %q", r.Range.Start)
+		}
+		list = append(list, keyRule{on, joinPermissions(r.Rights)})
+	}
+	return list
 }
 
 func joinPermissions(permissions []kv.Permission) string {

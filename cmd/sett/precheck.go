@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/settkv/sett/internal/standin"
-	"github.com/settkv/sett/internal/standin/etcdflags"
-	"github.com/settkv/sett/internal/standin/takeover"
+	"github.com/settkv/sett/cmd/sett/standin"
+	"github.com/settkv/sett/cmd/sett/standin/etcdflags"
+	"github.com/settkv/sett/cmd/sett/standin/takeover"
 )
 
 func (a *app) precheckCommand() *cobra.Command {
@@ -29,8 +29,9 @@ The exit code is 1 if something would stop the move.`,
   sett precheck etcd.db --manifest /etc/kubernetes/manifests/etcd.yaml`,
 		Args: cobra.ArbitraryArgs,
 	}
-	envFile := cmd.Flags().String("env-file", "", "read etcd's variables from this environment file")
-	manifest := cmd.Flags().String("manifest", "", "read etcd's flags and variables from this manifest of a pod")
+	var envFile, manifest string
+	cmd.Flags().Var((*nonEmpty)(&envFile), "env-file", "read etcd's variables from this environment file")
+	cmd.Flags().Var((*nonEmpty)(&manifest), "manifest", "read etcd's flags and variables from this manifest of a pod")
 	out := a.outputFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if dash := cmd.ArgsLenAtDash(); dash != 1 && (dash >= 0 || len(args) != 1) {
@@ -41,11 +42,11 @@ The exit code is 1 if something would stop the move.`,
 			start.Args = args[2:]
 		}
 		var err error
-		if *envFile != "" {
-			err = start.ReadEnvFile(*envFile)
+		if envFile != "" {
+			err = start.ReadEnvFile(envFile)
 		}
-		if *manifest != "" && err == nil {
-			err = start.ReadManifest(*manifest)
+		if manifest != "" && err == nil {
+			err = start.ReadManifest(manifest)
 		}
 		if err != nil {
 			return asUsage(err)

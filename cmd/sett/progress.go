@@ -9,13 +9,12 @@ import (
 )
 
 // progress returns a writer that counts its bytes and shows them in a progress bar on standard
-// error, if that is a terminal. size is the expected number of bytes, or -1 if unknown. done
-// removes the bar.
-func (a *app) progress(what string, size int64) (w io.Writer, done func()) {
+// error, if that is a terminal. done removes the bar.
+func (a *app) progress(what string) (w io.Writer, done func()) {
 	if !isTerminal(a.err) {
 		return io.Discard, func() {}
 	}
-	bar := a.bytesBar(what, size)
+	bar := a.bytesBar(what, -1)
 	return bar, func() { _ = bar.Finish() } // an error affects only the display
 }
 
@@ -46,15 +45,19 @@ func (a *app) progressBar(what string, size int64, unit progressbar.Option) *pro
 	)
 }
 
+// showStatus writes a line that replaces the last one, if standard error is a terminal.
+func (a *app) showStatus(text string) {
+	if isTerminal(a.err) {
+		fmt.Fprintf(a.err, "%-79.79s", text)
+		fmt.Fprint(verbatim(a.err), "\r")
+	}
+}
+
 // progressLine returns a function that shows a line on standard error. On a terminal each line replaces the last one,
 // and done removes it. Elsewhere at most one line is written in each interval.
 func (a *app) progressLine(interval time.Duration) (show func(string), done func()) {
 	if isTerminal(a.err) {
-		show = func(line string) {
-			fmt.Fprintf(a.err, "%-79.79s", line)
-			fmt.Fprint(verbatim(a.err), "\r")
-		}
-		return show, func() { show("") }
+		return a.showStatus, func() { a.showStatus("") }
 	}
 	last := time.Now()
 	return func(line string) {

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
 	"github.com/settkv/sett/wire"
 )
 
@@ -57,21 +57,14 @@ func (a *app) queueAddCommand() *cobra.Command {
 }
 
 func delayFlag(cmd *cobra.Command, delay *time.Duration) {
-	text := cmd.Flags().String("delay", "0s", "let no worker get the job before this time has passed")
-	prepare(cmd, func([]string) (err error) {
-		*delay, err = input.Duration(*text)
-		if err != nil || *delay < 0 {
-			return usagef("bad value %q for --delay: give a duration such as 30s or 2h", *text)
-		}
-		return nil
-	})
+	cmd.Flags().Var(parsed(delay, "0s", input.Duration), "delay", "let no worker get the job before this time has passed")
 }
 
 const jobTTLUsage = "return the job to its queue after this time (default 30s)"
 
 func (a *app) queueTakeCommand() *cobra.Command {
 	var o client.TakeOptions
-	var lease, wait string
+	var wait string
 	cmd := &cobra.Command{
 		Use: "take NAME", Short: "Wait for the oldest free job, and take it", Args: cobra.ExactArgs(1),
 		Long: `Wait for the oldest free job, and take it. The first line of the output has its id, its
@@ -83,7 +76,8 @@ accept.`,
 	}
 	ttlFlag(cmd, &o.TTL, jobTTLUsage)
 	fs := cmd.Flags()
-	fs.Var((*nonEmpty)(&lease), "lease", "return the job when the lease with this id ends, instead of after --ttl")
+	fs.Var(parsed(&o.Lease, "", kv.ParseLeaseID), "lease",
+		"return the job when the lease with this id ends, instead of after --ttl")
 	fs.StringVar(&wait, "wait", "", "how long to wait; 0 only tries (default --timeout if that is given, else forever)")
 	fs.IntVar(&o.Attempts, "attempts", 0, "set aside the jobs that were taken so many times (default no limit)")
 	fs.StringVar(&o.Worker, "worker", "", "name of this worker in sett queue status (default its address)")
@@ -91,9 +85,6 @@ accept.`,
 		o.Wait, err = (&holder{connection: conn, wait: wait}).patience()
 		if o.Wait < 0 {
 			o.Wait = kv.MaxTTL
-		}
-		if err == nil && lease != "" {
-			o.Lease, err = kv.ParseLeaseID(lease)
 		}
 		if err != nil {
 			return err
@@ -200,7 +191,7 @@ func (a *app) queueRetryCommand() *cobra.Command {
 		Long: `Return a dead job to its place in the queue, or with --all every one. Its attempts count
 from 1 again. sett queue status lists the dead jobs with their reasons.`,
 	}
-	all := cmd.Flags().Bool("all", false, "return all dead jobs (exit code 4 if some stay dead)")
+	all := cmd.Flags().Bool("all", false, "return all dead jobs (exit code 3 if there are none, 4 if some stay dead)")
 	prepare(cmd, func(args []string) error {
 		if *all == (len(args) == 2) {
 			return usagef("give either the id of a dead job, or --all")
@@ -229,17 +220,13 @@ func (c *connection) retryAll(ctx context.Context, q client.Queue) error {
 	if err != nil {
 		return err
 	}
-	err = c.printResult(wire.Retried(res), res.Returned, "returned "+countJobs(res.Returned))
+	if res.Returned+res.Skipped == 0 {
+		return kv.NotApplied(kv.CodeNotFound, "the queue has no dead jobs; sett queue list shows all queues")
+	}
+	err = c.printResult(wire.Retried(res), res.Returned, "returned "+counted(res.Returned, "job"))
 	if err != nil || res.Skipped == 0 {
 		return err
 	}
 	return &codedError{exitPrecondition, fmt.Errorf("%s stayed dead, because the queue has other jobs with those "+
-		"ids, or they have changed meanwhile; retry when the others are finished", countJobs(res.Skipped))}
-}
-
-func countJobs(n uint64) string {
-	if n == 1 {
-		return "1 job"
-	}
-	return fmt.Sprintf("%d jobs", n)
+		"ids, or they have changed meanwhile; retry when the others are finished", counted(res.Skipped, "job"))}
 }

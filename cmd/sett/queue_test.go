@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/test/long"
 )
 
 func TestQueueCommands(t *testing.T) {

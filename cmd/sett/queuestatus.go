@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -9,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
 	"github.com/settkv/sett/wire"
 )
 
@@ -84,13 +85,11 @@ func (a *app) queueListCommand() *cobra.Command {
 		Use: "list [PREFIX]", Aliases: []string{"ls"}, Args: cobra.MaximumNArgs(1),
 		Short: "List the queues that have jobs",
 		Long: `List the queues that have jobs, dead ones included, and that you may read. OLDEST is the
-time since the first waiting job was added or became due.`,
+time since the first waiting job was added or became due. The exit code is 3 if PREFIX
+matches none.`,
 	}
 	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
-		q := kv.QueuesQuery{Limit: kv.MaxQueuesLimit}
-		if len(args) > 0 {
-			q.Prefix = args[0]
-		}
+		q := kv.QueuesQuery{Prefix: cmp.Or(args...), Limit: kv.MaxQueuesLimit}
 		all := kv.QueueList{More: true}
 		for all.More {
 			page, err := cl.Queues(ctx, q)
@@ -101,6 +100,9 @@ time since the first waiting job was added or became due.`,
 			if all.More {
 				q.After = page.Queues[len(page.Queues)-1].Name
 			}
+		}
+		if len(all.Queues) == 0 && q.Prefix != "" {
+			return kv.Errorf(kv.CodeNotFound, "no queue with jobs has the prefix %q", q.Prefix)
 		}
 		rows := [][]string{{"NAME", "WAITING", "DELAYED", "TAKEN", "DEAD", "OLDEST"}}
 		for _, s := range all.Queues {

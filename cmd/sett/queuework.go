@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -16,9 +17,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/cmd/sett/cli"
+	"github.com/settkv/sett/cmd/sett/supervise"
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/cli/advice"
-	"github.com/settkv/sett/internal/cli/supervise"
 	"github.com/settkv/sett/kv"
 )
 
@@ -69,10 +70,9 @@ const (
 // queueWorker has the flags and the state of sett queue work.
 type queueWorker struct {
 	holder
-	options         client.WorkOptions
-	delay, maxDelay string
-	giveUpCode      int
-	program         *supervise.Command
+	options    client.WorkOptions
+	giveUpCode int
+	program    *supervise.Command
 	// stopped is set by the second signal.
 	stopped atomic.Bool
 	// unsettled has the fences of the jobs that may still be taken.
@@ -86,16 +86,20 @@ func (a *app) queueWorkCommand() *cobra.Command {
 		Example: "  sett queue work mail -- ./send.sh\n  sett queue work mail --concurrency 8 --give-up-code 65 -- ./send.sh",
 	}
 	w := &queueWorker{holder: holder{connection: a.connectionFlags(cmd)}}
-	fs := cmd.Flags()
-	fs.IntVar(&w.options.Concurrency, "concurrency", 1, "number of jobs at the same time")
-	fs.StringVar(&w.ttl, "ttl", kv.FormatDuration(client.DefaultWorkTTL), "how long a job stays taken if sett dies")
-	fs.IntVar(&w.options.Attempts, "attempts", client.DefaultWorkAttempts,
-		"give a job up after so many attempts; 0 for no limit")
-	fs.StringVar(&w.delay, "delay", kv.FormatDuration(client.DefaultFirstDelay), "delay after the first failure of a job")
-	fs.StringVar(&w.maxDelay, "max-delay", kv.FormatDuration(client.DefaultMaxDelay), "longest delay")
-	fs.IntVar(&w.giveUpCode, "give-up-code", 0, "exit code with which COMMAND gives its job up at once (default none)")
+	fs, o := cmd.Flags(), &w.options
+	o.Concurrency, o.Attempts = 1, client.DefaultWorkAttempts
+	fs.Var(between(&o.Concurrency, 1, math.MaxInt), "concurrency", "number of jobs at the same time")
+	fs.Var(parsed(&o.TTL, kv.FormatDuration(client.DefaultWorkTTL), positive), "ttl",
+		"how long a job stays taken if sett dies")
+	fs.Var(between(&o.Attempts, 0, math.MaxInt), "attempts", "give a job up after so many attempts; 0 for no limit")
+	fs.Var(parsed(&o.FirstDelay, kv.FormatDuration(client.DefaultFirstDelay), positive), "delay",
+		"delay after the first failure of a job")
+	fs.Var(parsed(&o.MaxDelay, kv.FormatDuration(client.DefaultMaxDelay), positive), "max-delay", "longest delay")
+	o.FirstDelay, o.MaxDelay = 0, 0 // so that each default adapts to the other flag
+	fs.Var(between(&w.giveUpCode, 1, 255), "give-up-code",
+		"exit code with which COMMAND gives its job up at once (default none)")
 	config.DeclareDefault(fs, "give-up-code", "none")
-	fs.StringVar(&w.options.Worker, "worker", "", "name of this worker in sett queue status (default its address)")
+	fs.StringVar(&o.Worker, "worker", "", "name of this worker in sett queue status (default its address)")
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		if err := w.parse(args); err != nil {
 			return err
@@ -106,7 +110,7 @@ func (a *app) queueWorkCommand() *cobra.Command {
 }
 
 // parse checks the command line, and sets w.options and w.program.
-func (w *queueWorker) parse(args []string) error {
+func (w *queueWorker) parse(args []string) (err error) {
 	o := &w.options
 	switch rest, err := w.split(args); {
 	case err != nil && w.name == "":
@@ -115,26 +119,8 @@ func (w *queueWorker) parse(args []string) error {
 		return err
 	case len(rest) > 0 || w.command == nil:
 		return usagef("put -- and a command after NAME: sett queue work NAME -- COMMAND")
-	case o.Concurrency < 1:
-		return usagef("bad value %d for --concurrency: want 1 or more", o.Concurrency)
-	case o.Attempts < 0:
-		return usagef("bad value %d for --attempts: want 1 or more, or 0 for no limit", o.Attempts)
-	case w.cmd.Flags().Changed("give-up-code") && (w.giveUpCode < 1 || w.giveUpCode > 255):
-		return usagef("bad value %d for --give-up-code: want 1 to 255", w.giveUpCode)
 	}
 	o.Attempts = cmp.Or(o.Attempts, -1)
-	var badTTL, badDelay, badMaxDelay error
-	o.TTL, badTTL = positiveDuration("--ttl", w.ttl)
-	if w.cmd.Flags().Changed("delay") { // otherwise each default adapts to the other flag
-		o.FirstDelay, badDelay = positiveDuration("--delay", w.delay)
-	}
-	if w.cmd.Flags().Changed("max-delay") {
-		o.MaxDelay, badMaxDelay = positiveDuration("--max-delay", w.maxDelay)
-	}
-	err := cmp.Or(badTTL, badDelay, badMaxDelay)
-	if err != nil {
-		return err
-	}
 	w.program, err = w.supervised(o.TTL)
 	if err != nil {
 		return err
@@ -271,7 +257,7 @@ func (w *queueWorker) report(r client.WorkReport) {
 	if r.Event == client.WorkFinished {
 		return
 	}
-	cause := advice.Line(r.Err)
+	cause := cli.Line(r.Err)
 	if failure, ok := errors.AsType[*commandError](r.Err); ok { // the command has printed the rest itself
 		cause = failure.status()
 	}

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/test/long"
 )
 
 func TestQueueWorkSession(t *testing.T) {

@@ -17,10 +17,10 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/testing/blackbox"
-	"github.com/settkv/sett/internal/testing/long"
-	"github.com/settkv/sett/internal/testing/procs"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/blackbox"
+	"github.com/settkv/sett/test/long"
+	"github.com/settkv/sett/test/procs"
 )
 
 func TestQueueWork(t *testing.T) {

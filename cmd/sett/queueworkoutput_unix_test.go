@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/test/long"
 )
 
 func TestQueueWorkWithBrokenOutput(t *testing.T) {

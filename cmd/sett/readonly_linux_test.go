@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/settkv/sett/internal/testing/crash"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/test/crash"
+	"github.com/settkv/sett/test/long"
 )
 
 // mountReadOnly makes dirs read-only for the calling goroutine and the processes that it starts. The goroutine gets a thread with

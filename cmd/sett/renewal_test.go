@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/cli/certs"
+	"github.com/settkv/sett/internal/certs"
 	"github.com/settkv/sett/kv"
 )
 
@@ -79,8 +79,12 @@ func TestCertKeepsItsHostsAndSaysWhatItMade(t *testing.T) {
 	wantModes(t, map[string]os.FileMode{
 		"c/ca.pem": 0o644, "c/server.pem": 0o644, "c/ca-key.pem": 0o600, "c/server-key.pem": 0o600,
 	})
-	run("cert c n2", exitDone, "no longer for n1, 192.0.2.1\n")
-	run("cert renew", exitDone, "warning: sett cert has no command renew")
+	run("cert c n2", exitUsage, "lose the hosts n1, 192.0.2.1;")
+	run("cert c n1 192.0.2.1 n2", exitDone, "is for n1, n2")
+	run("cert c n2 --force", exitDone, "is for n2, localhost")
+	run("cert renew", exitUsage, "no command renew")
+	run("cert ./renew", exitDone, "made a new CA")
+	run("cert renew", exitDone, "kept the CA")
 	machine, err := os.Hostname()
 	must(t, err)
 	must(t, certs.Read("renew", "server").VerifyHostname(machine))

@@ -3,14 +3,13 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/settkv/sett/internal/transfer"
-	"github.com/settkv/sett/internal/transfer/source"
+	"github.com/settkv/sett/snapshot/restore"
+	"github.com/settkv/sett/snapshot/restore/source"
 )
 
 // restoreCommand has the flags of sett restore.
 type restoreCommand struct {
 	*transferFlags
-	setup                      setupFlags
 	keepRevisions, missingOnly bool
 }
 
@@ -44,8 +43,8 @@ With --dry-run nothing changes. The command reads the live data and prints how m
 would be added, changed and deleted. For a TARGET, or with --list, it names them too.
 
 ` + formatsHelp + `
-Always name Badger's full backup too: an incremental one has no mark, so alone it would replace
-all data. A key that --badger-skip-unfit leaves out counts as absent from the backup.
+Only sett backup, sett export, a directory of Badger and etcd prove that they have all keys. Other
+input deletes keys only with --prefix or --force. A --prefix that the input lacks exits with 3.
 
 ` + setupHelp,
 		Args: cobra.MinimumNArgs(1),
@@ -54,7 +53,7 @@ all data. A key that --badger-skip-unfit leaves out counts as absent from the ba
 	cmd.Flags().BoolVar(&r.keepRevisions, "keep-revisions", false,
 		"keep revisions and renewable leases, to move the data to a new cluster")
 	cmd.Flags().BoolVar(&r.missingOnly, "missing-only", false, "restore only the keys that are absent")
-	r.setup.add(cmd)
+	addWithSetupFlag(cmd)
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		t, err := r.open(args)
 		if err != nil {
@@ -68,21 +67,16 @@ all data. A key that --badger-skip-unfit leaves out counts as absent from the ba
 
 // open checks the flags, and opens the backup.
 func (r *restoreCommand) open(args []string) (*openTransfer, error) {
-	partial := r.prefix != "" || r.missingOnly
-	if r.keepRevisions && partial {
+	o := restore.Restore()
+	o.Prefix, o.KeepRevisions = r.prefix, r.keepRevisions
+	if r.missingOnly {
+		o.Mode = restore.AddMissing
+	}
+	if r.keepRevisions && !o.Switches() {
 		return nil, usagef("--keep-revisions replaces all data, so it can't be combined with --prefix or --missing-only")
 	}
-	if err := r.setup.check(partial); err != nil {
+	if err := chooseSetup(r.conn.cmd, r.keysOnly, &o); err != nil {
 		return nil, err
-	}
-	o := transfer.Restore()
-	o.SetupIfSecure = !partial && !r.setup.keysOnly && !r.conn.cmd.Flags().Changed("with-setup")
-	if o.SetupIfSecure && r.conn.app.canAsk() {
-		o.Setup = transfer.SetupIfSafe
-	}
-	o.Setup, o.KeepRevisions = r.setup.choice(o.Setup), r.keepRevisions
-	if r.missingOnly {
-		o.Mode = transfer.AddMissing
 	}
 	return r.transferFlags.open(source.Config{Addresses: args, Options: o})
 }

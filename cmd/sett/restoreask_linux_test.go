@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/settkv/sett/internal/testing/check"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/test/check"
+	"github.com/settkv/sett/test/long"
 )
 
 // onTerminal is like run, but on a terminal at which the user types an answer. It ignores standard output.
@@ -69,21 +69,12 @@ func TestRestoreAsksOnATerminal(t *testing.T) {
 	o.run("ls", exitDone, "^a\nb\n$")
 }
 
-func TestEmptyPolicyIsConfirmedOnATerminal(t *testing.T) {
-	t.Parallel()
-	o := newOperator(t, "")
-	o.onTerminal("policy put p --allow shop/=read", "n", exitDone, "")
-	o.onTerminal("policy put p", "n", exitOther, "removes all permissions.*nothing was changed")
-	o.run("policy get p", exitDone, "shop/")
-	o.onTerminal("policy put p", "y", exitDone, "allows nothing")
-}
-
 func TestWrongRestoreOnATerminalCanBeUndone(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	staging := newSavingOperator(t, t.TempDir()).closed()
 	staging.do("settings set undo-window 0", "settings set max-value-bytes 1KiB", "quota set shop/ --keys 1",
-		"policy put dev --allow =read", "token create dev --policy dev", "put k staging")
+		"policy put dev --allow-all read", "token create dev --policy dev", "put k staging")
 	dir := staging.copyOfTarget(2)
 
 	o := newOperator(t, dir).closed()
@@ -95,9 +86,10 @@ func TestWrongRestoreOnATerminalCanBeUndone(t *testing.T) {
 
 	open := newOperator(t, dir)
 	open.do("put heartbeat 1")
-	open.onTerminal("restore DIR", "y", exitDone, "not shortened.*SETT_TOKEN=.*restored the settings")
+	open.onTerminal("restore DIR", "y", exitOther, "^[^?]*--with-setup[^?]*--keys-only[^?]*$")
+	open.onTerminal("restore DIR --with-setup", "y", exitDone, "auth recover.*not shortened.*restored the settings")
 	open.env = append(open.env, staging.env[len(staging.env)-1]) // the administrator's token
-	open.run(restoreOfLost+" --with-setup", exitOther, "has taken a setup already")
+	open.run(restoreOfLost+" --with-setup", exitOther, "has taken those of a backup already")
 }
 
 func TestImportAsksOnlyBeforeItReplacesAKey(t *testing.T) {

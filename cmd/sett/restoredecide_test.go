@@ -7,8 +7,8 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/settkv/sett/internal/testing/check"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/test/check"
+	"github.com/settkv/sett/test/long"
 )
 
 // closed enables authentication, and returns the administrator.
@@ -25,7 +25,7 @@ func TestRescueNeverTakesTheReplacement(t *testing.T) {
 	lost.do("put pw secret")
 	lost.run("restore DIR --with-setup", exitOther, "only the running cluster's own")
 	o := newSavingOperator(t, lost.copyOfTarget(2))
-	o.run("restore DIR", exitDone, `is now open.*--with-setup --from-cluster \w{8}`)
+	o.do("restore DIR --keys-only")
 	o.await("snapshot list DIR", `to \d{10}`)
 	o.run("restore DIR", exitOther, "choose one")
 	o.run("snapshot verify DIR --revision 2", exitDone, "up to revision 2,")
@@ -65,13 +65,13 @@ func TestEncryptedTargetIsNotRescuedIntoPlainBackups(t *testing.T) {
 	lost.do("put k v")
 	lost.await("snapshot verify "+source, "up to revision 2,")
 	o := newSavingOperator(t, t.TempDir())
-	o.run("restore --with-setup "+source, exitOther, "nothing was restored.*plain text")
-	o.run("restore "+source, exitDone, "warning: .*plain text")
+	o.run("restore --with-setup "+source, exitOther, "nothing was changed.*plain text")
+	o.run("restore --force "+source, exitDone, "accepts this: .*plain text")
 }
 
 func TestStrictUndoNamesNoRevisionOfAKey(t *testing.T) {
 	t.Parallel()
 	o := newOperator(t, "")
 	o.do("put k 1", "put k 2")
-	o.run("undo 2 --strict --yes", exitPrecondition, "of its keys\n")
+	o.run("undo 2 --strict --yes", exitPrecondition, "give --partial if you want that\n")
 }

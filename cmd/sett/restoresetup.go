@@ -3,41 +3,30 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/settkv/sett/internal/transfer"
+	"github.com/settkv/sett/snapshot/restore"
 )
 
-const setupHelp = `To replace a lost cluster, start empty nodes and restore its TARGET. With --with-setup its
-newest tokens, users, policies, quotas and settings come back before any key can be read.
-That fails in a cluster that has revoked a token. On a terminal, and for a TARGET in a secure
-cluster, it is the default if the cluster has never had a key, or if only the backup requires
-tokens. With --keys-only, the default otherwise, only keys change.`
+const setupHelp = `To replace a lost cluster, start empty nodes and restore its TARGET. A cluster that has never
+had a key also gets its newest tokens, users, policies, quotas and settings, before any key can
+be read. With --with-setup any cluster gets them, or the command fails: for example if the cluster
+has revoked a token. Data that required tokens goes into an open cluster only with --keys-only.`
 
-// setupFlags say whether a restore brings back tokens, users, policies, quotas and settings.
-type setupFlags struct{ with, keysOnly bool }
-
-func (f *setupFlags) add(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&f.with, "with-setup", false, "also restore the tokens, users, policies, quotas and settings")
-	cmd.Flags().BoolVar(&f.keysOnly, "keys-only", false, "leave out the tokens, users, policies, quotas and settings")
+func addWithSetupFlag(cmd *cobra.Command) {
+	cmd.Flags().Bool("with-setup", false, "restore the tokens, users, policies, quotas and settings too, or fail")
 }
 
-// check rejects contradictory flags. partial is set for a restore of some keys.
-func (f *setupFlags) check(partial bool) error {
+// chooseSetup applies --with-setup and --keys-only to the preset o.
+func chooseSetup(cmd *cobra.Command, keysOnly bool, o *restore.Options) error {
+	with, _ := cmd.Flags().GetBool("with-setup") // the flag exists
 	switch {
-	case f.with && f.keysOnly:
+	case with && keysOnly:
 		return usagef("give --with-setup or --keys-only, not both")
-	case f.with && partial:
+	case with && !o.Switches():
 		return usagef("--with-setup restores a whole cluster, so it can't be combined with --prefix or --missing-only")
+	case with:
+		o.Setup = restore.WithSetup
+	case keysOnly || !o.Switches() || cmd.Flags().Changed("with-setup"):
+		o.Setup = restore.KeysOnly
 	}
 	return nil
-}
-
-// choice returns the choice of the flags, or the command's default if none is given.
-func (f *setupFlags) choice(usual transfer.SetupChoice) transfer.SetupChoice {
-	switch {
-	case f.with:
-		return transfer.WithSetup
-	case f.keysOnly:
-		return transfer.KeysOnly
-	}
-	return usual
 }

@@ -40,7 +40,7 @@ func TestRestoreWithSetup(t *testing.T) {
 	s.expect(restoreOfLost+" --with-setup --prefix k", false, "can't be combined")
 	s.expect(restoreOfLost+" --with-setup --dry-run", true, "2 tokens")
 	for _, flags := range []string{" --prefix k", " --missing-only", ""} {
-		s.expect(restoreOfLost+flags, true, "open to everybody")
+		s.expect(restoreOfLost+flags+" --keys-only", true, "")
 	}
 	s.expect("get k", true, "second")
 
@@ -81,5 +81,5 @@ func TestRestoreOfAFileWithoutSetup(t *testing.T) {
 	writeBackupFile(t, dir, "file", backupOf(t, "lost", 0, 5, true))
 	restore := "restore " + filepath.Join(dir, "file")
 	s.expect(restore+" --with-setup", false, "only keys")
-	s.expect(restore, true, "is now open")
+	s.expect(restore, true, "restored")
 }

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/testing/blackbox"
-	"github.com/settkv/sett/internal/testing/check"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/test/blackbox"
+	"github.com/settkv/sett/test/check"
+	"github.com/settkv/sett/test/long"
 )
 
 // operator runs command lines against a node of its own. DIR and TARGET in a line stand for dir.
@@ -113,7 +113,9 @@ func TestMomentBeyondTheTargetIsRejected(t *testing.T) {
 	o.run(restore+at, exitOther, "has not reached.*history can't tell")
 	o.run("get k", exitDone, "^new$")
 	o.run("restore DIR --dry-run"+at, exitDone, "change 0")
-	o.run(restore, exitDone, "later changes, which the target lacks: revisions 3 to ")
+	o.run(restore, exitOther, "not lost")
+	o.run(restore+" --prefix k", exitOther, "later changes, which the target lacks: revisions 3 to ")
+	o.do(restore+" --missing-only", restore+" --revision 2")
 }
 
 func TestRestoreOfARevision(t *testing.T) {
@@ -167,6 +169,7 @@ func TestRestoreChoosesAClusterOnlyIfThatIsPlain(t *testing.T) {
 	o.run("restore DIR --revision 8", exitOther, "choose one")
 	o.run("snapshot verify DIR", exitOther, "choose one")
 	o.run("restore DIR --with-setup --at now", exitOther, "has replaced.*--keys-only")
-	o.do("changes DIR")
+	o.do("changes DIR --limit 1")
+	o.run("changes DIR", exitOther, "incomplete.*a restore")
 	newOperator(t, o.dir).run("restore DIR --with-setup", exitOther, "choose one")
 }

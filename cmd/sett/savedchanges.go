@@ -9,11 +9,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/settkv/sett/backup/target"
-	"github.com/settkv/sett/internal/base/input"
-	settbackup "github.com/settkv/sett/internal/transfer/sett"
-	"github.com/settkv/sett/internal/transfer/sett/archive"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
+	"github.com/settkv/sett/snapshot/archive"
+	"github.com/settkv/sett/snapshot/restore/source"
+	"github.com/settkv/sett/snapshot/target"
 )
 
 // savedChanges is sett changes for a backup target. It needs no cluster.
@@ -92,7 +92,7 @@ func (s *savedChanges) list(conn *connection, q kv.ChangesQuery) error {
 	if err != nil {
 		return err
 	}
-	history, err := settbackup.OpenHistory(s.cmd.Context(), s.address, s.cluster, secret)
+	history, err := source.OpenHistory(s.cmd.Context(), s.address, s.cluster, secret)
 	if err != nil {
 		return err
 	}
@@ -107,14 +107,14 @@ func (s *savedChanges) list(conn *connection, q kv.ChangesQuery) error {
 	if err != nil {
 		return err
 	}
-	if listed == 0 {
-		fmt.Fprintln(s.app.err, "sett: no change matches")
-	}
 	s.printReach(history.Runs())
+	if listed == 0 {
+		return s.app.noChange(q.Selection)
+	}
 	return nil
 }
 
-// printReach says on standard error which changes the target has, and warns of each gap.
+// printReach says on standard error which changes the target has.
 func (s *savedChanges) printReach(runs []archive.Run) {
 	if len(runs) == 0 {
 		fmt.Fprintln(s.app.err, "sett: the target has only full backups, and no single changes")
@@ -123,8 +123,4 @@ func (s *savedChanges) printReach(runs []archive.Run) {
 	end := runs[len(runs)-1].End
 	fmt.Fprintf(s.app.err, "sett: the target has the changes after revision %d, up to revision %d of %s\n",
 		runs[0].After, end.Revision, shownMoment(end))
-	for i, next := range runs[1:] {
-		s.app.warnOf(fmt.Sprintf("the target has a gap after %s: it lacks the changes of the revisions %d..%d",
-			shownMoment(runs[i].End), runs[i].End.Revision+1, next.After))
-	}
 }

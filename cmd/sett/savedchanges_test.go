@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/testing/blackbox"
-	"github.com/settkv/sett/internal/testing/check"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/test/blackbox"
+	"github.com/settkv/sett/test/check"
+	"github.com/settkv/sett/test/long"
 )
 
 func TestTargetListsTheSameChangesAsItsCluster(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/cli/survey"
+	"github.com/settkv/sett/cmd/sett/status"
 	"github.com/settkv/sett/kv"
 )
 
@@ -31,7 +31,7 @@ So it can run before every deployment, also the first one or one that repairs th
 		Long: `Wait until NAME-0 to NAME-(COUNT-1) are members, and add those that are not. A new
 node joins by itself, but one that has the data of a removed member does not.`,
 	}
-	s := &survey.Scaler{Lookup: net.DefaultResolver.LookupHost, Log: a.err}
+	s := &status.Scaler{Lookup: net.DefaultResolver.LookupHost, Log: a.err}
 	up.Flags().Uint16Var(&s.RaftPort, "raft-port", 7000, "port of the nodes' raft-addr")
 	cmd := &cobra.Command{Use: "scale", Short: "Match the members to numbered nodes, such as the pods of a StatefulSet"}
 	for c, scale := range map[*cobra.Command]func(context.Context) ([]kv.Member, error){down: s.Down, up: s.Up} {

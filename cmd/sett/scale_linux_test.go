@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/test/long"
 )
 
 // The nodes share their ports, as pods do. Only Linux has the loopback addresses for that.

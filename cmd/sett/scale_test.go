@@ -8,16 +8,16 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/settkv/sett/internal/cli/survey"
-	"github.com/settkv/sett/internal/testing/faultnet"
+	"github.com/settkv/sett/cmd/sett/status"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/faultnet"
 )
 
 // scalerAt returns a scaler of the nodes s-0 and so on. hosts stands in for DNS.
-func scalerAt(t *testing.T, endpoint string, count int, hosts map[string]string) *survey.Scaler {
+func scalerAt(t *testing.T, endpoint string, count int, hosts map[string]string) *status.Scaler {
 	a := &app{out: io.Discard, err: io.Discard, environ: []string{"SETT_ENDPOINTS=" + endpoint, "SETT_TIMEOUT=1m"}}
 	conn := a.connectionFlags(&cobra.Command{})
-	s := &survey.Scaler{Name: "s", Count: count, Domain: "test", Log: io.Discard}
+	s := &status.Scaler{Name: "s", Count: count, Domain: "test", Log: io.Discard}
 	s.Lookup = func(_ context.Context, host string) ([]string, error) {
 		if ip := hosts[host]; ip != "" {
 			return []string{ip}, nil

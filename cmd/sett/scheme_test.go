@@ -2,11 +2,10 @@ package main
 
 import (
 	"net"
-	"net/http/httptest"
 	"path/filepath"
 	"testing"
 
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/test/long"
 )
 
 func TestCAImpliesHTTPS(t *testing.T) {
@@ -25,26 +24,10 @@ func TestCAImpliesHTTPS(t *testing.T) {
 	run("get k --endpoints "+addr+" --cacert "+other+"/ca.pem", exitUnavailable, "unknown authority")
 	run("health --timeout 100ms --endpoints "+down, exitOther, "")
 
-	// A cluster without TLS stays reachable, also if it is still starting.
-	plain := httptest.NewUnstartedServer(newFake(t).Config.Handler)
-	plain.Listener = &startingListener{Listener: plain.Listener}
-	plain.Start()
-	defer plain.Close()
-	run("get k --endpoints "+plain.Listener.Addr().String(), exitDone, "has no TLS")
-}
-
-// startingListener closes its first connection, like Docker's proxy before the node listens.
-type startingListener struct {
-	net.Listener
-	started bool
-}
-
-func (l *startingListener) Accept() (net.Conn, error) {
-	conn, err := l.Listener.Accept()
-	if err != nil || l.started {
-		return conn, err
+	plain := newFake(t)
+	run("put k v --token t --timeout 200ms --endpoints "+plain.Listener.Addr().String(), exitUnavailable, "")
+	if got := plain.authorization(); got != "(no request)" {
+		t.Errorf("a node without TLS got the token %q", got)
 	}
-	l.started = true
-	conn.Close()
-	return l.Listener.Accept()
+	run("get k --endpoints "+plain.URL, exitDone, "raw")
 }

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/test/check"
 )
 
 func TestNamesStayTextOnATerminal(t *testing.T) {

@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/settkv/sett/cmd/sett/rolling"
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/base/files"
-	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/cli/backups"
+	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/kv/input"
 )
 
 func (a *app) secretCommand() *cobra.Command {
@@ -76,7 +76,7 @@ can be restored without it. Existing files are kept. The format is that of age.
 			if err != nil {
 				return usagef("bad value %q for FILE: %w", args[0], err)
 			}
-			public, made, err := backups.MakeKey(path)
+			public, made, err := rolling.MakeKey(path)
 			if err != nil {
 				return err
 			}
@@ -85,7 +85,7 @@ can be restored without it. Existing files are kept. The format is that of age.
 			} else {
 				a.tell("kept the private key in %s, which does not expire; for a new one, name another file", path)
 			}
-			a.tell("the public key for backup-key-file is in %s", path+backups.PublicSuffix)
+			a.tell("the public key for backup-key-file is in %s", path+rolling.PublicSuffix)
 			return a.write([]byte(public))
 		},
 	}

@@ -13,15 +13,15 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/base/authority"
+	"github.com/settkv/sett/internal/certs"
 	"github.com/settkv/sett/kv"
 )
 
 func (a *app) secretAuthorityCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "authority FILE",
-		Short: "Print the certificate that clients of a secure cluster must trust",
-		Long: `Print the certificate of the authority for clients that follows from the cluster secret in
+		Short: "Print the CA certificate that clients of a secure cluster must trust",
+		Long: `Print the CA certificate for clients, which is derived from the cluster secret in
 FILE, in PEM. It is public, and always the same. Several secrets give one certificate each.
 
   sett secret authority cluster.secret > ca.pem`,
@@ -31,7 +31,7 @@ FILE, in PEM. It is public, and always the same. Several secrets give one certif
 			if err != nil {
 				return err
 			}
-			text, err := authority.PEM(secrets)
+			text, err := certs.DerivedCA(secrets)
 			if err != nil {
 				return err
 			}
@@ -43,7 +43,7 @@ FILE, in PEM. It is public, and always the same. Several secrets give one certif
 // trustSecret makes c use the first of its endpoints that proves by TLS that it has the secret. If no endpoint offers
 // such a proof, c stays as it is.
 func (c *connection) trustSecret(secret []byte) (foreign error) {
-	trust, err := authority.Client([][]byte{secret})
+	trust, err := certs.ClientConfig([][]byte{secret})
 	if err := cmp.Or(err, c.parseTimeout()); err != nil {
 		return err
 	}
@@ -61,7 +61,7 @@ func (c *connection) trustSecret(secret []byte) (foreign error) {
 			return nil
 		}
 		bad, ok := errors.AsType[*tls.CertificateVerificationError](err)
-		if ok && bad.UnverifiedCertificates[0].VerifyHostname(authority.ProofName) == nil {
+		if ok && bad.UnverifiedCertificates[0].VerifyHostname(certs.ProofName) == nil {
 			foreign = fmt.Errorf("the node at %s does not have the secret in the first line of the file; "+
 				"use the file that it was started with", endpoint)
 		}

@@ -17,15 +17,15 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 
+	"github.com/settkv/sett/cmd/sett/standin"
+	"github.com/settkv/sett/cmd/sett/standin/etcdflags"
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/standin"
-	"github.com/settkv/sett/internal/standin/etcdflags"
-	"github.com/settkv/sett/internal/testing/blackbox"
-	"github.com/settkv/sett/internal/testing/check"
-	"github.com/settkv/sett/internal/testing/long"
-	"github.com/settkv/sett/internal/testing/procs"
+	"github.com/settkv/sett/kv/input"
 	"github.com/settkv/sett/node"
+	"github.com/settkv/sett/test/blackbox"
+	"github.com/settkv/sett/test/check"
+	"github.com/settkv/sett/test/long"
+	"github.com/settkv/sett/test/procs"
 )
 
 // secretHolder has the files of a cluster secret and of its authority, and runs commands that trust it.
@@ -256,7 +256,7 @@ func TestDataOfAnOpenClusterOpensNoSecureOne(t *testing.T) {
 	h.await("backup --now")
 	closed := func() {
 		t.Helper()
-		h.await("get k" + h.recovery)
+		h.await("get k --consistency stale" + h.recovery)
 		h.fails("get k", "token")
 	}
 	for _, line := range []string{"restore --with-setup " + target, "standby follow --from " + h.endpoint} {
@@ -265,7 +265,7 @@ func TestDataOfAnOpenClusterOpensNoSecureOne(t *testing.T) {
 		h.must(line + h.administrator("admin"))
 		closed()
 	}
-	h.must("get k" + h.administrator("second")) // on the standby
+	h.must("get k --consistency stale" + h.administrator("second")) // on the standby
 
 	dir := filepath.Join(t.TempDir(), "data")
 	h.must("node restore --id n1 --data-dir " + dir + " " + target)

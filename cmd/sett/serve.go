@@ -8,8 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/settkv/sett/cmd/sett/daemon"
+	"github.com/settkv/sett/cmd/sett/standin/datadir"
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/cli/daemon"
 	"github.com/settkv/sett/node"
 )
 
@@ -40,6 +41,7 @@ the TLS files again.`,
 		if err != nil {
 			return asUsage(err)
 		}
+		loaded.Config.DataDir = datadir.ForCommand(loaded.Config.DataDir)
 		loaded.KeepID(node.StoredID(loaded.Config.DataDir))
 		if show {
 			daemon.LimitMemory(cmd.Context(), slog.New(slog.DiscardHandler))
@@ -51,7 +53,7 @@ the TLS files again.`,
 	return cmd
 }
 
-// wholeCause returns err as a plain error, so that advice.Line prints its internal cause too. The operator of a node
+// wholeCause returns err as a plain error, so that cli.Line prints its internal cause too. The operator of a node
 // needs the cause, for example the log entry that could not be applied. The exit code is then always 1.
 func wholeCause(err error) error {
 	if err == nil {

@@ -5,9 +5,9 @@ var settingGroups = []flagGroup{
 	{"Common settings", "join secure cluster-secret-file data-dir id http-addr etcd-addr probe-addr " +
 		"backup-target backup-key-file"},
 	{"Configuration", "config print-config"},
-	{"Addresses", "raft-addr gossip-addr *-advertise"},
+	{"Addresses", "raft-addr gossip-addr *-advertise home"},
 	{"Membership and upgrades", "bootstrap-expect cluster-name nonvoter *-after hold-feature-level"},
-	{"Security", "cluster-secret gossip-key insecure allowed-hosts cors-origins trusted-proxies console " +
+	{"Security", "cluster-secret insecure allowed-hosts cors-origins trusted-proxies console " +
 		"badger-encryption-key-file"},
 	{"TLS for clients", "tls-names tls-cert tls-key tls-* probe-tls"},
 	{"Backups", "backup-*"},

@@ -11,9 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/cli/advice"
+	"github.com/settkv/sett/cmd/sett/cli"
+	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
 	"github.com/settkv/sett/wire"
 )
 
@@ -55,7 +56,7 @@ sett serve --print-config shows the settings of a single node.
 		Long: `Change settings on all nodes at once, and show all settings. The others keep their values.
 The names are history-retention, history-retention-bytes, max-key-bytes, max-value-bytes,
 max-request-bytes, max-revision-keys, undo-window, undo-window-bytes and preferred-leaders.
-Lowering history-retention lowers undo-window to the same, unless you set that too.
+To lower history-retention below undo-window, set both.
 preferred-leaders takes the ids of the voters that should lead, or none.
 
   sett settings set history-retention 7d
@@ -63,6 +64,7 @@ preferred-leaders takes the ids of the voters that should lead, or none.
   sett settings set max-value-bytes=4MiB history-retention-bytes=none`,
 		Args: cobra.MinimumNArgs(1), ValidArgsFunction: completeSettings,
 	}
+	set.Flags().Bool("force", false, "shorten the undo window although that erases the data which a restore has replaced")
 	cmd.AddCommand(a.clientCommand(get, getSettings), a.clientCommand(set, setSettings))
 	return cmd
 }
@@ -93,7 +95,7 @@ func setSettings(ctx context.Context, conn *connection, cl *client.Client, args 
 	if err != nil {
 		return err
 	}
-	if err := conn.warnOfShorterUndo(ctx, cl, change); err != nil {
+	if err := conn.checkShorterUndo(ctx, cl, change); err != nil {
 		return err
 	}
 	now, err := cl.ChangeSettings(ctx, change)
@@ -110,7 +112,7 @@ func settingName(text string) (string, error) {
 		return name, nil
 	}
 	return "", usagef("%q is not a cluster setting%s; they are %s; change other settings in each node's configuration",
-		text, advice.DidYouMean(advice.Closest(name, settingNames)), strings.Join(settingNames, ", "))
+		text, cli.DidYouMean(input.Closest(name, settingNames)), strings.Join(settingNames, ", "))
 }
 
 // parseSettings parses arguments of the forms NAME VALUE and NAME=VALUE.
@@ -130,6 +132,9 @@ func parseSettings(args []string) (change kv.SettingsChange, err error) {
 			i++
 			value = args[i]
 		}
+		if name == preferredLeaders && value == "" {
+			return change, usagef("the value of %s is empty; to prefer no node, give none", name)
+		}
 		seen[name] = true
 		if err := setSetting(&change, name, value); err != nil {
 			return change, usagef("bad value %q for %s: %w", value, name, err)
@@ -145,42 +150,25 @@ func parseSettings(args []string) (change kv.SettingsChange, err error) {
 
 func setSetting(c *kv.SettingsChange, name, value string) error {
 	switch {
-	case name == historyRetention:
-		d, err := input.Duration(value)
-		c.HistoryRetention = &d
-		return err
 	case name == undoWindow && input.Off(value):
-		return setSetting(c, name, "0s")
-	case name == undoWindow:
-		d, err := input.Duration(value)
-		c.UndoWindow = &d
-		return err
-	case name == preferredLeaders && input.Word(value) == "none": // the other words of input.Off may be ids
-		return setSetting(c, name, "")
-	case name == preferredLeaders:
-		c.PreferredLeaders = &value
-		return nil
-	case name == maxRevisionKeys:
-		n, err := input.Uint(value)
-		c.MaxRevisionKeys = &n
-		return err
+		value = "0s"
 	case name == historyRetentionBytes && input.Off(value):
 		value = "0"
+	case name == preferredLeaders && input.Word(value) == "none": // the other words of input.Off may be ids
+		value = ""
 	}
-	size, err := input.Size(value)
-	switch n := new(uint64(size)); name {
-	case historyRetentionBytes:
-		c.HistoryRetentionBytes = n
-	case undoWindowBytes:
-		c.UndoWindowBytes = n
-	case maxKeyBytes:
-		c.MaxKeyBytes = n
-	case maxValueBytes:
-		c.MaxValueBytes = n
-	case maxRequestBytes:
-		c.MaxRequestBytes = n
+	setters := map[string]func(string) error{
+		historyRetention:      setter(&c.HistoryRetention, input.Duration),
+		historyRetentionBytes: setter(&c.HistoryRetentionBytes, config.ParseSize),
+		maxKeyBytes:           setter(&c.MaxKeyBytes, config.ParseSize),
+		maxValueBytes:         setter(&c.MaxValueBytes, config.ParseSize),
+		maxRequestBytes:       setter(&c.MaxRequestBytes, config.ParseSize),
+		maxRevisionKeys:       setter(&c.MaxRevisionKeys, input.Uint),
+		undoWindow:            setter(&c.UndoWindow, input.Duration),
+		undoWindowBytes:       setter(&c.UndoWindowBytes, config.ParseSize),
+		preferredLeaders:      setter(&c.PreferredLeaders, func(ids string) (string, error) { return ids, nil }),
 	}
-	return err
+	return setters[name](value)
 }
 
 // settingValues returns the text of each setting by its name. setSetting accepts these texts.
@@ -204,9 +192,10 @@ func (c *connection) printSettings(s kv.ClusterSettings) error {
 	return c.printTable(wire.NewSettings(s), rows)
 }
 
-// warnOfShorterUndo warns if a change of the settings ends the undo of a restore sooner.
-func (c *connection) warnOfShorterUndo(ctx context.Context, cl *client.Client, change kv.SettingsChange) error {
-	if change.UndoWindow == nil && change.HistoryRetention == nil {
+// checkShorterUndo returns an error if a change of the settings ends the undo of a restore sooner, without --force.
+func (c *connection) checkShorterUndo(ctx context.Context, cl *client.Client, change kv.SettingsChange) error {
+	force, _ := c.cmd.Flags().GetBool("force") // the flag exists
+	if force || change.UndoWindow == nil && change.HistoryRetention == nil {
 		return nil
 	}
 	status, err := cl.Status(ctx)
@@ -216,17 +205,8 @@ func (c *connection) warnOfShorterUndo(ctx context.Context, cl *client.Client, c
 	info, err := cl.Cluster(ctx)
 	kept := change.Apply(info.Settings).RestoreUndoWindow()
 	if err == nil && kept < info.Settings.RestoreUndoWindow() {
-		c.app.warnOf("this also erases the data that a restore has replaced, " + kv.FormatDuration(kept) +
-			" after that restore; it can't be undone afterwards")
+		return kv.NotApplied(kv.CodeConflict, "this would erase the data that a restore has replaced, %s after that "+
+			"restore, which then can't be undone; --force does so", kv.FormatDuration(kept))
 	}
 	return err
-}
-
-// warnOfPreferredLeaders warns if the node leader won't keep the leadership that it has just received.
-func (c *connection) warnOfPreferredLeaders(ctx context.Context, cl *client.Client, leader string) {
-	info, _ := cl.Cluster(ctx) // the transfer has succeeded in any case
-	if ids := info.Settings.PreferredLeaderIDs(); len(ids) > 0 && !slices.Contains(ids, leader) {
-		c.app.warnOf(fmt.Sprintf("leadership will return to %s; to keep it at %s, change the cluster setting %s",
-			strings.Join(ids, " or "), leader, preferredLeaders))
-	}
 }

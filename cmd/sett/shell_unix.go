@@ -10,6 +10,9 @@ import (
 	"regexp"
 )
 
+// defaultEditor is the editor if the user names none. editedFile is the word by which a shell line names the file.
+const defaultEditor, editedFile = "vi", `"$EDITED_FILE"`
+
 // shellCommand returns a command that runs line in the system's shell.
 func shellCommand(ctx context.Context, line string) *exec.Cmd {
 	return exec.CommandContext(ctx, "/bin/sh", "-c", line)

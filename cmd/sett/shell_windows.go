@@ -9,6 +9,9 @@ import (
 	"syscall"
 )
 
+// defaultEditor is the editor if the user names none. editedFile is the word by which a shell line names the file.
+const defaultEditor, editedFile = "notepad", `"!EDITED_FILE!"`
+
 // shellCommand returns a command that runs line in the system's shell. /V:ON enables !NAME!, which inserts a variable as text.
 func shellCommand(ctx context.Context, line string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, cmp.Or(os.Getenv("ComSpec"), "cmd.exe"))

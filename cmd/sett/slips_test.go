@@ -5,8 +5,10 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
-	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/test/check"
 )
 
 func (o operator) file(name string) []byte {
@@ -32,19 +34,12 @@ func TestCommandsReplaceOnlyTheirOwnOutput(t *testing.T) {
 	writeBackupFile(t, o.dir, "json", nil)
 	writeBackupFile(t, o.dir, "notes", []byte(`{"notes":{"key":"a"}}`))
 	o.do("put a 1", "backup DIR/all")
-	for range 2 {
-		o.do("export DIR/json", "export --format etcd DIR/db", "snapshot rolling DIR")
-	}
-	ofEtcd := o.file("db")
-	ofEtcd[64] = 6 // the number of transactions
-	writeBackupFile(t, o.dir, "etcd", ofEtcd)
-	for name, format := range map[string]string{
-		"all": "sett", "notes": "sett", "db": "sett", "json": "etcd", "etcd": "etcd",
-	} {
-		o.spares(name, "export DIR/"+name+" --format "+format, exitOther, "no earlier export")
+	o.do("export DIR/json", "export --format etcd DIR/db", "snapshot rolling DIR", "snapshot rolling DIR")
+	for name, format := range map[string]string{"all": "sett", "notes": "badger", "json": "sett", "db": "etcd"} {
+		o.spares(name, "export DIR/"+name+" --format "+format, exitOther, "exists.*--force")
 	}
 	o.spares("notes", "backup --force --pass-file DIR/notes DIR/notes", exitUsage, "has its key")
-	o.do("export --force DIR/notes", "export DIR/notes")
+	o.do("export --force DIR/notes")
 
 	writeBackupFile(t, o.dir, "n1-3.backup", backupOf(t, "lost", 0, 3, true))
 	o.do("put a 2", "backup DIR/n1-20300301.backup")
@@ -56,40 +51,44 @@ func TestCommandsReplaceOnlyTheirOwnOutput(t *testing.T) {
 	}
 }
 
-func TestScriptGetsAFileWithTheNameOfACommand(t *testing.T) {
+func TestFileWithTheNameOfACommandIsRefused(t *testing.T) {
 	o := newOperator(t, "")
 	t.Chdir(t.TempDir())
-	o.do("put a 1", "backup full", "snapshot save now", "export status")
-	o.run("backup verify", exitDone, "warning: .*snapshot verify")
-	o.do("snapshot verify full", "snapshot verify now", "snapshot verify verify", "import status")
-	o.run("backup restore x", exitUsage, "snapshot restore")
-}
-
-func TestScriptReplacesAnEditedExport(t *testing.T) {
-	t.Parallel()
-	o := newOperator(t, t.TempDir())
-	for _, edited := range []string{
-		`{"key":"a","value":"b"}`, "{\n  \"begin\": true", `[{"create_revision":2,`, "\ufeff# mine\n{\"begin\":true,",
+	for line, want := range map[string]string{
+		"backup ls": "snapshot list", "backup verify": "snapshot verify", "backup Inspect": "snapshot inspect",
+		"backup help": `write \./help`, "export status": `write \./status`, "backup restore x": "snapshot restore",
+		"snapshot save now": "--now saves", "backup full": "--now saves",
 	} {
-		writeBackupFile(t, o.dir, "keys", []byte(edited))
-		o.spares("keys", "export --format badger DIR/keys", exitOther, "no earlier export")
-		o.do("export DIR/keys")
-		if !bytes.HasPrefix(o.file("keys"), []byte(`{"begin":true,`)) {
-			t.Errorf("%q was not replaced", edited)
-		}
+		o.run(line, exitUsage, want)
 	}
+	o.do("backup ./full", "backup --force full", "snapshot verify full")
 }
 
 func TestCertReplacesOnlyItsOwnCertificates(t *testing.T) {
 	t.Parallel()
 	own := operator{t: t, dir: t.TempDir()}
 	own.do("cert DIR")
-	own.spares("ca.pem", "cert DIR example.com", exitDone, "")
+	own.spares("ca.pem", "cert DIR example.com --force", exitDone, "")
 	for name, from := range map[string]string{
 		"ca.pem": "ca.pem", "ca-key.pem": "ca-key.pem", "server.pem": "ca.pem", "client-key.pem": "ca-key.pem",
 	} {
 		o := operator{t: t, dir: t.TempDir()}
 		writeBackupFile(t, o.dir, name, own.file(from))
 		o.spares(name, "cert DIR", exitOther, "another directory")
+	}
+}
+
+// A nightly job gives each backup another name, so no later one would overwrite the leftovers.
+func TestBackupDeletesWhatAKilledOneHasLeft(t *testing.T) {
+	t.Parallel()
+	o := newOperator(t, t.TempDir())
+	o.do("put k v")
+	for _, line := range []string{"backup DIR/thursday", "export DIR/friday", "snapshot rolling DIR"} {
+		killed, past := filepath.Join(o.dir, ".monday.1"+files.PartialSuffix), time.Now().Add(-24*time.Hour)
+		check.Must(t, os.WriteFile(killed, []byte("half"), 0o600), os.Chtimes(killed, past, past))
+		o.do(line)
+		if _, err := os.Stat(killed); err == nil {
+			t.Errorf("%s has left %s", line, killed)
+		}
 	}
 }

@@ -14,9 +14,9 @@ import (
 	"testing"
 
 	"github.com/settkv/sett/backup"
-	"github.com/settkv/sett/internal/base/input"
-	settbackup "github.com/settkv/sett/internal/transfer/sett"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
+	"github.com/settkv/sett/snapshot/restore/source"
 )
 
 // rangeBackup is a backup without keys that has a given header.
@@ -186,7 +186,7 @@ func TestListShowsChains(t *testing.T) {
 	} {
 		writeBackupFile(t, dir, name, content)
 	}
-	var out struct{ Backups []settbackup.Listed }
+	var out struct{ Backups []source.Listed }
 	r := sett(t, "", nil, "snapshot", "list", "--output", "json", dir)
 	if err := json.Unmarshal([]byte(r.out), &out); err != nil {
 		t.Fatal(r, err)

@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/transfer/format"
-	"github.com/settkv/sett/internal/transfer/source"
+	"github.com/settkv/sett/internal/format"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
+	"github.com/settkv/sett/snapshot/restore/source"
 )
 
 // maxPrefixes bounds the prefixes that inspect lists. The keys of all others are counted together.

@@ -8,9 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/settkv/sett/internal/base/input"
-	settbackup "github.com/settkv/sett/internal/transfer/sett"
-	"github.com/settkv/sett/internal/transfer/sett/archive"
+	"github.com/settkv/sett/cmd/sett/cli"
+	"github.com/settkv/sett/kv/input"
+	"github.com/settkv/sett/snapshot/archive"
+	"github.com/settkv/sett/snapshot/restore/source"
 )
 
 func (a *app) snapshotListCommand() *cobra.Command {
@@ -23,7 +24,8 @@ default is SETT_BACKUP_TARGET, or else the current directory.
 
 CONTINUES names the file that a restore needs before an incremental backup. The command
 reads only the first header of each file; sett snapshot verify checks the content. For a
-backup-target it also says which moments can be restored.`,
+backup-target it also says which moments the files of changes cover, by their names. It exits
+with 1 if it can't follow a chain to its end.`,
 		Args: cobra.MaximumNArgs(1),
 	}
 	out := a.outputFlag(cmd)
@@ -41,20 +43,20 @@ backup-target it also says which moments can be restored.`,
 		if err != nil {
 			return err
 		}
-		list, err := settbackup.List(cmd.Context(), address, secret)
+		list, err := source.List(cmd.Context(), address, secret)
 		if err != nil {
 			return err
 		}
-		spans, err := settbackup.Spans(cmd.Context(), address, secret)
+		spans, err := source.Spans(cmd.Context(), address, secret)
 		if err != nil {
-			a.warnOf("not all chains could be followed: " + err.Error())
+			err = fmt.Errorf("not all chains could be followed: %s", cli.Line(err))
 		}
-		return out.printBackups(list, spans)
+		return cmp.Or(out.printBackups(list, spans), err)
 	}
 	return cmd
 }
 
-func (c *printer) printBackups(list []*settbackup.Listed, spans []archive.Span) error {
+func (c *printer) printBackups(list []*source.Listed, spans []archive.Span) error {
 	table := [][]string{{"NAME", "KIND", "CREATED", "REVISION", "BYTES", "CLUSTER", "CONTINUES"}}
 	for _, b := range list {
 		var created, revision string
@@ -63,9 +65,9 @@ func (c *printer) printBackups(list []*settbackup.Listed, spans []archive.Span) 
 		}
 		continues := input.Printable(b.Continues)
 		switch {
-		case b.Kind == settbackup.KindEncrypted:
+		case b.Kind == source.KindEncrypted:
 			continues = "(needs its --pass-file or --key-file)"
-		case b.Kind == settbackup.KindUnreadable:
+		case b.Kind == source.KindUnreadable:
 			continues = "(" + input.Printable(b.Error) + ")"
 		case !b.Restorable:
 			continues = fmt.Sprintf("(missing: a chain up to revision %d)", b.BaseRevision)
@@ -79,8 +81,8 @@ func (c *printer) printBackups(list []*settbackup.Listed, spans []archive.Span) 
 		defer c.app.printSpans(spans)
 	}
 	return c.printTable(struct {
-		Backups []*settbackup.Listed `json:"backups"`
-		Spans   []archive.Span       `json:"spans,omitzero"`
+		Backups []*source.Listed `json:"backups"`
+		Spans   []archive.Span   `json:"spans,omitzero"`
 	}{list, spans}, table)
 }
 
@@ -90,7 +92,7 @@ func shownMoment(p archive.Point) string { return p.Time.Local().Format(archive.
 func (a *app) printSpans(spans []archive.Span) {
 	for i, s := range spans {
 		if i == 0 || spans[i-1].Cluster != s.Cluster {
-			fmt.Fprintf(a.err, "sett: the cluster %s can be restored to any moment\n", input.Printable(s.Cluster))
+			fmt.Fprintf(a.err, "sett: the cluster %s has files for any moment\n", input.Printable(s.Cluster))
 		} else {
 			fmt.Fprintln(a.err, "  and after a gap")
 		}

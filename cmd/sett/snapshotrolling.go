@@ -9,11 +9,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/cmd/sett/rolling"
+	"github.com/settkv/sett/cmd/sett/status"
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/cli/backups"
-	"github.com/settkv/sett/internal/cli/rolling"
-	"github.com/settkv/sett/internal/cli/survey"
+	"github.com/settkv/sett/kv/input"
 )
 
 func (a *app) snapshotRollingCommand() *cobra.Command {
@@ -61,8 +60,8 @@ otherwise it must finish within the history's retention.`,
 				return err
 			}
 		}
-		r := backups.Rolling{Dir: dir, Secret: secret, Keep: keep, Progress: a.backupProgress}
-		r.Check = func(ctx context.Context, nodes []survey.Node) error {
+		r := rolling.SaveEach{Dir: dir, Secret: secret, Keep: keep, Progress: a.backupProgress}
+		r.Check = func(ctx context.Context, nodes []status.Node) error {
 			conn.saves = &nodes[len(nodes)-1] // the leader
 			return conn.checkProject(ctx, project, nodes)
 		}
@@ -105,7 +104,7 @@ func (c *connection) openCompose() (*rolling.Compose, error) {
 }
 
 // checkProject returns an error if the members are those of another cluster than the project's, which may be nil.
-func (c *connection) checkProject(ctx context.Context, project *rolling.Compose, members []survey.Node) error {
+func (c *connection) checkProject(ctx context.Context, project *rolling.Compose, members []status.Node) error {
 	var serverIDs []string
 	for _, n := range members {
 		serverIDs = append(serverIDs, n.ServerID)

@@ -7,22 +7,24 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/cli/contexts"
-	"github.com/settkv/sett/internal/cli/rolling"
+	"github.com/settkv/sett/cmd/sett/contexts"
+	"github.com/settkv/sett/cmd/sett/rolling"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
 )
 
 // rollingRestore is sett snapshot rolling-restore. It extends sett restore, and so has all of its flags.
 type rollingRestore struct {
 	*restoreCommand
-	compose, resume          bool
-	restart, newSettings     bool
-	replace, limit, stateDir string
+	compose, resume      bool
+	restart, newSettings bool
+	replace, stateDir    string
+	limit                time.Duration
 }
 
 func (a *app) snapshotRollingRestoreCommand() *cobra.Command {
@@ -37,7 +39,8 @@ its newest backup.
 
 A cluster of sett dev needs no flag. For Docker Compose give --compose. Elsewhere --replace
 names a command that stops a node, empties its data directory and starts it again. It gets
-the node's id as its last argument. If it fails, its exit code is that of this command.
+the node's id as its last argument. Its syntax, programs and scripts are checked before any
+change. If it fails later, its exit code is that of this command.
 
 The cluster needs three voters, and the token the permissions snapshots and members. The
 command stops before a node would leave while another is not ready. It refuses a node whose
@@ -53,8 +56,8 @@ restores again.`
 	fs.Var((*nonEmpty)(&r.replace), "replace", "command that gives a node an empty disk")
 	fs.BoolVar(&r.resume, "continue", false, "finish an interrupted rolling restore, without its backup")
 	fs.BoolVar(&r.restart, "restart", false, "give an interrupted rolling restore up, and restore again")
-	fs.BoolVar(&r.newSettings, "new-settings", false, "don't check the nodes' settings, which change with their disks")
-	fs.StringVar(&r.limit, "limit", "10m", "how long each node may take to come back")
+	fs.BoolVar(&r.newSettings, "new-settings", false, "don't check the nodes' settings and image, which may change")
+	fs.Var(parsed(&r.limit, "10m", positive), "limit", "how long each node may take to come back")
 	fs.Var((*nonEmpty)(&r.stateDir), "state-dir", "directory that records the progress (default that of the contexts)")
 	return cmd
 }
@@ -117,18 +120,18 @@ func (r *rollingRestore) restore(run *rolling.Restore, args []string) error {
 }
 
 func (r *rollingRestore) execute(run *rolling.Restore, args []string) error {
+	if project, ok := run.Replacer.(*rolling.Compose); ok && !r.newSettings {
+		if name := project.Retagged(r.conn.cmd.Context()); name != "" {
+			return fmt.Errorf("nothing was changed: the image %s has changed since the nodes started, so new containers "+
+				"may be an upgrade; give --new-settings if they should get it", input.Printable(name))
+		}
+	}
 	verb := "will"
 	if r.dryRun {
 		verb = "would"
 	}
 	if order := strings.Join(run.Left(), ", "); order != "" {
 		fmt.Fprintf(run.Log, "sett: these nodes %s get an empty disk in turn: %s\n", verb, input.Printable(order))
-	}
-	if project, ok := run.Replacer.(*rolling.Compose); ok {
-		if name := project.Retagged(r.conn.cmd.Context()); name != "" {
-			r.conn.app.warnOf(fmt.Sprintf("the image %s has changed since the nodes started, and they %s get the new "+
-				"one; if it has a newer version, that is an upgrade", input.Printable(name), verb))
-		}
 	}
 	if err := r.restore(run, args); err != nil || r.dryRun {
 		return err
@@ -145,8 +148,8 @@ func (r *rollingRestore) config(args []string) (c rolling.Config, err error) {
 	a := r.conn.app
 	c.Log, c.Dir = a.err, filepath.Dir(contexts.Path(a.getenv)) // without a home, that is the current directory
 	c.Restart, c.NewSettings = r.restart, r.newSettings
-	c.Limit, err = positiveDuration("--limit", r.limit)
-	if err == nil && r.stateDir != "" {
+	c.Limit = r.limit
+	if r.stateDir != "" {
 		c.Dir, err = input.Path(r.stateDir)
 	}
 	switch {

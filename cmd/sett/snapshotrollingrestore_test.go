@@ -4,18 +4,19 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/long"
 )
 
 func TestGuessesLeadToRollingRestore(t *testing.T) {
-	t.Parallel()
+	t.Chdir(t.TempDir()) // the package's own directory has one with the name rolling
 	for _, line := range []string{
 		"restore --rolling f", "restore rolling f", "rolling-restore f", "rolling restore f",
 		"snapshot restore --rolling f", "snapshot restore rolling", "snapshot rolling restore f",
@@ -33,7 +34,7 @@ func keepCounting(t *testing.T, cl *client.Client) (verify func()) {
 	count, ended := 0, make(chan error, 1)
 	go func() {
 		var err error
-		for ; err == nil && sleep.For(ctx, 20*time.Millisecond); count++ {
+		for ; err == nil && wait.For(ctx, 20*time.Millisecond); count++ {
 			_, err = cl.Incr(t.Context(), "count", 1, client.WriteOptions{})
 		}
 		ended <- err
@@ -73,7 +74,10 @@ func TestRollingRestoreContinuesAfterInterruptions(t *testing.T) {
 	defer stdin.Close()
 	defer release.Close()
 	start := func(flags ...string) *devRun { // the only endpoint is the node that leaves first
-		cmd := program(t, "snapshot", "rolling-restore", dir, "--state-dir", state, "--endpoints", urls[0], "--timeout=1m")
+		cmd := program(t, "snapshot", "rolling-restore", dir, "--timeout=1m")
+		if !slices.Contains(flags, "--state-dir") {
+			flags = append(flags, "--state-dir", state, "--endpoints", urls[0])
+		}
 		cmd.Args, cmd.Stdin = append(cmd.Args, flags...), stdin
 		return follow(t, cmd)
 	}
@@ -86,6 +90,7 @@ func TestRollingRestoreContinuesAfterInterruptions(t *testing.T) {
 	}
 	ends(start("--dry-run"), "would add 0, change 1", exitDone)
 	ends(start("--replace", "no-such-program"), "not found", exitOther)
+	ends(start("--replace", "sh no-such-script"), "nothing was changed.*no-such-script", exitOther)
 	wantA("later")
 
 	killed := start("--replace", "echo replacing; read line; :")

@@ -1,14 +1,15 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
 
-	"github.com/settkv/sett/internal/transfer"
-	"github.com/settkv/sett/internal/transfer/format"
-	"github.com/settkv/sett/internal/transfer/source"
+	"github.com/settkv/sett/internal/format"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/snapshot/restore"
+	"github.com/settkv/sett/snapshot/restore/source"
 )
 
 func (a *app) snapshotVerifyCommand() *cobra.Command {
@@ -32,6 +33,8 @@ or - for standard input.
 		case r.Format == format.Unknown:
 			return out.printResult(r, r.Revision,
 				fmt.Sprintf("complete: %d entries up to revision %d, SHA-256 %s", r.Keys, r.Revision, r.SHA256))
+		case !r.Complete && r.Keys == 0:
+			return errors.New("the data has no entry and no end mark; did the command that wrote it fail?")
 		case !r.Complete:
 			a.warnOf("the data has neither a checksum nor an end mark, so it may be truncated")
 		}
@@ -42,7 +45,7 @@ or - for standard input.
 
 // verify reads the data at the addresses to its end. each may be nil.
 func (s *sourceFlags) verify(addresses []string, each func(*kv.BackupEntry)) (source.Report, error) {
-	src, release, err := s.open(source.Config{Addresses: addresses, Options: transfer.Verify()})
+	src, release, err := s.open(source.Config{Addresses: addresses, Options: restore.Verify()})
 	if err != nil {
 		return source.Report{}, err
 	}

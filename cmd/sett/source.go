@@ -7,14 +7,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/cli/daemon"
-	"github.com/settkv/sett/internal/standin/takeover"
-	"github.com/settkv/sett/internal/transfer"
-	"github.com/settkv/sett/internal/transfer/format"
-	"github.com/settkv/sett/internal/transfer/json/dump"
-	settbackup "github.com/settkv/sett/internal/transfer/sett"
-	"github.com/settkv/sett/internal/transfer/source"
+	"github.com/settkv/sett/cmd/sett/daemon"
+	"github.com/settkv/sett/cmd/sett/standin/takeover"
+	"github.com/settkv/sett/internal/format"
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
+	"github.com/settkv/sett/snapshot/jsonfile"
+	"github.com/settkv/sett/snapshot/restore"
+	"github.com/settkv/sett/snapshot/restore/source"
 )
 
 const targetHelp = `A TARGET is the backup-target of a cluster: a directory or s3://BUCKET/PREFIX. The command
@@ -26,20 +26,20 @@ sett import. A directory of sett snapshot rolling stands for its newest backup.`
 // sourceFlags are the flags of a command that reads data.
 type sourceFlags struct {
 	*secretFlags
-	app         *app
 	at, cluster string
-	revision    string
-	format      string
+	revision    kv.Revision
+	format      jsonfile.Format
 	badger      source.BadgerConfig
 	report      *reporter
 }
 
 func (a *app) addSourceFlags(cmd *cobra.Command) *sourceFlags {
-	s := &sourceFlags{secretFlags: addSecretFlags(cmd), app: a, report: &reporter{app: a}}
+	s := &sourceFlags{secretFlags: addSecretFlags(cmd), report: &reporter{app: a}}
 	cmd.Flags().Var((*nonEmpty)(&s.at), "at", "with a TARGET: take the data as it was at this time, "+timeExamples)
-	cmd.Flags().Var((*nonEmpty)(&s.revision), "revision", "with a TARGET: take the data as it was at this revision")
+	cmd.Flags().Var(parsed(&s.revision, "", revision), "revision",
+		"with a TARGET: take the data as it was at this revision")
 	cmd.Flags().Var((*nonEmpty)(&s.cluster), "from-cluster", "with a TARGET that several clusters have used: the beginning of one's id")
-	cmd.Flags().StringVar(&s.format, "format", "auto",
+	cmd.Flags().Var(parsed(&s.format, "auto", jsonfile.ParseFormat), "format",
 		"auto, badger, or JSON of sett (keys and values are text), consul (values are base64) or etcd (both are base64)")
 	cmd.Flags().BoolVar(&s.badger.SkipUnfit, "badger-skip-unfit", false,
 		"leave out the keys of Badger that can't be kept, and name each")
@@ -53,36 +53,32 @@ func (a *app) addSourceFlags(cmd *cobra.Command) *sourceFlags {
 }
 
 // moment parses the flags. A duration counts back from this machine's clock, because the cluster may be lost.
-func (s *sourceFlags) moment() (m settbackup.Moment, err error) {
-	m = settbackup.Moment{Cluster: s.cluster}
+func (s *sourceFlags) moment() (m source.Moment, err error) {
+	m = source.Moment{Cluster: s.cluster, Revision: s.revision}
 	switch {
-	case s.at != "" && s.revision != "":
+	case s.at != "" && s.revision != 0:
 		return m, usagef("--at can't be combined with --revision")
-	case s.revision != "":
-		m.Revision, err = parseRevision("--revision", s.revision)
-		return m, err
 	case s.at == "":
 		return m, nil
 	}
-	if m.At, err = localTime(s.at, time.Now()); err != nil {
+	p, err := localPeriod(s.at, time.Now())
+	if err != nil {
 		if rev, bad := input.Revision(s.at); bad == nil {
 			err = fmt.Errorf("%w; for a revision, use --revision %d", err, rev)
 		}
 		return m, usagef("bad value %q for --at: %w", s.at, err)
 	}
+	m.At = p.First
 	return m, nil
 }
 
 // open adds the flags to c, and opens the source.
-func (s *sourceFlags) open(c source.Config) (_ transfer.Source, release func(), err error) {
-	c.Report, c.Badger = s.report, s.badger
-	c.JSON.Format, err = dump.ParseFormat(s.format)
+func (s *sourceFlags) open(c source.Config) (_ restore.Source, release func(), err error) {
+	c.Report, c.Badger, c.JSON.Format = s.report, s.badger, s.format
 	switch {
-	case err != nil:
-		return nil, nil, usagef("bad value %q for --format: %w", s.format, err)
-	case c.JSON.Format == dump.Badger:
+	case c.JSON.Format == jsonfile.Badger:
 		c.Format = format.Badger
-	case c.JSON.Format != dump.Auto:
+	case c.JSON.Format != jsonfile.Auto:
 		c.Format = format.JSON
 	}
 	c.Moment, err = s.moment()

@@ -10,11 +10,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/cli/contexts"
-	"github.com/settkv/sett/internal/cli/survey"
-	"github.com/settkv/sett/internal/cli/switchover"
+	"github.com/settkv/sett/cmd/sett/contexts"
+	"github.com/settkv/sett/cmd/sett/status"
+	"github.com/settkv/sett/cmd/sett/switchover"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
 	"github.com/settkv/sett/wire"
 )
 
@@ -22,12 +22,11 @@ func (a *app) standbyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "standby",
 		Short: "Follow a live etcd or another cluster, and switch over from it",
-		Long: `A standby is a cluster that copies every change of its source, serves reads, and rejects
-writes. In all these commands but unfence, --endpoints names the standby. If it names two
-clusters, the first one that responds counts; unfence, forget and confirm then fail.`,
+		Long: `A standby is a cluster that copies every change of its source, and serves only stale reads.
+In all these commands but unfence, --endpoints names the standby. If it names two clusters,
+the first one that responds counts; unfence and forget then fail.`,
 	}
-	cmd.AddCommand(a.followCommand(), a.standbyStatusCommand(), a.switchCommand(), a.confirmCommand())
-	cmd.AddCommand(a.unfenceCommand(), a.forgetCommand())
+	cmd.AddCommand(a.followCommand(), a.standbyStatusCommand(), a.switchCommand(), a.unfenceCommand(), a.forgetCommand())
 	return cmd
 }
 
@@ -67,7 +66,7 @@ func (c *connection) noteStandby(cl *client.Client) {
 		return
 	}
 	c.knowsStandby = true
-	role := "a standby, whose data may lag behind its source, and which passes no change on to it"
+	role := "a standby, whose data may lag behind its source"
 	if phase == kv.StandbyFenced {
 		role = "fenced by its standby, and takes no writes"
 	}
@@ -87,7 +86,7 @@ func (c *connection) save(fn func(context.Context, *client.Client) error) error 
 				return nil
 			}
 		}
-		err := survey.CheckStandby(ctx, cl)
+		err := status.CheckStandby(ctx, cl)
 		if c.saves != nil {
 			err = cmp.Or(err, c.saves.CheckStandby())
 		}
@@ -108,7 +107,7 @@ func (f *peerFlags) add(cmd *cobra.Command, name, usage string) {
 	f.name = name
 	flags := cmd.Flags()
 	flags.Var((*listFlag)(&f.Endpoints), name, usage)
-	flags.Var((*nonEmpty)(&f.CACert), name+"-cacert", "file with the authorities that verify the nodes of --"+name)
+	flags.Var((*nonEmpty)(&f.CACert), name+"-cacert", "file with the CA certificates that verify the nodes of --"+name)
 	flags.Var((*nonEmpty)(&f.Cert), name+"-cert", "file with the client certificate for --"+name)
 	flags.Var((*nonEmpty)(&f.Key), name+"-key", "file with the key of --"+name+"-cert")
 	flags.Var((*nonEmpty)(&f.TokenFile), name+"-token-file",

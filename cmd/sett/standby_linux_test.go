@@ -8,10 +8,10 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/settkv/sett/internal/testing/check"
-	"github.com/settkv/sett/internal/testing/faultnet"
-	"github.com/settkv/sett/internal/testing/long"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/check"
+	"github.com/settkv/sett/test/faultnet"
+	"github.com/settkv/sett/test/long"
 )
 
 func TestStandbyRejectsBadFlagsBeforeAnyRequest(t *testing.T) {
@@ -80,11 +80,17 @@ func TestStandbyFollowsAClosedClusterAndSwitches(t *testing.T) {
 	}
 	west.run("health", exitOther, "state of the standby is unknown")
 	west.env = append(west.env, "SETT_TOKEN="+token)
-	west.run("get k", exitDone, "^old.*this cluster is a standby")
+	west.run("get k", exitUnavailable, "is a standby.*--consistency stale")
+	west.run("get k --consistency stale", exitDone, "^old.*this cluster is a standby")
 	west.run("put k new", exitUnavailable, "standby")
 	west.run("standby status -o json", exitDone, `^\{"phase":"following","kind":"sett"`)
 	allSay(west, exitDone, "is a standby|^following")
-	west.do("backup DIR/sound")
+	west.do("backup DIR/sound --consistency stale")
+	for _, line := range []string{"undo --since 1h --prefix k --dry-run", "restore DIR/sound --dry-run"} {
+		if all := west.run(line+" --endpoints "+addr+","+from, exitDone, "(?s).*")[0]; strings.Contains(all, "a standby") {
+			t.Errorf("the source has served %s: %s", line, all)
+		}
+	}
 
 	east.run("standby switch --yes", exitOther, "to the standby")
 	west.run("standby switch", exitUsage, "(?s)1 key was equal.*give --yes")
@@ -93,8 +99,8 @@ func TestStandbyFollowsAClosedClusterAndSwitches(t *testing.T) {
 	west.run("standby switch --yes --run false", exitOther, "--run failed.*source is fenced.*again.*--abort")
 	allSay(west, exitOther, "switch")
 	allSay(east, exitOther, "fenced")
-	east.do("backup --since 1 DIR/last")
-	east.run("backup DIR/nightly", exitOther, "may be out of date")
+	east.do("backup --since 1 DIR/last --consistency stale")
+	east.run("backup DIR/nightly --consistency stale", exitOther, "may be out of date")
 	east.run("standby unfence", exitUsage, "(?s)BOTH WILL TAKE WRITES.*give --yes")
 	west.run("standby unfence --yes", exitOther, "is a standby")
 	east.run("standby switch --abort", exitOther, "give --endpoints of its standby.*"+addr)
@@ -106,17 +112,16 @@ func TestStandbyFollowsAClosedClusterAndSwitches(t *testing.T) {
 	west.onTerminal("standby switch --run true", "y", exitDone, "drained")
 	west.run("standby switch --run false", exitDone, "^nothing to do.*to switch back.*"+from)
 	west.do("put k new")
-	east.await("get k", "^new")
+	east.await("get k --consistency stale", "^new")
 
 	check.Must(t, node.Process.Signal(syscall.SIGTERM))
 	east.await("standby status", "could not")
 	allSay(east, exitOther, "standby")
-	east.run("backup DIR/stuck", exitOther, "(?s)^saved.*may be out of date")
-	east.run("export", exitOther, `(?s)"end":true.*may be out of date`)
+	east.run("backup DIR/stuck --consistency stale", exitOther, "(?s)^saved.*may be out of date")
+	east.run("export --consistency stale", exitOther, `(?s)"end":true.*may be out of date`)
 	container := operator{t, "", []string{"SETT_HTTP_ADDR=" + strings.TrimPrefix(from, "http://")}}
 	container.run("health", exitDone, "^ready")
 	east.await("standby switch --force --yes", "(?s)^forced.*after revision 4 are missing.*WILL BE FENCED")
 	east.do("put k forced")
-	east.do("standby confirm --yes") // west may have stopped before it had enrolled its new standby
 	allSay(east, exitDone, "")
 }

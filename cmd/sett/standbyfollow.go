@@ -5,19 +5,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/base/sourcetls"
-	"github.com/settkv/sett/internal/cli/advice"
-	"github.com/settkv/sett/internal/cli/switchover"
-	settbackup "github.com/settkv/sett/internal/transfer/sett"
+	"github.com/settkv/sett/cmd/sett/cli"
+	"github.com/settkv/sett/cmd/sett/switchover"
+	"github.com/settkv/sett/internal/certs"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/snapshot/restore/source"
 )
 
 const (
@@ -32,6 +31,7 @@ type following struct {
 	etcd    etcdImport
 	from    peerFlags
 	discard bool
+	replace bool
 	// rolledBack skips checkRollback.
 	rolledBack bool
 }
@@ -44,8 +44,10 @@ func (a *app) followCommand() *cobra.Command {
 endpoints and credentials, and go on following after this command has ended. The standby
 gets the source's users and tokens, and requires tokens if the source does.
 
-Run it again to replace the endpoints and the credentials, to follow the cluster that has
-replaced the source, or to copy anew after a comparison has found a difference.`,
+Run it again to replace the endpoints and the credentials, or to copy anew after a
+comparison has found a difference.
+
+A source of Sett has one standby. With --replace, it stops supplying its present one.`,
 		Example: `  sett standby follow --from-etcd https://etcd-1:2379 --etcd-cacert ca.crt
   sett standby follow --from https://east-1:8080 --from-token-file east.token`,
 		Args: cobra.NoArgs,
@@ -56,6 +58,7 @@ replaced the source, or to copy anew after a comparison has found a difference.`
 	f.etcd.addLoginFlags(cmd)
 	f.from.add(cmd, "from", "follow the cluster of Sett at these URLs, comma separated")
 	cmd.Flags().BoolVar(&f.discard, "discard", false, "replace the standby's data although the source went back in time")
+	cmd.Flags().BoolVar(&f.replace, "replace", false, "take the place of the source's present standby")
 	cmd.Flags().BoolVar(&f.rolledBack, "rolled-back", false,
 		"with --discard: go on although this site was rolled back to older disks")
 	cmd.RunE = func(*cobra.Command, []string) error {
@@ -63,7 +66,7 @@ replaced the source, or to copy anew after a comparison has found a difference.`
 		if err != nil {
 			return err
 		}
-		src.Discard = f.discard
+		src.Discard, src.Replace = f.discard, f.replace
 		return f.conn.atOneSite(anySite, func(ctx context.Context, cl *client.Client) error {
 			return f.run(ctx, cl, src)
 		})
@@ -116,14 +119,10 @@ func (f *following) run(ctx context.Context, cl *client.Client, src kv.StandbySo
 	if err := f.checkRollback(ctx, cl, src); err != nil {
 		return err
 	}
-	var before []kv.Token
-	if src.Discard {
-		before, _ = cl.Tokens(ctx) // a locked-out token may follow, but not list
-	}
 	follow := func() (kv.StandbyStatus, error) { return cl.Follow(ctx, src) }
 	st, err := ask(follow)
-	for errors.Is(err, kv.ErrTimeout) && sleep.For(ctx, copyPoll) {
-		fmt.Fprintln(f.conn.app.err, "waiting: "+advice.Line(err))
+	for errors.Is(err, kv.ErrTimeout) && wait.For(ctx, copyPoll) {
+		fmt.Fprintln(f.conn.app.err, "waiting: "+cli.Line(err))
 		st, err = ask(follow)
 	}
 	if err != nil && cl == copied && kv.AsError(err).Code == kv.CodeUnauthenticated {
@@ -136,7 +135,7 @@ func (f *following) run(ctx context.Context, cl *client.Client, src kv.StandbySo
 	// A problem may pass, or be left from before this command. It counts once nothing has advanced for --timeout.
 	for advanced := time.Now(); err == nil && switchover.Trouble(st) != nil && time.Since(advanced) < f.conn.limit; {
 		show(switchover.Line(st, time.Now()))
-		sleep.For(ctx, copyPoll)
+		wait.For(ctx, copyPoll)
 		last := st
 		st, err = ask(func() (kv.StandbyStatus, error) { return cl.Standby(ctx) })
 		if switchover.Advances(last, st) {
@@ -151,7 +150,6 @@ func (f *following) run(ctx context.Context, cl *client.Client, src kv.StandbySo
 	if st.Phase == kv.StandbyNone {
 		return errors.New("the cluster is no longer a standby: somebody has switched it")
 	}
-	f.nameNewTokens(ctx, copied, before)
 	return f.conn.printStandby(st)
 }
 
@@ -160,7 +158,7 @@ func (f *following) checkRollback(ctx context.Context, cl *client.Client, src kv
 	if !src.Discard || src.Kind != kv.SourceSett || f.rolledBack {
 		return nil
 	}
-	trust, err := sourcetls.Config(src, new(atomic.Bool))
+	trust, err := certs.SourceConfig(src, new(atomic.Bool))
 	if err != nil {
 		return err
 	}
@@ -169,30 +167,14 @@ func (f *following) checkRollback(ctx context.Context, cl *client.Client, src kv
 		return err
 	}
 	defer writer.Close()
-	switch back, err := settbackup.RolledBack(ctx, cl, writer); {
+	switch back, err := source.RolledBack(ctx, cl, writer); {
 	case back:
 		return errors.New("nothing was discarded: this site was rolled back to before the common revision, so a backup " +
 			"with --since may lack some of its writes; import a full backup of it at the source, resolve the conflicts, " +
 			"and repeat with --rolled-back")
 	case err != nil: // the history may be compacted, or only the nodes may reach the source
 		fmt.Fprintf(f.conn.app.err, "sett: the two sites could not be compared (%s); if this one was rolled back to "+
-			"older disks, only a full backup has all its writes: see sett backup --replaced\n", advice.Line(err))
+			"older disks, only a full backup has all its writes: see sett backup --replaced\n", cli.Line(err))
 	}
 	return nil
-}
-
-// nameNewTokens warns of the tokens that a copy has brought. An old site may have revoked them while it was cut off,
-// and no import merges that. No list of tokens shows a rotation.
-func (f *following) nameNewTokens(ctx context.Context, cl *client.Client, before []kv.Token) {
-	if len(before) == 0 {
-		return
-	}
-	fmt.Fprintln(f.conn.app.err, "sett: the source's tokens and policies hold here; if this site has revoked, rotated "+
-		"or narrowed any while the two were apart, repeat that at the source")
-	after, _ := cl.Tokens(ctx) // the warning holds without the names
-	for _, t := range after {
-		if !slices.ContainsFunc(before, func(old kv.Token) bool { return old.Name == t.Name }) {
-			fmt.Fprintf(f.conn.app.err, "sett: the token %q is valid here now; it is new, or was revoked here\n", t.Name)
-		}
-	}
 }

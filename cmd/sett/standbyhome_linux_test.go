@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/testing/check"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/test/check"
+	"github.com/settkv/sett/test/long"
 )
 
 // lineTo returns a proxy before o's node that hides its members, and fails while cut is set.
@@ -89,12 +89,13 @@ func TestWayHomeRevertsNoWritesOfTheOtherSite(t *testing.T) {
 	east.await("standby status", "was forced")
 	t.Run("lockout", func(t *testing.T) { operator{t, dir, app.env}.await("get k", "is fenced, and can't know") })
 	for _, line := range []string{
-		"get k", "ls", "history k", "changes", "export", "backup " + files + "/all", "backup --since 2 " + files + "/some",
-		"standby unfence --yes", "standby switch --force --yes", "standby follow --discard --from http://127.0.0.1:1",
+		"get k --consistency stale", "ls --consistency stale", "history k", "changes", "export --consistency stale",
+		"backup --consistency stale " + files + "/all", "backup --since 2 " + files + "/some",
+		"standby unfence --yes", "standby follow --discard --from http://127.0.0.1:1",
 		"standby follow --discard --from " + strings.TrimPrefix(west.env[0], "SETT_ENDPOINTS="),
 	} {
 		if code, _, err := east.try(line, "is fenced, and can't know.*sett auth recover"); err != nil || code == exitDone {
-			t.Errorf("%s with a copied administrator's token: exit code %d: %v", line, code, err)
+			t.Fatalf("%s with a copied administrator's token: exit code %d: %v", line, code, err)
 		}
 	}
 	recovered := operator{t, dir, slices.Clone(east.env)}
@@ -109,8 +110,8 @@ func TestWayHomeRevertsNoWritesOfTheOtherSite(t *testing.T) {
 
 	home := "standby follow --discard --from " + strings.TrimPrefix(west.env[0], "SETT_ENDPOINTS=")
 	says(east, home, exitOther, `nothing was discarded.*valid at the source: "leaked", "turned"`)
-	west.do("token revoke leaked", "token rotate turned", "token create new --policy app")
-	says(east, home, exitDone, `"new" is valid`)
+	west.do("token revoke leaked", "token rotate turned")
+	says(east, home, exitDone, "following")
 	east.do("standby switch --yes", "backup --replaced 3 "+files+"/kept")
 	says(east, "restore DIR --dry-run --at "+outage, exitOther, "other site had reached.*--from-cluster")
 	own := t.TempDir()
@@ -141,7 +142,7 @@ func TestFencedSiteThatCannotReachTheWriterDistrustsItsTokens(t *testing.T) {
 	east.do("put k secret")
 	forceWhileCutOff(east, west)
 	east.await("standby status", "fenced at revision")
-	if code, _, err := east.try("get k", "is fenced, and can't know"); err != nil || code == exitDone {
+	if code, _, err := east.try("get k --consistency stale", "is fenced, and can't"); err != nil || code == exitDone {
 		t.Errorf("exit code %d: %v", code, err)
 	}
 }
@@ -187,7 +188,7 @@ func TestRestoreOfAMomentAtWhichTheStandbyLagged(t *testing.T) {
 	east.do("put k new", "get k")
 	pause := time.Now().Format(time.RFC3339Nano)
 	cut.Store(false)
-	west.await("get k", "^new")
+	west.await("get k --consistency stale", "^new")
 	west.do("standby switch --yes", "put k mistake")
 	west.await("snapshot verify DIR", "up to revision 4,")
 	other := newOperator(t, west.dir)
@@ -224,49 +225,4 @@ func TestRestoreRefusesAMomentThatNeverReachedTheStandby(t *testing.T) {
 	other.run("get k", exitDone, "^old")
 	cut.Store(false)
 	other.await("restore DIR --dry-run --at "+moment, "is revision 3:")
-}
-
-func TestForcedSiteNamesItsOldSite(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	east, west := newOperator(t, ""), newOperator(t, "")
-	headers := func(o operator) http.Header {
-		host := strings.TrimPrefix(strings.TrimPrefix(o.env[0], "SETT_ENDPOINTS="), "http://")
-		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/v1/kv/k", nil)
-		r.Host = host
-		httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: host}).ServeHTTP(w, r)
-		return w.Header()
-	}
-	east.do("put k v")
-	id := headers(east).Get("Sett-Cluster")
-	forceWhileCutOff(east, west)
-	if got := headers(west).Get("Sett-Old-Sites"); got != id || id == "" {
-		t.Errorf("west names %q, but east is %q", got, id)
-	}
-}
-
-func TestChangeForASilentSiteIsRefusedOrReported(t *testing.T) {
-	long.Test(t)
-	t.Parallel()
-	dir := t.TempDir()
-	secret := "--cluster-secret-file=" + dir + "/secret"
-	operator{t, "", nil}.do("secret new --file " + dir + "/secret")
-	east, west := newOperator(t, dir).closed(), newOperator(t, dir, secret)
-	west.env = append(west.env, east.env[2], "SETT_FROM_TOKEN="+strings.TrimPrefix(east.env[2], "SETT_TOKEN="))
-	line := lineTo(east, new(atomic.Bool))
-	west.do("standby follow --from " + line.URL)
-	must(t, line.Config.Close())
-	westAddr := strings.TrimPrefix(west.env[0], "SETT_ENDPOINTS=")
-	recoverAt := "auth recover " + secret + " --endpoints " + westAddr
-	west.run(recoverAt+","+line.URL, exitUnavailable, "its source at "+line.URL+" does not respond")
-	other := freeURLs(t, "http", 1)[0]
-	west.run(recoverAt+","+other, exitDone, "warning: this change goes to the standby alone, because "+other)
-	create := "token create app --policy admin --endpoints " + westAddr + "," + other
-	west.onTerminal(recoverAt+","+other, "n", exitOther, "nothing was changed")
-	west.onTerminal(create, "n", exitOther, "goes to the standby alone")
-	if list := west.run("token list", exitDone, "(?s).*")[0]; strings.Contains(list, "app") {
-		t.Errorf("the token was made without consent:\n%s", list)
-	}
-	west.onTerminal(create, "y", exitDone, "Go on")
-	west.run("token list", exitDone, "app")
 }

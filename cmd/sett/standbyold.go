@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/cli/switchover"
+	"github.com/settkv/sett/cmd/sett/switchover"
 	"github.com/settkv/sett/wire"
 )
 
@@ -29,19 +29,6 @@ func (a *app) forgetCommand() *cobra.Command {
 		Short: "Stop watching the old source, and drop its credentials",
 		Long: `After a forced switch, or one from etcd, a cluster watches the addresses of its old source
 for 30 days. This command ends that, for example because another cluster has got them.`,
-	})
-}
-
-func (a *app) confirmCommand() *cobra.Command {
-	return a.oldSiteCommand((*switchover.Operator).ConfirmWriter, &cobra.Command{
-		Use:   "confirm",
-		Short: "Confirm that a forced or restored standby is the only one that takes writes",
-		Long: `The standbys of etcd, or of Sett below feature level 5, don't know each other. So after
---force, the status has a grave finding until you confirm that no other one takes writes.
-The cluster goes on watching its old source.
-
-A cluster that was restored from a standby's scheduled backups has that finding too, and
-fails /readyz?active. Confirm it if the standby's source is lost, or has other clients.`,
 	})
 }
 

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/settkv/sett/client"
@@ -57,6 +58,26 @@ func (c *connection) keepFirstSite(reports []client.EndpointReport, accepts firs
 		case id != "" && accepts == onlyStandby && first.Status.Standby.Phase == kv.StandbyNone:
 			return errors.New("nothing was changed: --endpoints names two clusters, and the first one takes writes; " +
 				"name only the standby")
+		}
+	}
+	return nil
+}
+
+// refuseTwoWriters returns an error if the endpoints of cl name two clusters that take writes. A command that plans
+// with several requests could otherwise look at one of them, and change the other. A source and its standby pass.
+func (c *connection) refuseTwoWriters(ctx context.Context, cl *client.Client) error {
+	if len(c.endpoints) == 1 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.limit/3)
+	defer cancel()
+	writers := slices.DeleteFunc(cl.Survey(ctx), func(r client.EndpointReport) bool {
+		return r.Cluster == nil || r.Cluster.ID == "" || r.Status == nil || r.Status.Standby.Phase != kv.StandbyNone
+	})
+	for _, r := range writers {
+		if r.Cluster.ID != writers[0].Cluster.ID {
+			return fmt.Errorf("nothing was changed: --endpoints names two clusters, at %s and at %s; name only one",
+				writers[0].Endpoint, r.Endpoint)
 		}
 	}
 	return nil

@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/cmd/sett/status"
+	"github.com/settkv/sett/cmd/sett/switchover"
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/cli/survey"
-	"github.com/settkv/sett/internal/cli/switchover"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -37,12 +37,14 @@ make the standby take writes. At no moment do both clusters take writes.
 --run leads the clients to the standby. If the source is etcd, it must also stop every
 member. A source that is Sett becomes the standby. It reaches this cluster at the members'
 addresses with this command's credentials, unless the flags --back… give others.
+The syntax of --run and its first program are checked before the fence.
 
 After an interruption the source stays fenced. Run the command again to finish, which
 repeats --run, or give --abort.
 
 --force is for a source that is lost. If a source of Sett returns, this cluster fences it.
-So never use --force for a drill.`,
+So never use --force for a drill. After the loss of both sites, --force makes a restored
+cluster pass /readyz?active.`,
 		Example: `  sett standby switch --run ./repoint-and-stop-etcd.sh
   sett standby switch --abort`,
 		Args: cobra.NoArgs,
@@ -53,7 +55,8 @@ So never use --force for a drill.`,
 	flags.Var((*nonEmpty)(&s.line), "run", "shell command to run while neither cluster takes writes")
 	flags.BoolVar(&s.abort, "abort", false, "end an unfinished switch, and give the source its writes back")
 	flags.BoolVar(&s.force, "force", false, "take writes although the other cluster is lost, with its last writes")
-	flags.BoolVar(&s.allowUnfit, "allow-unfit", false, "switch although the standby lacks some of the source's setup")
+	flags.BoolVar(&s.allowUnfit, "allow-unfit", false,
+		"switch although the standby lacks some of the source's tokens and settings")
 	flags.BoolVarP(&s.yes, "yes", "y", false, "don't ask; needed without a terminal")
 	s.back.add(cmd, "back", "URLs at which the source's nodes reach this cluster, comma separated")
 	cmd.RunE = func(*cobra.Command, []string) error {
@@ -164,7 +167,7 @@ func (c *connection) completeBack(
 func backEndpoints(given []string, members []kv.Member) []string {
 	all := slices.Clone(given)
 	for _, m := range members {
-		if u := survey.Advertised(m, given[0]); u != "" && !slices.Contains(all, u) {
+		if u := status.Advertised(m, given[0]); u != "" && !slices.Contains(all, u) {
 			all = append(all, u)
 		}
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -11,10 +12,11 @@ import (
 	"testing"
 
 	"github.com/settkv/sett/backup"
-	"github.com/settkv/sett/internal/cli/survey"
-	"github.com/settkv/sett/internal/testing/faultnet"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/cmd/sett/status"
+	"github.com/settkv/sett/internal/health"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/faultnet"
+	"github.com/settkv/sett/test/long"
 	"github.com/settkv/sett/wire"
 )
 
@@ -26,6 +28,7 @@ type viewer struct {
 	removed             bool
 	removal             kv.Code // if set, the error of each removal
 	ahead               string  // a member with a later revision than the others
+	unready             string  // if set, why the node is not ready without a leader
 	othersAt            string  // if set, the address of the other members, which don't respond to this one
 }
 
@@ -53,7 +56,14 @@ func (v viewer) start(t *testing.T) string {
 			view.Members[i].HTTPAddr = v.othersAt
 			view.Health.Nodes[i] = kv.NodeReport{ID: id, ServerID: "s-" + id, Problem: "silent"}
 		}
+		if n := &view.Health.Nodes[len(view.Members)-1]; !n.Responded {
+			n.Finding = health.Intermittent.Of(id)
+		}
 	}
+	if view.Health.Quorum {
+		view.Health.Margin = new(kv.NewMargin(view.Health.Nodes, func(string) bool { return true }))
+	}
+	view.Health.Findings = health.OfCluster(*view.Health)
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Sett-Node", v.id)
 		refuse := func(code kv.Code, msg string) {
@@ -66,7 +76,7 @@ func (v viewer) start(t *testing.T) string {
 		case v.removed:
 			refuse(kv.CodeNotReady, "it was removed")
 		case path == "/readyz" && v.leader == "":
-			refuse(kv.CodeNotReady, "no leader")
+			refuse(kv.CodeNotReady, cmp.Or(v.unready, "no leader"))
 		case path == "/v1/status":
 			_ = json.NewEncoder(w).Encode(status(v.id))
 		case path == "/v1/cluster":
@@ -98,12 +108,12 @@ func TestMembersBehindUnreachableAddressesAreHealthy(t *testing.T) {
 	t.Parallel()
 	n1 := viewer{id: "n1", cluster: "c", leader: "n1", members: []string{"n1", "n2", "n3"}}.start(t)
 	r := settAt(t, "status --output json", n1)
-	var nodes []survey.Node
+	var nodes []status.Node
 	if err := json.Unmarshal([]byte(r.out), &nodes); err != nil || len(nodes) != 3 {
 		t.Fatalf("%+v: %v", r, err)
 	}
 	for i, n := range nodes {
-		if n.ID != fmt.Sprint("n", i+1) || n.Health != survey.Ready || n.Keys != 3 {
+		if n.ID != fmt.Sprint("n", i+1) || n.Health != status.Ready || n.Keys != 3 {
 			t.Errorf("%+v", n)
 		}
 	}
@@ -140,7 +150,6 @@ func TestBackupFromANodeIsAsNewAsTheOtherMembers(t *testing.T) {
 	}
 }
 
-// The fake node sends no margin, like version 0.1.0.
 func TestStatusAndHealthTellTheMargin(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct{ members, text, json string }{
@@ -151,8 +160,9 @@ func TestStatusAndHealthTellTheMargin(t *testing.T) {
 		n1 := viewer{id: "n1", cluster: "c", leader: "n1", members: strings.Fields(test.members)}.start(t)
 		for _, line := range []string{"status", "health --cluster"} {
 			r := settAt(t, line, n1)
-			if r.code != exitDone || !strings.Contains(r.out+r.stderr, test.text) ||
-				strings.Contains(r.stderr, "sett remove gone") != strings.Contains(test.members, "gone") {
+			gone := strings.Contains(test.members, "gone")
+			if (r.code != exitDone) != (gone && line == "status") || !strings.Contains(r.out+r.stderr, test.text) ||
+				strings.Contains(r.stderr, "sett remove gone") != gone {
 				t.Errorf("%s with %s: %+v", line, test.members, r)
 			}
 			if r = settAt(t, line+" --output json", n1); !strings.Contains(r.out, `"margin":`+test.json) {
@@ -185,7 +195,9 @@ func TestClusterCommandsUseTheBestEndpoint(t *testing.T) {
 	} {
 		for line, want := range map[string]string{"members": "\nn2 ", "status": "\nn2 ", "health --cluster": "1 of 1 members"} {
 			r := settAt(t, line, first, good)
-			if r.code != exitDone || !strings.Contains(r.out, want) || strings.Contains(r.out, "n3") || strings.Contains(r.stderr, "two clusters") != (name == "left behind") {
+			two := name == "left behind"
+			if (r.code != exitDone) != (two && line == "status") || !strings.Contains(r.out, want) ||
+				strings.Contains(r.out, "n3") || strings.Contains(r.stderr, "two clusters") != two {
 				t.Errorf("%s after a %s endpoint: %+v", line, name, r)
 			}
 		}
@@ -219,12 +231,12 @@ func TestClusterHealthFails(t *testing.T) {
 func TestStatusFitsATerminal(t *testing.T) {
 	t.Parallel()
 	for _, id := range []string{"n1", strings.Repeat("long-", 25) + "1"} {
-		n := survey.Node{Health: survey.NotReady, Lag: 1 << 30, Status: kv.Status{
+		n := status.Node{Health: status.NotReady, Lag: 1 << 30, Status: kv.Status{
 			ID: id, Role: kv.RoleCandidate, Term: 12345, Revision: 1 << 40, Keys: 1 << 30, UptimeS: math.MaxInt32, Version: "v0.0.0-20260102030405-0123456789ab+dirty",
 		}}
 		var out strings.Builder
 		p := printer{app: &app{out: &out}}
-		if err := p.printTable(nil, survey.Table([]survey.Node{n, {Endpoint: "http://a:1", Health: "unreachable (gone to the leader)"}}, terminalWidth)); err != nil {
+		if err := p.printTable(nil, status.Table([]status.Node{n, {Endpoint: "http://a:1", Health: "unreachable (gone to the leader)"}}, terminalWidth)); err != nil {
 			t.Fatal(err)
 		}
 		text := out.String() + wrap(strings.Repeat("a reason ", 40), terminalWidth)

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/settkv/sett/internal/cli/cmdline"
+	"github.com/settkv/sett/cmd/sett/cli"
 )
 
 func TestMistypedCommandsAndFlagsGetASuggestion(t *testing.T) {
@@ -14,7 +14,6 @@ func TestMistypedCommandsAndFlagsGetASuggestion(t *testing.T) {
 		"pt k v":                   "sett put",
 		"put k v --tll 1s":         "--ttl",
 		"rm -rf a/":                "--prefix",
-		"token ls":                 "sett token list",
 		"delte k":                  "sett del",
 		"stauts --timeout 1s":      "sett status",
 		"-o json memebrs":          "sett members",
@@ -24,7 +23,6 @@ func TestMistypedCommandsAndFlagsGetASuggestion(t *testing.T) {
 		"snapshot svae f --help":   "sett snapshot save",
 		"save f":                   "sett snapshot save",
 		"member list -w table":     "sett members",
-		"cluster join h:1":         "sett join",
 		"member add n4":            "sett join",
 		"endpoint health":          "sett health",
 		"snapshot status f":        "sett snapshot inspect",
@@ -33,28 +31,22 @@ func TestMistypedCommandsAndFlagsGetASuggestion(t *testing.T) {
 		"operator raft list-peers": "sett members",
 		"get k --endpoint x":       "--endpoints",
 		"get k --rev=3":            "--revision",
-		"watch k --rev=3":          "--from",
 		"get -recurse a/":          "--prefix",
-		"get a/ --keys-only":       "sett ls",
 		"members -w json":          "--output",
 		"serve --data-dri d":       "--data-dir",
 		"node list":                "sett members",
 		"node remove n3":           "sett remove",
-		"nodes rm n3":              "sett remove",
-		"members remove n3":        "sett remove",
-		"node status":              "sett status",
 		"cluster init":             "sett init",
 		"token renew t":            "sett token rotate",
-		"rolling":                  "sett snapshot rolling or sett snapshot rolling-restore",
+		"rolling":                  "sett snapshot rolling",
 		"rolling backup d":         "sett snapshot rolling",
-		"rolling restore d":        "sett snapshot rolling-restore",
 		"rolling-restore d":        "sett snapshot rolling-restore",
 		"frobnicate":               "",
 		"snapshot frobnicate":      "",
 	} {
 		r := sett(t, "", nil, strings.Fields(line)...)
 		_, got, _ := strings.Cut(r.stderr, " (did you mean ")
-		if got, _, _ = strings.Cut(got, `?); see "sett`); r.code != exitUsage || got != want || r.out != "" {
+		if got, _, _ = strings.Cut(got, "?); "); r.code != exitUsage || got != want || r.out != "" {
 			t.Errorf("%s: %+v, want the suggestion %q", line, r, want)
 		}
 	}
@@ -63,7 +55,7 @@ func TestMistypedCommandsAndFlagsGetASuggestion(t *testing.T) {
 func TestSuggestedCommandsExist(t *testing.T) {
 	t.Parallel()
 	root := (&app{}).root()
-	for theirs, ours := range cmdline.ForeignCommands {
+	for theirs, ours := range cli.ForeignCommands {
 		if problem := checkCommandLine(root, strings.Fields(ours)); problem != "" {
 			t.Errorf("%s leads to sett %s: %s", theirs, ours, problem)
 		}

@@ -19,7 +19,8 @@ func (c *printer) width() int {
 	if !isTerminal(c.app.out) || c.wide || c.output == outputRaw {
 		return 0
 	}
-	return cmp.Or(screenColumns(c.app.out), terminalWidth)
+	columns, _ := screenSize(c.app.out)
+	return cmp.Or(columns, terminalWidth)
 }
 
 // fit wraps a line if the output is for a terminal.
@@ -78,18 +79,10 @@ func readHidden(in io.Reader) (string, error) {
 	return line, nil
 }
 
-// screenLines returns the height of a terminal, or 0 if w is none.
-func screenLines(w io.Writer) (lines int) {
+// screenSize returns the width and the height of a terminal, or zeros if w is none.
+func screenSize(w io.Writer) (columns, lines int) {
 	if f, ok := verbatim(w).(*os.File); ok {
-		_, lines, _ = term.GetSize(int(f.Fd()))
+		columns, lines, _ = term.GetSize(int(f.Fd()))
 	}
-	return lines
-}
-
-// screenColumns returns the width of a terminal, or 0 if w is none.
-func screenColumns(w io.Writer) (columns int) {
-	if f, ok := verbatim(w).(*os.File); ok {
-		columns, _, _ = term.GetSize(int(f.Fd()))
-	}
-	return columns
+	return columns, lines
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
 )
 
 // clusterTime parses a time. Without a zone it is local. A duration counts back from the cluster's clock, because that of this
@@ -26,12 +26,6 @@ func clusterTime(ctx context.Context, cl *client.Client, text string) (input.Per
 		return input.Period{}, err
 	}
 	return localPeriod(text, now)
-}
-
-// localTime returns the beginning of the period that localPeriod parses.
-func localTime(text string, now time.Time) (time.Time, error) {
-	p, err := localPeriod(text, now)
-	return p.First, err
 }
 
 // localPeriod parses a time in this machine's zone. Go takes a zone that it doesn't know for UTC, so a time that
@@ -75,7 +69,15 @@ func (a *app) periodFlag(cmd *cobra.Command, name, usage string, set func(input.
 		if _, err := input.Time(*text, time.Now()); err != nil {
 			return usagef("bad value %q for --%s: %w", *text, name, err)
 		}
-		return a.connectionOf(cmd).do(func(ctx context.Context, cl *client.Client) error {
+		conn := a.connectionOf(cmd)
+		cl, err := conn.dial()
+		if err != nil {
+			return err
+		}
+		defer cl.Close()
+		return conn.prepareWith(cl, func(ctx context.Context, cl *client.Client) error {
+			ctx, cancel := context.WithTimeout(ctx, conn.limit)
+			defer cancel()
 			p, err := clusterTime(ctx, cl, *text)
 			set(p)
 			return err

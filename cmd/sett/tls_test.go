@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/cli/certs"
+	"github.com/settkv/sett/internal/certs"
 )
 
 // serveNode starts a cluster of one, and returns its process and its HTTP address. It doesn't wait until the node is ready.

@@ -1,12 +1,14 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"os/signal"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,12 +19,9 @@ import (
 	"github.com/settkv/sett/wire"
 )
 
-// makeToken stores t with a new secret, and prints that.
-func (a *app) makeToken(ctx context.Context, cl *client.Client, t kv.Token) error {
-	token := client.NewToken()
-	t.Hash = kv.HashToken(token)
-	return a.printToken(token, cl.ChangeAccess(ctx, kv.AccessChange{SetToken: &t}))
-}
+// errUnprinted marks a new token that nobody has seen. A command still stores it, if it would have.
+var errUnprinted = errors.New("an administrator replaces it with sett token rotate; if none is left, run " +
+	"sett auth recover, for which the nodes need a cluster-secret")
 
 // printToken prints a token whose hash was sent to the cluster. err is the error of that request. If its outcome is
 // unknown, printToken still prints the token: it could be the only administrator's.
@@ -30,20 +29,26 @@ func (a *app) printToken(token string, err error) error {
 	if err != nil && kv.AsError(err).Outcome != kv.OutcomeUnknown {
 		return err
 	}
-	return cmp.Or(err, a.printf("%s\n", token))
+	broken := make(chan os.Signal, 1)
+	signal.Notify(broken, syscall.SIGPIPE) // else a closed pipe would end the process without a word
+	defer signal.Stop(broken)
+	if failed := a.printf("%s\n", token); failed != nil && err == nil {
+		return fmt.Errorf("the new token is valid, but was not printed (%w); %w", failed, errUnprinted)
+	}
+	return err
 }
 
 func (a *app) tokenCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "token", Short: "Create, renew and revoke tokens"}
 	var policies []string
-	var ttl string
+	var expires time.Time
 	create := &cobra.Command{
 		Use:   "create NAME --policy POLICY... [--ttl 720h]",
 		Short: "Create a token with a policy, and print it",
 		Args:  cobra.ExactArgs(1),
 	}
 	create.Flags().StringArrayVar(&policies, "policy", nil, "name of a policy; with several, the token may do what any of them allows")
-	create.Flags().StringVar(&ttl, "ttl", "", "how long the token is valid (default forever)")
+	create.Flags().Var(parsed(&expires, "", expiryAfter), "ttl", "how long the token is valid (default forever)")
 	config.DeclareLimit(create.Flags(), "ttl")
 	revoke := &cobra.Command{Use: "revoke NAME", Short: "Revoke a token; its watches end within a second", Args: cobra.ExactArgs(1)}
 	list := &cobra.Command{Use: "list", Short: "List the names of all tokens, with their policies", Args: cobra.NoArgs}
@@ -52,24 +57,15 @@ func (a *app) tokenCommand() *cobra.Command {
 			if len(policies) == 0 || slices.Contains(policies, "") {
 				return usagef("token create needs --policy")
 			}
-			if ttl == "" && create.Flags().Changed("ttl") {
-				a.warnOf("--ttl is empty, so the token is valid forever; is a shell variable unset?")
-			}
-			var expires time.Time
-			if ttl != "" {
-				var err error
-				expires, err = expiryAfter(ttl)
-				if err != nil {
-					return err
-				}
-			}
 			switch _, err := findToken(ctx, cl, args[0]); {
 			case err == nil:
 				return fmt.Errorf("token %s already exists: replace it with sett token rotate, or choose another name", args[0])
 			case !errors.Is(err, kv.ErrNotFound):
 				return err
 			}
-			return a.makeToken(ctx, cl, kv.Token{Name: args[0], ExpiresAt: expires}.WithPolicies(policies...))
+			token := client.NewToken()
+			t := kv.Token{Name: args[0], ExpiresAt: expires, Hash: kv.HashToken(token)}.WithPolicies(policies...)
+			return a.printToken(token, cl.ChangeAccess(ctx, kv.AccessChange{SetToken: &t}))
 		}),
 		a.tokenRotateCommand(),
 		a.clientCommand(revoke, func(ctx context.Context, _ *connection, cl *client.Client, args []string) error {
@@ -95,7 +91,10 @@ func (a *app) tokenCommand() *cobra.Command {
 
 // expiryAfter returns the expiry for a value of --ttl.
 func expiryAfter(ttl string) (time.Time, error) {
-	d, err := positiveDuration("--ttl", ttl)
+	if ttl == "" {
+		return time.Time{}, errors.New("it is empty (is a shell variable unset?); for no expiry, give --ttl forever")
+	}
+	d, err := positive(ttl)
 	return time.Now().Add(d).Truncate(time.Second), err
 }
 

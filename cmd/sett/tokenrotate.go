@@ -1,22 +1,22 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/base/input"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
 )
 
 // rotation is sett token rotate.
 type rotation struct {
-	ttl     string    // "" keeps the expiry
-	expires time.Time // the result of ttl; zero means never
+	expires time.Time // of --ttl; zero means never
 }
 
 func (a *app) tokenRotateCommand() *cobra.Command {
@@ -31,14 +31,14 @@ holds the old token, it gets the new one.
   sett token rotate shop-1 --ttl 720h`,
 		Args: cobra.ExactArgs(1),
 	}
-	cmd.Flags().Var((*nonEmpty)(&r.ttl), "ttl",
-		"how long the new token is valid, or forever (default until the old one's expiry)")
-	prepare(cmd, func([]string) (err error) {
-		if r.ttl != "" && !slices.Contains(input.OffWords, input.Word(r.ttl)) {
-			r.expires, err = expiryAfter(r.ttl)
+	expiry := func(ttl string) (time.Time, error) {
+		if input.Off(ttl) {
+			return time.Time{}, nil
 		}
-		return err
-	})
+		return expiryAfter(ttl)
+	}
+	cmd.Flags().Var(parsed(&r.expires, "", expiry), "ttl",
+		"how long the new token is valid, or forever (default until the old one's expiry)")
 	return a.clientCommand(cmd, r.run)
 }
 
@@ -47,35 +47,38 @@ func (r *rotation) run(ctx context.Context, conn *connection, cl *client.Client,
 	if err != nil {
 		return err
 	}
-	if r.ttl == "" && !old.ExpiresAt.IsZero() && old.ExpiresAt.Before(time.Now()) {
+	renews := conn.cmd.Flags().Changed("ttl")
+	if !renews && !old.ExpiresAt.IsZero() && old.ExpiresAt.Before(time.Now()) {
 		return fmt.Errorf("the token %s has expired; give --ttl to renew it", old.Name)
 	}
 	stored := conn.contextHolds(ctx, cl, old.Name)
 	a, token := conn.app, client.NewToken()
-	if err := a.printToken(token, r.replace(ctx, cl, old, token)); err != nil {
+	if renews {
+		err = r.renew(ctx, cl, old, token)
+	} else {
+		err = cl.RotateToken(ctx, old.Name, token)
+	}
+	err = a.printToken(token, err)
+	if err != nil && !errors.Is(err, errUnprinted) {
 		return err
 	}
 	switch {
 	case !r.expires.IsZero():
 		a.tell("the new token expires at %s", r.expires.Format(time.RFC3339))
-	case r.ttl != "":
+	case renews:
 		a.tell("the new token never expires")
 	case !old.ExpiresAt.IsZero():
 		a.tell("the new token keeps the expiry %s; --ttl renews it", old.ExpiresAt.Format(time.RFC3339))
 	}
 	if stored {
-		conn.followRotation(token)
+		return cmp.Or(err, conn.followRotation(token))
 	}
-	return nil
+	return err
 }
 
-// replace gives t the secret token, and the expiry of --ttl.
-func (r *rotation) replace(ctx context.Context, cl *client.Client, t kv.Token, token string) error {
-	if r.ttl != "" {
-		t.ExpiresAt = r.expires
-	} else if t.User || t.MorePolicies != "" || t.Policy == "" { // older nodes lack RotateToken, and such tokens
-		return cl.RotateToken(ctx, t.Name, token)
-	}
+// renew gives t the secret token, and the expiry of --ttl.
+func (r *rotation) renew(ctx context.Context, cl *client.Client, t kv.Token, token string) error {
+	t.ExpiresAt = r.expires
 	if t.User { // it keeps its password, which the list of tokens omits
 		state, err := cl.AccessState(ctx)
 		if err != nil {

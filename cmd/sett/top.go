@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/cli/survey"
+	"github.com/settkv/sett/cmd/sett/status"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
 	"github.com/settkv/sett/wire"
 )
 
@@ -31,28 +31,25 @@ func (a *app) topCommand() *cobra.Command {
 		Short: "Show the busiest prefixes, keys and clients, live",
 		Long: `Show the busiest prefixes, keys and clients of the whole cluster, through both APIs.
 On a terminal the figures change every two seconds until you press Ctrl-C. Otherwise
-they are printed once.
+they are printed once, with exit code 5 if they lack a node.
 
 The token needs the permission debug, and sees only prefixes and keys that it may read.`,
 		Args: cobra.NoArgs,
 	}
-	var q kv.TopQuery
+	q := kv.TopQuery{Depth: kv.DefaultTopDepth, Limit: kv.DefaultTopLimit}
 	by := cmd.Flags().String("by", "requests", "rank by requests or by bytes")
-	cmd.Flags().IntVar(&q.Depth, "depth", kv.DefaultTopDepth, "levels of a prefix, 1 to 3")
-	cmd.Flags().IntVar(&q.Limit, "limit", kv.DefaultTopLimit, "rows of each list, 1 to 100; by default fewer on a small screen")
+	cmd.Flags().Var(between(&q.Depth, 1, kv.MaxTopDepth), "depth", "levels of a prefix, 1 to 3")
+	cmd.Flags().Var(between(&q.Limit, 1, kv.MaxTopLimit), "limit",
+		"rows of each list, 1 to 100; by default fewer on a small screen")
 	once := cmd.Flags().Bool("once", false, "print the figures once, also on a terminal")
 	return a.streamCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, _ []string) error {
-		switch q.ByBytes = input.Word(*by) == "bytes"; {
-		case !q.ByBytes && input.Word(*by) != "requests":
+		q.ByBytes = input.Word(*by) == "bytes"
+		if !q.ByBytes && input.Word(*by) != "requests" {
 			return usagef("bad value %q for --by: want requests or bytes", *by)
-		case q.Depth < 1 || q.Depth > kv.MaxTopDepth:
-			return usagef("bad value %d for --depth: want 1 to %d", q.Depth, kv.MaxTopDepth)
-		case q.Limit < 1 || q.Limit > kv.MaxTopLimit:
-			return usagef("bad value %d for --limit: want 1 to %d", q.Limit, kv.MaxTopLimit)
 		}
 		live := !*once && isTerminal(a.out) && cmp.Or(conn.output, outputTable) == outputTable
 		for {
-			if lines := screenLines(a.out); live && lines > 0 && !cmd.Flags().Changed("limit") {
+			if _, lines := screenSize(a.out); live && lines > 0 && !cmd.Flags().Changed("limit") {
 				q.Limit = min(max((lines-topFrameLines)/3, 1), kv.DefaultTopLimit)
 			}
 			top, err := cl.Top(ctx, q)
@@ -62,7 +59,14 @@ The token needs the permission debug, and sees only prefixes and keys that it ma
 			if err == nil {
 				err = conn.printTop(top)
 			}
-			if live && (ctx.Err() != nil || err == nil && !sleep.For(ctx, topInterval)) {
+			if err == nil && len(top.Missing) > 0 {
+				lack := fmt.Errorf("the figures lack the clients of %q: no response, or an older version", top.Missing)
+				if !live {
+					return &codedError{exitUnavailable, lack}
+				}
+				a.warnOf(lack.Error())
+			}
+			if live && (ctx.Err() != nil || err == nil && !wait.For(ctx, topInterval)) {
 				return nil //nolint:nilerr // Ctrl-C is the usual end
 			}
 			if err != nil || !live {
@@ -74,15 +78,12 @@ The token needs the permission debug, and sees only prefixes and keys that it ma
 
 // printTop prints a line of totals and three tables. A row of raw output begins with its kind instead.
 func (c *connection) printTop(top kv.Top) error {
-	if len(top.Missing) > 0 {
-		c.app.warnOf(fmt.Sprintf("the figures lack the clients of %q: no response, or an older version", top.Missing))
-	}
 	if c.output == outputJSON {
 		return c.printJSON(wire.NewTop(top))
 	}
 	raw := c.output == outputRaw
 	if t := top.Total; !raw {
-		if err := c.app.printf("%s reads, %s writes and %s a second\n", rateText(t.Reads), rateText(t.Writes), survey.ByteCount(uint64(t.Bytes))); err != nil {
+		if err := c.app.printf("%s reads, %s writes and %s a second\n", rateText(t.Reads), rateText(t.Writes), status.ByteCount(uint64(t.Bytes))); err != nil {
 			return err
 		}
 	}
@@ -92,7 +93,7 @@ func (c *connection) printTop(top kv.Top) error {
 	}{{"prefix", top.Prefixes}, {"key", top.Keys}, {"client", top.Clients}} {
 		table := [][]string{{"\nREADS/S", "WRITES/S", "BYTES/S", strings.ToUpper(list.kind)}}
 		for _, r := range list.rows {
-			row := []string{rateText(r.Reads), rateText(r.Writes), survey.ByteCount(uint64(r.Bytes)), strconv.Quote(r.Name)}
+			row := []string{rateText(r.Reads), rateText(r.Writes), status.ByteCount(uint64(r.Bytes)), strconv.Quote(r.Name)}
 			if raw {
 				row = []string{list.kind, row[0], row[1], fmt.Sprintf("%.0f", r.Bytes), row[3]}
 			}

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -10,10 +11,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/transfer"
-	"github.com/settkv/sett/internal/transfer/remote"
-	"github.com/settkv/sett/internal/transfer/source"
+	"github.com/settkv/sett/cmd/sett/cli"
+	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
+	"github.com/settkv/sett/snapshot/restore"
+	"github.com/settkv/sett/snapshot/restore/remote"
+	"github.com/settkv/sett/snapshot/restore/source"
 )
 
 // reporter shows the messages and the progress of a transfer on standard error.
@@ -34,7 +37,7 @@ func (r *reporter) Note(text string) {
 
 func (r *reporter) Warn(text string) { r.Note("warning: " + text) }
 
-func (r *reporter) Progress(step string, total int64) (transfer.Counter, func()) {
+func (r *reporter) Progress(step string, total int64) (restore.Counter, func()) {
 	if r.listing || !isTerminal(r.app.err) {
 		return func(int64) {}, func() {}
 	}
@@ -43,9 +46,10 @@ func (r *reporter) Progress(step string, total int64) (transfer.Counter, func())
 	return func(n int64) { _ = bar.Add64(n) }, func() { _ = bar.Finish() } // errors affect only the display
 }
 
-func (r *reporter) HandOver(name, secret string) {
-	r.Note(fmt.Sprintf("if you have no token of the old cluster, use the administrator's token %s afterwards. It ends "+
-		"in a day; with it, sett token create makes a lasting one:\nSETT_TOKEN=%s", name, secret))
+func (r *reporter) HandOver(name, secret string) error {
+	_, err := fmt.Fprintf(r.app.err, "sett: if you have no token of the old cluster, use the administrator's token %s "+
+		"afterwards. It ends in a day; with it, sett token create makes a lasting one:\nSETT_TOKEN=%s\n", name, secret)
+	return err
 }
 
 // transferFlags are the flags of every command that brings data into a running cluster.
@@ -54,20 +58,29 @@ type transferFlags struct {
 	source            *sourceFlags
 	prefix            string
 	dryRun, list, yes bool
+	force, keysOnly   bool
 }
 
 func (a *app) addTransferFlags(cmd *cobra.Command, verb string) *transferFlags {
 	f := &transferFlags{conn: a.connectionFlags(cmd), source: a.addSourceFlags(cmd)}
 	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, "only print what would change")
-	cmd.Flags().Var(lastOnly{(*nonEmpty)(&f.prefix), a}, "prefix", verb+" only the keys with this prefix")
+	cmd.Flags().Var((*nonEmpty)(&f.prefix), "prefix", verb+" only the keys with this prefix")
 	cmd.Flags().BoolVar(&f.list, "list", false, "with --dry-run: name each key that would change")
 	cmd.Flags().BoolVarP(&f.yes, "yes", "y", false, "don't show the changes and ask on a terminal")
+	addAcceptFlags(cmd, &f.force, &f.keysOnly)
 	return f
+}
+
+// addAcceptFlags adds the flags that lift the refusals of a transfer.
+func addAcceptFlags(cmd *cobra.Command, force, keysOnly *bool) {
+	cmd.Flags().BoolVar(force, "force", false, "go on although the input may lack keys or writes, or is otherwise refused")
+	cmd.Flags().BoolVar(keysOnly, "keys-only", false,
+		"leave out the tokens, users, policies, quotas and settings, even if that opens protected data")
 }
 
 // openTransfer is a transfer whose source is open. It must be closed.
 type openTransfer struct {
-	transfer.Job
+	restore.Job
 	conn   *connection
 	client *client.Client
 	keys   *keyPrinter
@@ -81,6 +94,10 @@ func (f *transferFlags) open(c source.Config) (_ *openTransfer, err error) {
 	}
 	conn, o := f.conn, &c.Options
 	o.Prefix, o.DryRun = f.prefix, f.dryRun
+	o.Force = f.force
+	if f.keysOnly {
+		o.Setup, o.AllowOpen = restore.KeysOnly, true
+	}
 	o.Attended = isTerminal(conn.app.err)
 	o.Confirm = conn.app.canAsk() && !f.yes && !slices.Contains(c.Addresses, input.Stdin)
 	c.Client, err = conn.dial()
@@ -95,14 +112,15 @@ func (f *transferFlags) open(c source.Config) (_ *openTransfer, err error) {
 	report := f.source.report
 	report.listing = f.list
 	if !conn.cmd.Flags().Changed("list") { // scripts read the table of a dry run with files
-		report.listing = f.dryRun && conn.printsTable() && (src.Describe().Target != nil || o.Mode == transfer.AddMissing)
+		report.listing = f.dryRun && conn.printsTable() && (src.Describe().Target != nil || o.Mode == restore.AddMissing)
 	}
-	t := &openTransfer{conn: conn, client: c.Client, keys: newKeyPrinter(conn, report.listing), close: func() {
+	keys := &keyPrinter{connection: conn, list: report.listing, byPrefix: map[string]*restore.Changes{}}
+	t := &openTransfer{conn: conn, client: c.Client, keys: keys, close: func() {
 		release()
 		c.Client.Close()
 	}}
 	to := remote.Cluster{Client: c.Client, Token: conn.token, Dial: conn.dialWith, Report: report}
-	t.Job = transfer.Job{Source: src, Destination: to, Options: *o, Report: report, Found: t.keys.found}
+	t.Job = restore.Job{Source: src, Destination: to, Options: *o, Report: report, Found: t.keys.found}
 	return t, nil
 }
 
@@ -123,9 +141,12 @@ func (t *openTransfer) run() error {
 }
 
 // agree plans the transfer, and asks on a terminal.
-func (t *openTransfer) agree() (plan *transfer.Plan, err error) {
+func (t *openTransfer) agree() (plan *restore.Plan, err error) {
 	var ask bool
-	err = t.conn.untilSignal(t.client, func(ctx context.Context, _ *client.Client) (err error) {
+	err = t.conn.prepareWith(t.client, func(ctx context.Context, _ *client.Client) (err error) {
+		if err := t.conn.refuseTwoWriters(ctx, t.client); err != nil {
+			return err
+		}
 		plan, err = t.Plan(ctx)
 		if err == nil && plan.Asks() {
 			ask, err = t.showPreview(ctx, plan)
@@ -135,11 +156,11 @@ func (t *openTransfer) agree() (plan *transfer.Plan, err error) {
 	if err == nil && ask {
 		err = t.conn.app.confirm() // here Ctrl-C ends the command
 	}
-	return plan, err
+	return plan, withPrefixMistake(err, t.Options.Prefix)
 }
 
 // carryOut runs a plan, and prints the result.
-func (t *openTransfer) carryOut(plan *transfer.Plan) (res transfer.Result, err error) {
+func (t *openTransfer) carryOut(plan *restore.Plan) (res restore.Result, err error) {
 	err = t.conn.untilSignal(t.client, func(ctx context.Context, _ *client.Client) (err error) {
 		res, err = t.Run(ctx, plan)
 		if err != nil {
@@ -147,18 +168,13 @@ func (t *openTransfer) carryOut(plan *transfer.Plan) (res transfer.Result, err e
 		}
 		return t.printResult(plan, res)
 	})
-	return res, err
+	return res, withPrefixMistake(err, t.Options.Prefix)
 }
 
-// lastOnly is a prefix that warns if it is repeated, because sett undo takes several.
-type lastOnly struct {
-	*nonEmpty
-	app *app
-}
-
-func (f lastOnly) Set(prefix string) error {
-	if was := f.String(); was != "" && was != prefix {
-		f.app.warnOf("only the last --prefix counts; run another command for " + shownName(was))
+// withPrefixMistake adds a likely mistake in the prefix to an error that says that nothing was found.
+func withPrefixMistake(err error, prefix string) error {
+	if mistake := cli.PrefixMistake(prefix); mistake != "" && errors.Is(err, kv.ErrNotFound) {
+		return fmt.Errorf("%w; %s", err, mistake)
 	}
-	return f.nonEmpty.Set(prefix)
+	return err
 }

@@ -8,10 +8,10 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/cli/advice"
-	"github.com/settkv/sett/internal/transfer"
-	"github.com/settkv/sett/internal/transfer/format"
+	"github.com/settkv/sett/cmd/sett/cli"
+	"github.com/settkv/sett/internal/format"
+	"github.com/settkv/sett/kv/input"
+	"github.com/settkv/sett/snapshot/restore"
 )
 
 // canAsk reports whether a user sees a question, and can answer it.
@@ -32,14 +32,14 @@ func (a *app) confirm() error {
 
 // showPreview shows on standard error where the data is from and what it would change. It reports whether the user must
 // be asked.
-func (t *openTransfer) showPreview(ctx context.Context, p *transfer.Plan) (ask bool, _ error) {
+func (t *openTransfer) showPreview(ctx context.Context, p *restore.Plan) (ask bool, _ error) {
 	c, changes, err := t.preview(ctx, p)
 	switch {
-	case transfer.IsUnreadable(err) || ctx.Err() != nil:
+	case restore.IsUnreadable(err) || errors.As(err, new(restore.RefusalError)) || ctx.Err() != nil:
 		return false, cmp.Or(err, ctx.Err())
 	case err != nil: // the transfer itself may need neither TMPDIR nor the permission to read
-		changes = "Any key may be changed or deleted. The comparison failed: " + advice.Line(err)
-	case p.Mode == transfer.Merge && c.Changed+c.Deleted == 0:
+		changes = "Any key may be changed or deleted. The comparison failed: " + cli.Line(err)
+	case p.Mode == restore.Merge && c.Changed+c.Deleted == 0:
 		return false, nil
 	}
 	to := p.To.Cluster
@@ -49,7 +49,7 @@ func (t *openTransfer) showPreview(ctx context.Context, p *transfer.Plan) (ask b
 }
 
 // describeOrigin names the cluster and the time of a source that was read.
-func describeOrigin(from transfer.Description, running string) string {
+func describeOrigin(from restore.Description, running string) string {
 	h := from.Header
 	switch {
 	case from.Format == format.Etcd:
@@ -68,10 +68,10 @@ func describeOrigin(from transfer.Description, running string) string {
 }
 
 // preview returns lines that count the keys which the plan would change, and name the first ones.
-func (t *openTransfer) preview(ctx context.Context, p *transfer.Plan) (transfer.Changes, string, error) {
+func (t *openTransfer) preview(ctx context.Context, p *restore.Plan) (restore.Changes, string, error) {
 	var text strings.Builder
 	found := 0
-	c, err := t.Preview(ctx, p, func(key string, action transfer.Action) {
+	c, err := t.Preview(ctx, p, func(key string, action restore.Action) {
 		found++
 		if found <= previewKeys {
 			fmt.Fprintf(&text, "%-6s  %s\n", action, shownName(key))

@@ -2,36 +2,33 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
-	"github.com/settkv/sett/internal/transfer"
+	"github.com/settkv/sett/snapshot/restore"
 )
 
 // keyPrinter prints the keys that a transfer changes, and their numbers for each prefix.
 type keyPrinter struct {
 	*connection
 	list     bool
-	byPrefix map[string]*transfer.Changes
+	byPrefix map[string]*restore.Changes
 	err      error // of the first line that was not printed
 }
 
-func newKeyPrinter(c *connection, list bool) *keyPrinter {
-	return &keyPrinter{connection: c, list: list, byPrefix: map[string]*transfer.Changes{}}
-}
-
-func (k *keyPrinter) found(key string, action transfer.Action) {
+func (k *keyPrinter) found(key string, action restore.Action) {
 	group(k.byPrefix, key).Count(action)
-	if (k.list || action == transfer.Conflict) && k.err == nil {
+	if (k.list || action == restore.Conflict) && k.err == nil {
 		k.err = k.printDifference(key, action)
 	}
 }
 
 // printDifference prints a line for a key that differs.
-func (c *connection) printDifference(key string, action transfer.Action) error {
+func (c *connection) printDifference(key string, action restore.Action) error {
 	if c.output != outputJSON {
 		return c.app.printf("%-6s  %s\n", string(action), shownName(key))
 	}
@@ -48,7 +45,7 @@ func (c *connection) printDifference(key string, action transfer.Action) error {
 
 func (c *connection) printsTable() bool { return c.output == outputDefault || c.output == outputTable }
 
-// changeCounts is the JSON of transfer.Changes.
+// changeCounts is the JSON of restore.Changes.
 type changeCounts struct {
 	Added     uint64 `json:"added"`
 	Changed   uint64 `json:"changed"`
@@ -56,31 +53,27 @@ type changeCounts struct {
 	Conflicts uint64 `json:"conflicts,omitzero"`
 }
 
-func countsOf(c *transfer.Changes) changeCounts {
+func countsOf(c *restore.Changes) changeCounts {
 	return changeCounts{c.Added, c.Changed, c.Deleted, c.Conflicts}
 }
 
-// printCounts prints the summary. Like an undo that skips all its keys, it fails if there were only conflicts.
-func (k *keyPrinter) printCounts(total transfer.Changes, dryRun bool) error {
+// printCounts prints the summary. It fails if there were conflicts.
+func (k *keyPrinter) printCounts(total restore.Changes, dryRun bool) error {
 	if err := k.printSummary(total, dryRun); err != nil || total.Conflicts == 0 {
 		return err
 	}
-	k.app.warnOf("the cluster keeps its own state of " + keyCount(total.Conflicts) + " in conflict. To see the other " +
-		"side's values, import the same files into the empty cluster of sett dev, and use sett get there; " +
-		"a key that is absent there was deleted or has expired")
-	if total.Added+total.Changed+total.Deleted == 0 {
-		return &codedError{exitPrecondition, errReported}
-	}
-	return nil
+	return &codedError{exitPrecondition, errors.New("the cluster keeps its own state of " +
+		counted(total.Conflicts, "key") + " in conflict. To see the other side's values, import the same files into " +
+		"the empty cluster of sett dev, and use sett get there; a key that is absent there was deleted or has expired")}
 }
 
-func (k *keyPrinter) printSummary(total transfer.Changes, dryRun bool) error {
+func (k *keyPrinter) printSummary(total restore.Changes, dryRun bool) error {
 	if k.err != nil {
 		return k.err
 	}
 	prefixes := map[string]changeCounts{}
 	table := [][]string{{"PREFIX", "ADDED", "CHANGED", "DELETED"}}
-	row := func(name string, n *transfer.Changes) {
+	row := func(name string, n *restore.Changes) {
 		table = append(table, []string{name, fmt.Sprint(n.Added), fmt.Sprint(n.Changed), fmt.Sprint(n.Deleted)})
 	}
 	for _, name := range slices.Sorted(maps.Keys(k.byPrefix)) {
@@ -102,7 +95,7 @@ func (k *keyPrinter) printSummary(total transfer.Changes, dryRun bool) error {
 		line = "would add %d, change %d and delete %d keys%s\n"
 	}
 	if total.Conflicts > 0 {
-		conflicts = "; " + keyCount(total.Conflicts) + " in conflict"
+		conflicts = "; " + counted(total.Conflicts, "key") + " in conflict"
 	}
 	return k.app.printf(line, total.Added, total.Changed, total.Deleted, conflicts)
 }

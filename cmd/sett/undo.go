@@ -26,9 +26,10 @@ func (a *app) undoCommand() *cobra.Command {
 		Long: `Take back one revision, several, or all changes since a time. The command shows the keys
 first, and asks unless --yes is given. --dry-run lists all keys, and changes nothing.
 
-A key that was changed again since stays as it is, unless --overwrite is given. Keys whose
-lease or TTL has ended, and the claims of locks, don't come back. The exit code is 4 if all
-keys are skipped. With --strict it is 4 if any would be, and nothing changes.
+The undo changes nothing, and exits with 4, if it would skip a key or if a filter selects
+only a part of a revision. --partial allows both. It skips a key that was changed again
+since, unless --overwrite is given. It also skips keys whose lease or TTL has ended, and the
+claims of locks. The exit code is 3 if no change matches.
 
 To go several steps back, undo one revision after the other, the newest first.
 
@@ -43,13 +44,17 @@ revision. If a bigger one is interrupted, run it again with the same revisions: 
 	var q kv.Undo
 	a.selectionFlags(cmd, &q.Selection)
 	cmd.Flags().BoolVar(&q.Overwrite, "overwrite", false, "also discard later changes of the same keys")
-	cmd.Flags().BoolVar(&q.Strict, "strict", false, "fail instead of skipping keys, and change nothing (exit code 4)")
+	cmd.Flags().BoolVar(&q.Partial, "partial", false, "allow skipping keys, and taking back a part of a revision")
+	strict := cmd.Flags().Bool("strict", false, "the default")
+	_ = cmd.Flags().MarkHidden("strict") // the flag exists
 	cmd.Flags().BoolVar(&q.DryRun, "dry-run", false, "list the keys, and change nothing")
 	yes := cmd.Flags().BoolP("yes", "y", false, "don't ask")
 	cmd.RunE = func(*cobra.Command, []string) error {
 		switch {
 		case q.From == 0 && q.Since.IsZero():
 			return usagef("undo takes a revision or --since; sett changes lists the revisions")
+		case *strict && q.Partial:
+			return usagef("--strict can't be combined with --partial")
 		case q.DryRun:
 			_, err := conn.undo(q, math.MaxUint64, nil)
 			return err
@@ -100,15 +105,12 @@ func (c *connection) undo(q kv.Undo, shown uint64, preview *kv.UndoResult) (res 
 	}
 	err = c.stream(func(ctx context.Context, cl *client.Client) (err error) {
 		res, err = cl.Undo(ctx, q, each)
-		if dryRun, _ := c.cmd.Flags().GetBool("dry-run"); err == nil && !dryRun && cl.StandbyPhase() != kv.StandbyNone {
-			return kv.NotApplied(kv.CodeStandby, "this cluster takes no writes, and may lack the changes; "+
-				"run the undo at the site that takes writes")
-		}
 		return err
 	})
 	_ = bar.Finish()
-	if errors.Is(err, kv.ErrPreconditionFailed) { // of --strict; it is not about the revision of one key
-		return res, &codedError{exitPrecondition, errors.New(kv.AsError(err).Msg)}
+	if errors.Is(err, kv.ErrPreconditionFailed) { // it is not about the revision of one key
+		e := kv.AsError(err)
+		return res, errNotWhole(strings.TrimSuffix(e.Msg, "; "+e.HintText))
 	}
 	if err := cmp.Or(err, unprinted); err != nil {
 		return res, err
@@ -122,16 +124,32 @@ func (c *connection) printUndone(q *kv.Undo, res *kv.UndoResult, unnamed uint64)
 	if q.DryRun && unnamed > 0 {
 		text = fmt.Sprintf("and %d more; --dry-run lists all\n%s", unnamed, text)
 	}
+	if q.DryRun && res.Torn != 0 {
+		text += fmt.Sprintf(" A part of revision %d would stay.", res.Torn)
+	}
 	if len(res.Revisions) > 0 {
 		text += " " + undoHint(res.Revisions...)
 	}
 	if c.output != outputRaw {
 		err = c.printDone(wire.EndUndo(*res), "%s", text)
 	}
-	if err == nil && res.Changed() == 0 && res.Skipped > 0 {
+	switch {
+	case err != nil:
+		return err
+	case !q.Partial && res.Skipped > 0:
+		return errNotWhole("nothing was changed, because the undo would skip " + counted(res.Skipped, "key"))
+	case !q.Partial && res.Torn != 0:
+		return errNotWhole(fmt.Sprint("nothing was changed, because the undo would take back only a part of revision ",
+			res.Torn))
+	case res.Changed() == 0 && res.Skipped > 0:
 		return &codedError{exitPrecondition, errReported}
 	}
-	return err
+	return nil
+}
+
+// errNotWhole returns the error of an undo that would leave a part of its changes in effect.
+func errNotWhole(cause string) error {
+	return &codedError{exitPrecondition, errors.New(cause + "; give --partial if you want that")}
 }
 
 // undoHint names the command that takes ascending revisions back, and none of the writes between them.
@@ -178,11 +196,11 @@ func describeUndo(r *kv.UndoResult, dryRun bool) string {
 	var parts []string
 	for i, n := range []uint64{r.Returned, r.Reverted, r.Removed, r.Skipped} {
 		if n > 0 {
-			parts = append(parts, keyCount(n)+" "+verbs[i])
+			parts = append(parts, counted(n, "key")+" "+verbs[i])
 		}
 	}
 	if len(parts) == 0 {
-		return "Nothing to undo: no change matches, or its keys are as they were before."
+		return "Nothing to undo: the keys are as they were before."
 	}
 	return strings.Join(parts, ", ") + "."
 }

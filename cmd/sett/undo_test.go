@@ -42,20 +42,25 @@ func TestChangesAndUndo(t *testing.T) {
 	run("get shop/orders --at now", exitDone, "^newsett: .* is revision 6\n$")
 	shown := strings.Join(strings.Fields(run("changes 5", exitDone, ""))[5:7], "T")
 	run("changes --since "+shown+" --until "+shown, exitDone, "deleted 2 keys")
-	run("changes --prefix shop/*", exitDone, "--match takes a pattern")
+	run("changes --prefix shop/*", exitUsage, "--match")
 	run("ls --at 1h --count", exitDone, "^0\n")
 	run("get secret --at 5", exitUsage, "want a time")
 
 	run("undo", exitUsage, "a revision or --since")
 	run("undo shop/", exitUsage, "give keys with --prefix")
-	run("undo 5", exitOther, `(?s)skip +shop/orders.*1 key would return, 1 key would be skipped.*Go on.*nothing was changed`)
-	run("undo 5 --strict --yes", exitPrecondition, `(?s)^skip +shop/orders.*nothing was changed`)
+	run("undo 5 <y", exitPrecondition, `(?s)skip +shop/orders.*nothing was changed.*--partial`)
+	run("undo 5 --yes", exitPrecondition, `nothing was changed.*shop/orders.*--partial`)
+	run("undo 5 --prefix shop/o --overwrite <y", exitPrecondition, `part of revision 5; give --partial`)
+	run("undo 5 --prefix shp/ --yes", exitNotFound, "no change matches")
+	run("undo 5 --partial", exitOther,
+		`(?s)skip +shop/orders.*1 key would return, 1 key would be skipped.*Go on.*nothing was changed`)
+	run("undo 5 --strict --yes", exitPrecondition, "nothing was changed")
 	run("revert 5", exitUsage, "undo")
 	run("rollback 5", exitUsage, "undo")
-	run("undo 5 <no", exitOther, "nothing was changed")
-	run("undo 5 --dry-run --yes", exitDone, "1 key would return")
-	run("undo 5 <Y\r\n", exitDone, "1 key returned, 1 key skipped. To take this back: sett undo 7")
-	run("undo 5 --yes", exitPrecondition, "changed again since")
+	run("undo 5 --partial <no", exitOther, "nothing was changed")
+	run("undo 5 --dry-run --yes", exitPrecondition, "1 key would return")
+	run("undo 5 --partial <Y\r\n", exitDone, "1 key returned, 1 key skipped. To take this back: sett undo 7")
+	run("undo 5 --yes --partial", exitPrecondition, "changed again since")
 	run("undo 7 --yes -o json", exitDone, `"action":"remove"}\n{"end":true,"from":7,"to":7,"removed":1,"revisions":\[8\]}`)
 	run("undo 5..8 --yes", exitDone, "1 key returned, 1 key reverted")
 	run("get shop/orders", exitDone, "^old$")
@@ -87,8 +92,9 @@ func TestChangesAndUndo(t *testing.T) {
 	run("put shop/big "+strings.Repeat("v", 2000)+admin, exitDone, "")
 	run("del --prefix shop/"+admin, exitDone, "sett undo 15")
 	run("settings set max-value-bytes 1500"+admin, exitDone, "")
-	run("undo 15 --yes"+till, exitDone, `(?s)shop/big +\(larger.*shop/leased +\(its lease belongs.*2 keys returned, 2 keys skipped`)
-	run("undo 15 --yes"+admin, exitDone, "1 key returned, 1 key skipped")
+	run("undo 15 --yes --partial"+till, exitDone,
+		`(?s)shop/big +\(larger.*shop/leased +\(its lease belongs.*2 keys returned, 2 keys skipped`)
+	run("undo 15 --yes --partial"+admin, exitDone, "1 key returned, 1 key skipped")
 }
 
 func TestInterruptedUndoKeepsItsHistory(t *testing.T) {
@@ -101,20 +107,21 @@ func TestInterruptedUndoKeepsItsHistory(t *testing.T) {
 	}
 	run("del --prefix shop/", exitDone, "revision 5")
 	admin := " --token " + run("auth enable", exitDone, "")
-	token := func(name string) string {
-		run("policy put "+name+" --allow "+name+"/=read,write"+admin, exitDone, "")
+	token := func(name, prefix string) string {
+		run("policy put "+name+" --allow "+prefix+"=read,write"+admin, exitDone, "")
 		return " --token " + run("token create "+name+" --policy "+name+admin, exitDone, "")
 	}
-	shop := token("shop")
+	shop := token("shop", "shop/")
 	run("quota set shop/ --keys 1"+admin, exitDone, "")
 	run("undo 5 --yes"+shop, exitOther, "quota")
 	run("pins -o raw"+admin, exitDone, "^$")
 	run("quota set shop/ --keys 2"+admin, exitDone, "")
 	run("undo 5 --yes"+shop, exitOutcomeUnknown, "2 keys were undone")
-	// These undos succeed, but don't finish the first one.
-	run("undo 5 --yes"+token("other"), exitDone, "Nothing to undo")
+	// These undos don't finish the first one.
+	run("undo 5 --yes"+token("other", "other/"), exitNotFound, "nothing to undo")
+	run("undo 5 --yes --partial"+token("narrow", "shop/a"), exitDone, "Nothing to undo")
 	run("undo 5 --yes --prefix shop/a"+shop, exitDone, "Nothing to undo")
-	run("compact now"+admin, exitDone, "(?s)revision 4 only.*undo-5-5-.*keep deleted values readable")
+	run("compact now"+admin, exitPrecondition, "(?s)revision 4.*pins keep.*undo-5-5-")
 	run("quota delete shop/"+admin, exitDone, "")
 	run("undo 5 --yes"+shop, exitDone, "1 key returned")
 	run("compact now"+admin, exitDone, "^compacted to revision 7\n$")

@@ -9,7 +9,7 @@ import (
 
 	"github.com/gofrs/flock"
 
-	"github.com/settkv/sett/internal/testing/check"
+	"github.com/settkv/sett/test/check"
 )
 
 // awaitUnlocked blocks until the closed databases in root are unlocked. Badger unlocks a directory by closing it, and a

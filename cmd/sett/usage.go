@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -32,9 +31,12 @@ has at most a million keys: sett usage /registry/pods/ shows the namespaces.`,
 		if err != nil {
 			return err
 		}
-		rows := [][]string{{"DIRECTORY", "KEYS", "BYTES", "MOST KEYS", "MOST BYTES"}}
+		rows := [][]string{{"DIRECTORY", "KEYS", "BYTES", "KEY QUOTA", "BYTE QUOTA"}}
 		for _, u := range list {
-			rows = append(rows, append([]string{fmt.Sprintf("%q", u.Directory), strconv.FormatUint(u.Keys, 10), strconv.FormatUint(u.Bytes, 10)}, bounds(u.Quota)...))
+			rows = append(rows, []string{
+				fmt.Sprintf("%q", u.Directory), fmt.Sprint(u.Keys), fmt.Sprint(u.Bytes),
+				conn.quotaCell(u.Quota.Keys), conn.quotaCell(u.Quota.Bytes),
+			})
 		}
 		return conn.printTable(wire.NewUsage(list, 0).Directories, rows)
 	})
@@ -51,23 +53,20 @@ rejected. A directory that already exceeds it can be read, and can shrink.
   sett quota set shop/ --keys 100000 --bytes 1GiB`,
 		Args: cobra.ExactArgs(1),
 	}
-	keys := set.Flags().Uint64("keys", 0, "number of keys (default any)")
+	var quota kv.Quota
+	set.Flags().Uint64Var(&quota.Keys, "keys", 0, "number of keys (default no limit)")
 	config.DeclareLimit(set.Flags(), "keys", "any")
-	bytes := set.Flags().String("bytes", "", "size of keys and values (default any)")
+	set.Flags().Var(parsed(&quota.Bytes, "", config.ParseSize), "bytes", "size of keys and values (default no limit)")
 	config.DeclareLimit(set.Flags(), "bytes", "any")
-	remove := &cobra.Command{Use: "delete DIRECTORY", Short: "Delete a directory's quota", Args: cobra.ExactArgs(1)}
+	remove := &cobra.Command{
+		Use: "delete DIRECTORY", Short: "Delete a directory's quota (exit code 3 if it has none)", Args: cobra.ExactArgs(1),
+	}
 	list := &cobra.Command{Use: "list", Short: "List all quotas", Args: cobra.NoArgs}
 	cmd.AddCommand(
 		a.clientCommand(set, func(ctx context.Context, _ *connection, cl *client.Client, args []string) error {
-			q := kv.DirectoryQuota{Directory: args[0], Quota: kv.Quota{Keys: *keys}}
-			if strings.Contains(q.Directory, "*") {
-				a.warnOf("* is an ordinary character here; a quota is for one directory")
-			}
-			if *bytes != "" {
-				var err error
-				if q.Bytes, err = config.ParseSize(*bytes); err != nil {
-					return usagef("bad value %q for --bytes: %w", *bytes, err)
-				}
+			q := kv.DirectoryQuota{Directory: args[0], Quota: quota}
+			if err := refuseSlip(set, directoryMistake(q.Directory)); err != nil {
+				return err
 			}
 			if q.Quota == (kv.Quota{}) {
 				return usagef("quota set needs --keys or --bytes, or both, of more than 0")
@@ -75,6 +74,9 @@ rejected. A directory that already exceeds it can be read, and can shrink.
 			return cl.SetQuota(ctx, q)
 		}),
 		a.clientCommand(remove, func(ctx context.Context, _ *connection, cl *client.Client, args []string) error {
+			if args[0] == "" && remove.ArgsLenAtDash() < 0 {
+				return refuseSlip(remove, directoryMistake(""))
+			}
 			return cl.SetQuota(ctx, kv.DirectoryQuota{Directory: args[0]})
 		}),
 		a.clientCommand(list, func(ctx context.Context, conn *connection, cl *client.Client, _ []string) error {
@@ -82,9 +84,9 @@ rejected. A directory that already exceeds it can be read, and can shrink.
 			if err != nil {
 				return err
 			}
-			rows := [][]string{{"DIRECTORY", "MOST KEYS", "MOST BYTES"}}
+			rows := [][]string{{"DIRECTORY", "KEY QUOTA", "BYTE QUOTA"}}
 			for _, q := range quotas {
-				rows = append(rows, append([]string{fmt.Sprintf("%q", q.Directory)}, bounds(q.Quota)...))
+				rows = append(rows, []string{fmt.Sprintf("%q", q.Directory), conn.quotaCell(q.Keys), conn.quotaCell(q.Bytes)})
 			}
 			return conn.printTable(wire.NewQuotas(quotas), rows)
 		}),
@@ -92,12 +94,24 @@ rejected. A directory that already exceeds it can be read, and can shrink.
 	return cmd
 }
 
-func bounds(q kv.Quota) []string {
-	text := func(n uint64) string {
-		if n == 0 {
-			return "any"
-		}
-		return strconv.FormatUint(n, 10)
+// directoryMistake describes a likely mistake in the directory of a quota, or returns "".
+func directoryMistake(directory string) string {
+	switch {
+	case directory == "":
+		return "an empty DIRECTORY means all keys (is a shell variable unset?)"
+	case strings.Contains(directory, "*"):
+		return "a quota is for one directory, and * is an ordinary character in its name"
 	}
-	return []string{text(q.Keys), text(q.Bytes)}
+	return ""
+}
+
+// quotaCell formats one limit of a quota, which is 0 if there is none.
+func (c *printer) quotaCell(limit uint64) string {
+	switch {
+	case limit != 0:
+		return fmt.Sprint(limit)
+	case c.output == outputRaw:
+		return "any" // scripts compare it
+	}
+	return "none"
 }

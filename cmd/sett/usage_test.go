@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/test/long"
 )
 
 func TestUsageAndQuotas(t *testing.T) {
@@ -21,6 +21,7 @@ func TestUsageAndQuotas(t *testing.T) {
 	for _, c := range []struct{ args, want string }{
 		{"put shop/cart/1 v", ""}, {"put shop/k v", ""}, {"put other v", ""},
 		{"usage --output raw", "\"\"\t3\t25\tany\tany\n\"shop/\"\t2\t19"},
+		{"usage --depth 0", "BYTES  KEY QUOTA  BYTE QUOTA\n\"\"         3     25     none       none"},
 		{"quota set shop/ --keys 2 --bytes 1KiB", ""},
 		{"quota list --output json", `"prefix":"shop/"`},
 		{"put shop/more v", "failed: sett: "}, {"put shop/k vv", ""}, {"del shop/k", ""}, {"put shop/more v", ""},

@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/cmd/sett/cli"
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -43,6 +43,7 @@ with the value on its standard input and these variables:
   SETT_EVENT_KEY        the key; unset if it contains a NUL byte
   SETT_EVENT_KEY_BASE64 the key in base64
   SETT_EVENT_REVISION   the revision of the change
+  SETT_EVENT_LAST       1 for the last change of its revision, and for synced; else 0
 
 For one KEY, CMD gets no reset or synced: only a put, or a delete if the key is absent.
 
@@ -50,24 +51,25 @@ If CMD fails the watch ends, and prints the revision to resume from. sett serve 
 variables. The shell is /bin/sh, and on Windows cmd.exe. There, write !SETT_EVENT_KEY!,
 because %SETT_EVENT_KEY% would run the commands that a key contains.
 
-A signal ends the watch with exit code 0. Without --initial, the watch fails if the history
-that it needs has been compacted. While no node serves it, it warns and keeps trying. It fails
-if it has rejected the nodes' authority for --timeout, as after a change of the cluster secret.`,
-		Args: cobra.MaximumNArgs(1),
+A signal ends the watch with exit code 0, or 1 if it interrupts CMD.
+Without --initial, the watch fails if the history that it needs has been compacted.
+While no node serves it, it warns and keeps trying. It fails if it has rejected the nodes'
+CA certificate for --timeout, as after a change of the cluster secret.`,
+		Example: `  sett watch --prefix app/ --exec '[ $SETT_EVENT_LAST = 0 ] || ./reload'`,
+		Args:    cobra.MaximumNArgs(1),
 	}
 	cmd.Flags().StringArrayVar(&prefixes, "prefix", nil, "watch the keys with this prefix; repeat it for several")
 	matchFlag(cmd, &o.Match)
 	cmd.Flags().BoolVar(&o.Initial, "initial", false, "begin with the current keys, and repeat them if changes were lost")
-	cmd.Flags().Uint64Var((*uint64)(&o.From), "from", 0, "first revision to print (default the next)")
-	config.DeclareRevision(cmd.Flags(), "from")
+	cmd.Flags().Var(parsed(&o.From, "", revision), "from", "first revision to print (default the next)")
 	config.DeclareDefault(cmd.Flags(), "from", "next")
 	a.timeFlag(cmd, &since, "since", "begin with the changes from this time on, "+timeExamples)
 	cmd.Flags().BoolVar(&o.Attributed, "attributed", false, "begin each line with the time and the author of the change")
 	cmd.Flags().BoolVar(&o.Previous, "previous", false, "with --output json: include the previous value of each change")
 	cmd.Flags().Var((*nonEmpty)(&command), "exec", "run this shell command for each change")
 	return a.streamCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
-		if slices.Contains(prefixes, "") {
-			return usagef(`bad value "" for --prefix: it is empty; give it a value, or leave the flag out`)
+		if err := checkPrefixes(cmd, prefixes); err != nil {
+			return err
 		}
 		var r kv.Range
 		if len(args) > 0 {
@@ -78,9 +80,6 @@ if it has rejected the nodes' authority for --timeout, as after a change of the 
 				return usagef("the KEY is empty; leave it out to watch all keys")
 			}
 			r = client.KeyRange(args[0])
-		}
-		if cmd.Flags().Changed("from") && o.From == 0 {
-			return usagef("bad value 0 for --from: revisions begin at 1; leave it out to watch from now on")
 		}
 		if !since.IsZero() {
 			if o.From != 0 {
@@ -109,7 +108,7 @@ if it has rejected the nodes' authority for --timeout, as after a change of the 
 		failures := outage{conn: conn}
 		watcher.OnRetry(func(err error) error {
 			if err := failures.report(err); err != nil {
-				return fmt.Errorf("%s; then continue with --from %d", advice.Line(err), watcher.Revision()+1)
+				return fmt.Errorf("%s; then continue with --from %d", cli.Line(err), watcher.Revision()+1)
 			}
 			return nil
 		})
@@ -200,11 +199,10 @@ func shortened(value []byte) string {
 
 // execAll runs command for each event of a revision.
 func (a *app) execAll(ctx context.Context, command string, events []*kv.Event) error {
-	for _, e := range events {
-		err := a.execOne(ctx, command, e.Type.String(), e)
-		if ctx.Err() != nil {
-			a.warnOf(fmt.Sprintf("the signal may have cut the command short; continue with --from %d", e.Revision))
-			return ctx.Err()
+	for i, e := range events {
+		err := a.execOne(ctx, command, execution{e, e.Type.String(), i == len(events)-1})
+		if err != nil && ctx.Err() != nil {
+			return fmt.Errorf("a signal has cut the command short; continue with --from %d", e.Revision)
 		}
 		if err != nil {
 			return fmt.Errorf("the command failed on the %s of %q at revision %d: %w; continue with --from %d, which replays that revision", e.Type, e.Item.Key, e.Revision, err, e.Revision)
@@ -216,13 +214,17 @@ func (a *app) execAll(ctx context.Context, command string, events []*kv.Event) e
 // execInitial runs command for each of the current keys in b, and for its mark.
 func (a *app) execInitial(ctx context.Context, command string, b kv.WatchBatch) (err error) {
 	for i := 0; i < len(b.Events) && err == nil; i++ {
-		err = a.execOne(ctx, command, b.Events[i].Type.String(), b.Events[i])
+		// The state of one key has no mark, so its only event is the last.
+		err = a.execOne(ctx, command, execution{b.Events[i], b.Events[i].Type.String(), !b.Initial})
 	}
 	if mark := markOf(b); mark != "" && err == nil {
-		err = a.execOne(ctx, command, mark, &kv.Event{Revision: b.Revision})
+		err = a.execOne(ctx, command, execution{&kv.Event{Revision: b.Revision}, mark, b.Synced})
 	}
-	if err == nil || ctx.Err() != nil {
-		return ctx.Err()
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		err = errors.New("a signal has cut it short")
 	}
 	return fmt.Errorf("the command failed on the current keys: %w; start again with --initial, and without --from", err)
 }
@@ -230,7 +232,14 @@ func (a *app) execInitial(ctx context.Context, command string, b kv.WatchBatch) 
 // execStop is how long a command may run after its interrupt before it is killed.
 const execStop = 5 * time.Second
 
-func (a *app) execOne(ctx context.Context, command, kind string, e *kv.Event) error {
+// execution is what one run of the command learns.
+type execution struct {
+	*kv.Event
+	kind string // the event's type, or a mark
+	last bool   // the command has then seen all of the revision
+}
+
+func (a *app) execOne(ctx context.Context, command string, e execution) error {
 	cmd := shellCommand(ctx, command)
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = execStop
@@ -239,7 +248,8 @@ func (a *app) execOne(ctx context.Context, command, kind string, e *kv.Event) er
 	// Remove the variables of an outer `sett watch --exec`.
 	outer := func(v string) bool { return strings.HasPrefix(v, "SETT_EVENT_") }
 	cmd.Env = append(slices.DeleteFunc(slices.Clone(a.environ), outer),
-		"SETT_EVENT_TYPE="+kind,
+		"SETT_EVENT_TYPE="+e.kind,
+		"SETT_EVENT_LAST="+map[bool]string{false: "0", true: "1"}[e.last],
 		fmt.Sprintf("SETT_EVENT_REVISION=%d", e.Revision),
 		"SETT_EVENT_KEY_BASE64="+base64.StdEncoding.EncodeToString([]byte(e.Item.Key)),
 	)

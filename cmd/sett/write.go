@@ -9,10 +9,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/cmd/sett/cli"
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/base/input"
-	"github.com/settkv/sett/internal/cli/advice"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
 )
 
 func (a *app) putCommand() *cobra.Command {
@@ -54,38 +54,32 @@ func keyTTLFlag(cmd *cobra.Command, ttl *time.Duration, usage string) {
 
 // ttlFlag adds an optional --ttl, which sets ttl.
 func ttlFlag(cmd *cobra.Command, ttl *time.Duration, usage string) {
-	text := cmd.Flags().String("ttl", "", usage)
-	prepare(cmd, func([]string) (err error) {
-		if cmd.Flags().Changed("ttl") { // FinishFlags has cleared it for never, off and their like
-			*ttl, err = positiveDuration("--ttl", *text)
-		}
-		return err
-	})
+	cmd.Flags().Var(parsed(ttl, "", positive), "ttl", usage)
 }
 
 const valueHelp = `The value is VALUE, the content of --file, or else standard input. Its bytes are stored
-unchanged. A VALUE of - or @FILE is stored as that text, with a warning; -- before the
-arguments turns warnings off.`
+unchanged. Likely mistakes are refused: a VALUE of - or @FILE, or blanks around the key,
+unless -- precedes the arguments; empty input or a byte order mark, unless --file names it.`
 
-// valueFlag adds the flag --file to a put or an append. Before cmd runs, it reads the value and warns about likely
+// valueFlag adds the flag --file to a put or an append. Before cmd runs, it reads the value and refuses likely
 // mistakes.
 func (a *app) valueFlag(cmd *cobra.Command) *[]byte {
 	var file string
 	var value []byte
 	cmd.Flags().VarP((*nonEmpty)(&file), "file", "f", "read the value from this file; - is standard input")
 	prepare(cmd, func(args []string) (err error) {
-		var mistake string
-		switch {
+		switch slip := refuseSlip(cmd, cli.KeyMistake(args[0])); {
+		case slip != nil:
+			return slip
 		case len(args) > 1 && file != "":
 			return usagef("VALUE can't be combined with --file")
 		case len(args) > 1:
-			value, mistake = []byte(args[1]), advice.ArgumentMistake(args[1])
-		default:
-			value, err = a.readFile(file)
-			mistake = advice.ContentMistake(args[0], value, file)
+			value = []byte(args[1])
+			return refuseSlip(cmd, cli.ArgumentMistake(args[1]))
 		}
-		if err == nil && cmd.ArgsLenAtDash() < 0 {
-			a.warnOf(advice.KeyMistake(args[0]), mistake)
+		value, err = a.readFile(file)
+		if mistake := cli.InputMistake(args[0], value); err == nil && file == "" && mistake != "" {
+			return usagef("%s; to store standard input as it is, give --file -", mistake)
 		}
 		return err
 	})
@@ -166,15 +160,9 @@ func (a *app) appendCommand() *cobra.Command {
 // counterFlags adds the flags that set the returned options of an increment.
 func counterFlags(cmd *cobra.Command) *kv.Counter {
 	var c kv.Counter
-	bound := func(to **int64) func(string) error {
-		return func(text string) error {
-			n, err := input.Int(text)
-			*to = &n
-			return err
-		}
-	}
-	cmd.Flags().Func("min", "change nothing and exit with 4 if the sum is less than this `int`", bound(&c.Min))
-	cmd.Flags().Func("max", "change nothing and exit with 4 if the sum is more than this `int`", bound(&c.Max))
+	fs := cmd.Flags()
+	fs.Func("min", "change nothing and exit with 4 if the sum is less than this `int`", setter(&c.Min, input.Int))
+	fs.Func("max", "change nothing and exit with 4 if the sum is more than this `int`", setter(&c.Max, input.Int))
 	keyTTLFlag(cmd, &c.TTL, "if the key is new, expire it after this time, such as 30s or 7d (default never)")
 	return &c
 }
@@ -187,6 +175,7 @@ func (a *app) incrCommand() *cobra.Command {
 		Args:    cobra.RangeArgs(1, 2),
 	}
 	counter := counterFlags(cmd)
+	prepare(cmd, func(args []string) error { return refuseSlip(cmd, cli.KeyMistake(args[0])) })
 	var key string
 	onceFlag(cmd, &key)
 	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {

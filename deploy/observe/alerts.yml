@@ -10,6 +10,7 @@ groups:
           summary: "The cluster has the finding {{ $labels.code }} ({{ $labels.gravity }})"
           description: sett status names the node and the remedy.
 
+      # The end of the log says why a node has stopped. Replace one whose machine is lost: docs/run/recovery.md.
       - alert: SettNodeDown
         expr: up{job="sett"} == 0
         for: 1m
@@ -18,6 +19,7 @@ groups:
           description: Look at its /readyz and its log.
 
       # probe-addr responds while a node starts, so SettNodeDown misses one that is stuck there.
+      # Leave a node alone that is receiving a snapshot.
       - alert: SettNodeNotReady
         expr: sett_ready == 0
         for: 5m
@@ -25,6 +27,7 @@ groups:
           summary: "{{ $labels.instance }} runs but is not ready"
           description: Its /readyz names the cause.
 
+      # Use sett node recover only if a majority is gone for good.
       - alert: SettNoLeader
         expr: (sum(sett_is_leader) or vector(0)) == 0
         for: 15s
@@ -41,6 +44,7 @@ groups:
           description: sett status names the voters that are down. Start them, or run sett remove NAME and add nodes.
 
       # The comparison with the past tolerates scrapes at different times.
+      # If sett members shows that the node receives a snapshot, wait.
       - alert: SettNodeBehind
         expr: sett_applied_index < scalar(max(sett_commit_index offset 1m))
         for: 1m
@@ -48,6 +52,8 @@ groups:
           summary: "{{ $labels.instance }} has not applied entries that were committed a minute ago"
           description: Its disk or its network is too slow, or it is receiving a snapshot.
 
+      # sett usage and sett top show the cause. After deletes, sett compact now frees the space, but it ends undo for
+      # all earlier changes.
       - alert: SettDiskAlmostFull
         expr: sett_disk_free_bytes < 1024^3
         for: 1m
@@ -55,6 +61,7 @@ groups:
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of free disk space"
           description: It rejects writes that need space when 256 MiB are left. Free space, or delete keys.
 
+      # Check the disk and the memory of the node that has differed.
       - alert: SettDataDiffers
         expr: sett_digest_differences > 0
         annotations:
@@ -62,6 +69,7 @@ groups:
           description: A node that differs from the majority stops and is rebuilt. docs/run/recovery.md says what to do if that does not end it.
 
       # A node that restarts forgets when it last verified a backup.
+      # Check the target's space and credentials, and run sett backup meanwhile.
       - alert: SettBackupOverdue
         expr: time() - max(max_over_time(sett_backup_last_verified_seconds[7d])) > 2 * max(sett_backup_interval_seconds)
         for: 1h
@@ -69,6 +77,7 @@ groups:
           summary: No scheduled backup was verified for {{ $value | humanizeDuration }}
           description: Look for "could not make a backup" in the logs of all nodes.
 
+      # A target that works again within an hour gets no gap, unless a disk is nearly full.
       - alert: SettChangesNotSaved
         expr: time() - max(max_over_time(sett_backup_last_saved_seconds[1d])) > 60 + max(sett_backup_changes_interval_seconds > 0)
         for: 5m
@@ -89,6 +98,7 @@ groups:
           summary: Some moments can't be restored from the backup target
           description: A full backup ends the gap. sett snapshot list shows the times. A restore of all keys causes a gap too.
 
+      # The alerts of a standby also work in a Prometheus that scrapes several sites.
       - alert: SettStandbyBehind
         expr: max(sett_standby_lag_seconds) > 30
         for: 2m
@@ -127,11 +137,11 @@ groups:
         expr: max by (queue) (max_over_time(sett_queue_jobs{state="dead"}[1m])) > 0
         annotations:
           summary: The queue {{ $labels.queue }} has {{ $value }} dead jobs
-          description: sett queue status shows their reasons. sett queue retry --all returns them.
+          description: sett queue list names their queues. sett queue status NAME shows their reasons, and sett queue retry NAME --all returns them.
 
       - alert: SettQueueBehind
         expr: max by (queue) (max_over_time(sett_queue_oldest_age_seconds[1m])) > 15 * 60
         for: 15m
         annotations:
           summary: A job of the queue {{ $labels.queue }} has waited for {{ $value | humanizeDuration }}
-          description: The queue has no workers, or too few. sett queue status shows who has a job.
+          description: The queue has no workers, or too few. sett queue list names it, and sett queue status NAME shows who has a job.

@@ -243,7 +243,7 @@ tests:
           - exp_labels: {queue: mail}
             exp_annotations:
               summary: The queue mail has 3 dead jobs
-              description: sett queue status shows their reasons. sett queue retry --all returns them.
+              description: sett queue list names their queues. sett queue status NAME shows their reasons, and sett queue retry NAME --all returns them.
       - {eval_time: 20m, alertname: SettQueueHasDeadJobs}
       - {eval_time: 29m, alertname: SettQueueBehind}
       - eval_time: 32m
@@ -252,4 +252,4 @@ tests:
           - exp_labels: {queue: pay}
             exp_annotations:
               summary: A job of the queue pay has waited for 32m 0s
-              description: The queue has no workers, or too few. sett queue status shows who has a job.
+              description: The queue has no workers, or too few. sett queue list names it, and sett queue status NAME shows who has a job.

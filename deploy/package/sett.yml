@@ -3,11 +3,10 @@
 data-dir: /var/lib/sett
 log-format: text
 
-# Either a cluster of one node, which only this machine can reach:
-bootstrap-expect: 1
+# A node without data waits. As this file stands, `sett init` makes it a cluster of one, which only this machine can reach.
 
-# Or one node of three, which serves on all interfaces, with TLS and tokens. Before the first start, remove the line
-# above and use these, with your hosts. Make the secret once, copy it to all nodes, and give it to the user sett on each:
+# The lines below make it one node of three, which serves on all interfaces, with TLS and tokens. Fill in your hosts.
+# Make the secret once, copy it to all nodes, and give it to the user sett on each:
 #   sett secret new --file /etc/sett/secret
 #   chown sett /etc/sett/secret
 # Start all three. They wait until you form the cluster, once:

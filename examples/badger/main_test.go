@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/testing/check"
-	"github.com/settkv/sett/internal/testing/testnode"
+	"github.com/settkv/sett/test/check"
+	"github.com/settkv/sett/test/testnode"
 )
 
 var (

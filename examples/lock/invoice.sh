@@ -17,14 +17,9 @@ next=$((${last:-0} + 1))
 
 # The real work belongs here.
 
-result=$(
-	sett txn --output json <<EOF
+# Exit code 4 means that the lock was lost.
+sett txn >/dev/null <<EOF
 {"if":   [{"key": "$SETT_LOCK_KEY", "fence": $SETT_LOCK_FENCE}],
  "then": [{"put": {"key": "examples/invoice", "value": "$next"}}]}
 EOF
-)
-if ! printf '%s' "$result" | grep -q '"succeeded": *true'; then
-	echo "the lock was lost, so number $next was not taken" >&2
-	exit 1
-fi
 echo "$next"

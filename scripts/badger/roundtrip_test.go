@@ -57,7 +57,7 @@ func (r trip) run(t *testing.T) {
 
 	// The other ways in and out: sett restore, and DB.Load from HTTP.
 	sett(t, cluster, "put", "extra", "1")
-	sett(t, cluster, "restore", export)
+	sett(t, cluster, "restore", "--force", export)
 	resp, err := http.Get(cluster.Nodes[2].URL + "/v1/snapshot?format=badger&timeout=2m")
 	must(t, err)
 	defer resp.Body.Close()

@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/settkv/sett/internal/cli/kubebench"
+	"github.com/settkv/sett/cmd/sett/bench"
 )
 
 func TestSidesTakeTurns(t *testing.T) {
@@ -46,7 +46,7 @@ func TestTableShowsTheMedianOfTheRatios(t *testing.T) {
 func TestOnlyALongRowHasAP99(t *testing.T) {
 	var rows table
 	for _, seconds := range []int64{29, 30} {
-		r := kubebench.Row{Ops: 500 * seconds, PerSecond: 500, P50: 1, P99: 2}
+		r := bench.KubeRow{Ops: 500 * seconds, PerSecond: 500, P50: 1, P99: 2}
 		rows.addKubeRow(fmt.Sprint(seconds), r, r)
 	}
 	got := mapped(rows, func(v verdict) string { return v.label })

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/testing/blackbox"
-	"github.com/settkv/sett/internal/testing/procs"
+	"github.com/settkv/sett/internal/wait"
+	"github.com/settkv/sett/test/blackbox"
+	"github.com/settkv/sett/test/procs"
 )
 
 // bigOptions are the options of the measurements with much data.
@@ -60,6 +60,8 @@ type bigRow struct {
 }
 
 // measureBig fills one node, and stops at each size at which it has something to measure.
+// With 25 GB and -sample 15s, it takes about 14 minutes on two cores. A start takes longer with more data, because
+// Badger reads the index of each table.
 func measureBig(ctx context.Context, o options) (err error) {
 	if b := o.big; b.valueBytes < 1 || min(b.gigabytes, b.catchUp) < 0 || b.memoryMiB < 0 {
 		return errors.New("-big-value-size must be positive, and -big, -catch-up and -memory must not be negative")
@@ -239,7 +241,7 @@ func (s *bigStore) awaitVote(ctx context.Context, fresh *procs.Node) (phases str
 		}
 		status, err := blackbox.FetchStatus(ctx, fresh.URL)
 		if err != nil || status.Keys < uint64(s.data.keys) {
-			sleep.For(ctx, 200*time.Millisecond)
+			wait.For(ctx, 200*time.Millisecond)
 			return errors.Join(err, fmt.Errorf("it has %d of %d keys", status.Keys, s.data.keys))
 		}
 		_, err = s.client.Promote(ctx, fresh.ID)

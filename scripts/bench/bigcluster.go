@@ -7,14 +7,15 @@ import (
 	"sync"
 	"time"
 
-	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/cli/kubebench"
+	"github.com/settkv/sett/cmd/sett/bench"
+	"github.com/settkv/sett/internal/wait"
 )
 
 // bigPeriod has the figures of a period of the big cluster, or of all periods.
 type bigPeriod struct {
-	writes, events kubebench.Row
+	writes, events bench.KubeRow
 	// anon, resident and disk are the most bytes that any node has had.
+	// They are sampled every second. Resident memory includes mapped files, and anonymous memory does not.
 	anon, resident, disk float64
 	work                 bigWork
 }
@@ -104,17 +105,17 @@ func (o options) runBigCluster(ctx context.Context, s store) (whole bigPeriod, e
 	defer sampler.Wait()
 	defer cancel()
 	sampler.Go(func() {
-		for sleep.For(ctx, time.Second) {
+		for wait.For(ctx, time.Second) {
 			sample()
 		}
 	})
 
 	fmt.Print("\n", markdownHead(append([]string{s.name, "errors"}, mapped(whole.columns(), func(c bigColumn) string { return c.name })...)...))
 	cfg := c.kubeConfig(o.scale)
-	cfg.Rows, cfg.Pods, cfg.Rate, cfg.Duration = []string{kubebench.Big}, o.pods, o.rate, o.bigCluster
+	cfg.Rows, cfg.Pods, cfg.Rate, cfg.Duration = []string{bench.KubeBig}, o.pods, o.rate, o.bigCluster
 	last := c.bigWork()
 	created := last
-	cfg.Report = func(r kubebench.Row) {
+	cfg.Report = func(r bench.KubeRow) {
 		sample()
 		mu.Lock()
 		defer mu.Unlock()
@@ -139,7 +140,7 @@ func (o options) runBigCluster(ctx context.Context, s store) (whole bigPeriod, e
 		fmt.Print(markdownRow(append([]string{label, fmt.Sprint(now.writes.Errors)}, mapped(now.columns(), bigColumn.cell)...)...))
 		now, last = bigPeriod{}, total
 	}
-	if err := kubebench.Run(ctx, cfg, kubebench.Big); err != nil {
+	if err := bench.RunKube(ctx, cfg, bench.KubeBig); err != nil {
 		return whole, fmt.Errorf("%s: %w\nthe last output of its first node:\n%s", s.name, err, c.nodes[0].Tail(5))
 	}
 	return whole, nil

@@ -15,10 +15,10 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/cli/bench"
-	"github.com/settkv/sett/internal/testing/blackbox"
-	"github.com/settkv/sett/internal/testing/procs"
+	"github.com/settkv/sett/cmd/sett/bench"
+	"github.com/settkv/sett/internal/wait"
+	"github.com/settkv/sett/test/blackbox"
+	"github.com/settkv/sett/test/procs"
 )
 
 // store describes how to run Sett, etcd or NATS.
@@ -118,21 +118,43 @@ func (c *cluster) confine(n *procs.Node, mebibytes int) (err error) {
 	return err
 }
 
-func (c *cluster) startNode(n *procs.Node) error {
+// startNode starts n. Only etcd gets etcdFlags.
+func (c *cluster) startNode(n *procs.Node, etcdFlags ...string) error {
 	if c.isNATS {
 		return c.startNATS(n)
 	}
 	if !c.isEtcd {
 		return n.Start()
 	}
-	peers := mapped(c.nodes, func(n *procs.Node) string { return n.ID + "=http://" + c.peerAddr(n) })
-	return n.StartWithArgs([]string{
-		"--name", n.ID, "--data-dir", n.Dir, "--initial-cluster", strings.Join(peers, ","), "--log-level", "error",
-		"--listen-client-urls", etcdURL(n), "--advertise-client-urls", etcdURL(n),
-		"--listen-peer-urls", "http://" + n.RaftAddr, "--initial-advertise-peer-urls", "http://" + c.peerAddr(n),
+	if c.certs != "" {
+		etcdFlags = append(etcdFlags, "--cert-file", filepath.Join(c.certs, "server.pem"),
+			"--key-file", filepath.Join(c.certs, "server-key.pem"), "--peer-auto-tls",
+			"--bcrypt-cost", "4") // the logins of a measurement must not count
+	}
+	return n.StartWithArgs(slices.Concat(c.member(n), etcdFlags, []string{
+		"--listen-client-urls", etcdURL(n), "--advertise-client-urls", etcdURL(n), "--log-level", "error",
+		"--listen-peer-urls", c.peerScheme() + n.RaftAddr,
 		"--quota-backend-bytes", strconv.FormatInt(32<<30, 10), // the default of 2 GiB is too small for the big cluster
-	})
+	}))
 }
+
+// member returns the flags of etcd and of etcdutl that make n a member.
+func (c *cluster) member(n *procs.Node) []string {
+	peers := mapped(c.nodes, func(n *procs.Node) string { return n.ID + "=" + c.peerURL(n) })
+	return []string{
+		"--name", n.ID, "--data-dir", n.Dir, "--initial-cluster", strings.Join(peers, ","),
+		"--initial-advertise-peer-urls", c.peerURL(n),
+	}
+}
+
+func (c *cluster) peerScheme() string {
+	if c.certs != "" {
+		return "https://"
+	}
+	return "http://"
+}
+
+func (c *cluster) peerURL(n *procs.Node) string { return c.peerScheme() + c.peerAddr(n) }
 
 // peerAddr returns the address at which the other nodes reach n.
 func (c *cluster) peerAddr(n *procs.Node) string {
@@ -292,7 +314,7 @@ func sampleMemory(interval time.Duration, read func() int) (stop func() []int) {
 	result := make(chan []int)
 	go func() {
 		var samples []int
-		for sleep.For(ctx, interval) {
+		for wait.For(ctx, interval) {
 			if kb := read(); kb > 0 {
 				samples = append(samples, kb)
 			}

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/cli/bench"
+	"github.com/settkv/sett/cmd/sett/bench"
+	"github.com/settkv/sett/internal/wait"
 )
 
 // manyClients is the number of clients where -clients does not apply.
@@ -61,7 +61,7 @@ func (c *cluster) meanAnonBytes() (mean float64) {
 func (c *cluster) awaitQuiet(ctx context.Context, limit time.Duration) {
 	const window = 100 * time.Millisecond
 	for range limit / window {
-		if before := cpuTime(c.pids()); !sleep.For(ctx, window) || cpuTime(c.pids())-before < window/3 {
+		if before := cpuTime(c.pids()); !wait.For(ctx, window) || cpuTime(c.pids())-before < window/3 {
 			return
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/wait"
 )
 
 // measureData measures a bulk load of -data keys, a stream of all keys, and writes while all keys of a load expire at once.
@@ -56,12 +56,12 @@ func (s site) writeExpiring(ctx context.Context) error {
 		return err
 	}
 	// The comparison uses the same data, and starts after the background work of the load has ended.
-	sleep.For(ctx, time.Until(at)-s.duration-5*time.Second)
+	wait.For(ctx, time.Until(at)-s.duration-5*time.Second)
 	free, err := s.puts(ctx)
 	if err != nil {
 		return err
 	}
-	sleep.For(ctx, time.Until(at)+500*time.Millisecond)
+	wait.For(ctx, time.Until(at)+500*time.Millisecond)
 	busy, err := s.puts(ctx)
 	if err != nil {
 		return err

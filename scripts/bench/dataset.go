@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/testing/blackbox"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/blackbox"
 )
 
 // dataset generates bulk loads. Each key is the prefix and a number, which with the seed determines the value.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 )
 
@@ -38,7 +38,7 @@ func (s site) measureDisk(ctx context.Context) error {
 		return status.Revision, err
 	}
 	deleteAll := func(ctx context.Context) error {
-		_, err := c.DeleteRange(ctx, kv.Range{}, client.DeleteRangeOptions{Paged: true})
+		_, err := c.DeleteRange(ctx, kv.AllKeys, client.DeleteRangeOptions{Paged: true})
 		return err
 	}
 	for _, p := range []struct {
@@ -56,7 +56,7 @@ func (s site) measureDisk(ctx context.Context) error {
 			return err
 		}
 		for range diskRest / diskEvery {
-			sleep.For(ctx, diskEvery)
+			wait.For(ctx, diskEvery)
 			if _, err := report("  compacted"); err != nil {
 				return err
 			}

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/cli/bench"
+	"github.com/settkv/sett/cmd/sett/bench"
+	"github.com/settkv/sett/internal/wait"
 )
 
 // measureIdleCPU measures the CPU time of clusters that have keys and no clients.
@@ -17,10 +17,10 @@ func (c *comparison) measureIdleCPU(ctx context.Context, p pair) error {
 			return err
 		}
 	}
-	sleep.For(ctx, 2*c.duration)
+	wait.For(ctx, 2*c.duration)
 	// The kernel counts in steps of 10 ms, so there is one long round.
 	began, before := time.Now(), mapped(p[:], func(cl *cluster) time.Duration { return cpuTime(cl.pids()) })
-	if !sleep.For(ctx, time.Duration(c.rounds)*c.duration) {
+	if !wait.For(ctx, time.Duration(c.rounds)*c.duration) {
 		return ctx.Err()
 	}
 	share := func(i int) float64 { return (cpuTime(p[i].pids()) - before[i]).Seconds() / time.Since(began).Seconds() }
@@ -56,7 +56,7 @@ func (c *comparison) measureMemoryOf(ctx context.Context, keys int) error {
 		if err != nil || !rests {
 			return s, err
 		}
-		sleep.For(ctx, time.Until(s.ended.Add(restSpan)))
+		wait.For(ctx, time.Until(s.ended.Add(restSpan)))
 		s.quietBytes = cl.meanAnonBytes()
 		return s, ctx.Err()
 	}

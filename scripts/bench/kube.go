@@ -7,14 +7,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/settkv/sett/internal/cli/bench"
-	"github.com/settkv/sett/internal/cli/kubebench"
+	"github.com/settkv/sett/cmd/sett/bench"
 	"github.com/settkv/sett/kv"
 )
 
 // kubeConfig returns a run on a cluster that is discarded afterwards. Its prefix has as many slashes as that of sett bench.
-func (c *cluster) kubeConfig(scale float64) kubebench.Config {
-	cfg := kubebench.Config{Target: c.target(bench.Etcd), Prefix: "/", Scale: scale, Compact: true, Keep: true}
+func (c *cluster) kubeConfig(scale float64) bench.KubeConfig {
+	cfg := bench.KubeConfig{Target: c.target(bench.Etcd), Prefix: "/", Scale: scale, Compact: true, Keep: true}
 	cfg.Target.Timeout = time.Minute
 	cfg.Settle = func(ctx context.Context) { c.awaitQuiet(ctx, 4*time.Second) }
 	return cfg
@@ -23,7 +22,7 @@ func (c *cluster) kubeConfig(scale float64) kubebench.Config {
 // measureKubernetes measures the chosen loads. A round in which either store fails does not count. All loads have their
 // first round before any has its second, so an interrupted run has all rows.
 func (c *comparison) measureKubernetes(ctx context.Context) error {
-	loads, err := kubebench.Loads(c.rows)
+	loads, err := bench.KubeLoads(c.rows)
 	for i := 0; i < c.rounds*len(loads) && ctx.Err() == nil; i++ {
 		err = errors.Join(err, c.kubeRound(ctx, c.round(loads[i%len(loads)], i/len(loads))))
 	}
@@ -36,7 +35,7 @@ func (c *comparison) kubeRound(ctx context.Context, r round) error {
 		label = fmt.Sprintf("links of %v: ", c.roundTrip)
 		r.stores[0].roundTrip, r.stores[1].roundTrip = c.roundTrip, c.roundTrip
 	}
-	rows, err := play(ctx, r, func(ctx context.Context, on *cluster) ([]kubebench.Row, error) {
+	rows, err := play(ctx, r, func(ctx context.Context, on *cluster) ([]bench.KubeRow, error) {
 		return c.runKubeLoad(ctx, on, r.load)
 	})
 	if err != nil {
@@ -49,7 +48,7 @@ func (c *comparison) kubeRound(ctx context.Context, r round) error {
 }
 
 // addKubeRow adds a round of each figure that both stores have.
-func (t *table) addKubeRow(label string, ours, theirs kubebench.Row) {
+func (t *table) addKubeRow(label string, ours, theirs bench.KubeRow) {
 	if ours.P50 == 0 {
 		t.add(label, perSecond, ours.PerSecond, theirs.PerSecond, 0)
 	} else {
@@ -65,14 +64,14 @@ func (t *table) addKubeRow(label string, ours, theirs kubebench.Row) {
 }
 
 // tailOf returns the p99 of a row in nanoseconds, or 0 if the row is too short.
-func tailOf(r kubebench.Row) float64 {
+func tailOf(r bench.KubeRow) float64 {
 	if !hasTail(r.Ops, r.PerSecond) {
 		return 0
 	}
 	return r.P99 * 1e6
 }
 
-func (o options) runKubeLoad(ctx context.Context, c *cluster, load string) (rows []kubebench.Row, err error) {
+func (o options) runKubeLoad(ctx context.Context, c *cluster, load string) (rows []bench.KubeRow, err error) {
 	cfg := c.kubeConfig(o.scale)
 	cfg.Rows, cfg.WrittenBytes = o.rows, c.writtenBytes
 	if !c.isEtcd {
@@ -81,12 +80,12 @@ func (o options) runKubeLoad(ctx context.Context, c *cluster, load string) (rows
 	if o.tails {
 		cfg.LatencySpan = tailSpan
 	}
-	cfg.Report = func(r kubebench.Row) {
+	cfg.Report = func(r bench.KubeRow) {
 		if rows = append(rows, r); r.Note != "" {
 			fmt.Printf("%s, %s: %s\n", r.Name, c.name, r.Note)
 		}
 	}
-	err = kubebench.Run(ctx, cfg, load)
+	err = bench.RunKube(ctx, cfg, load)
 	return rows, err
 }
 

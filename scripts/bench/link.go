@@ -6,7 +6,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/settkv/sett/internal/base/sleep"
+	"github.com/settkv/sett/internal/wait"
 )
 
 // slowLink returns a listener on loopback whose connections lead to addr with that round trip. They end with their nodes.
@@ -38,7 +38,7 @@ func copyLate(dst, src net.Conn, delay time.Duration) {
 	flight := make(chan chunk, 4096)
 	go func() {
 		for c := range flight {
-			sleep.For(context.Background(), delay-time.Since(c.read))
+			wait.For(context.Background(), delay-time.Since(c.read))
 			_, _ = dst.Write(c.data) // if dst is broken, the opposite direction closes src
 		}
 		_ = dst.Close() // all data has been written

@@ -1,6 +1,23 @@
 // Command bench measures clusters of real processes on this machine, with the load generator of `sett bench`. By default it
 // prints throughput, latencies and memory of three nodes; `make bench` runs that. With -etcd it measures Sett and etcd in
 // alternate rounds and prints the ratios; `make bench-etcd` runs that. With -against it compares two builds of Sett in the same way.
+//
+// BENCH_ETCD replaces the flags of `make bench-etcd`. -parts chooses what is compared:
+//
+//	kube     the loads of Kubernetes; -rows chooses loads or single rows, and an unknown name prints the known ones
+//	http     Sett through net/http, and etcd through its Go client; each client has its own connection
+//	rest     Sett's HTTP API, and etcd's REST gateway
+//	go       one instance of each store's Go client, which all goroutines share
+//	kv       etcd's Go client against both stores, with a connection for each client
+//	queue    the load of package test/jobload, also on NATS
+//	nats-kv  Sett's HTTP API, and a bucket of NATS KV with three synced replicas
+//	idle     the CPU time of nodes that have keys and no clients
+//	memory   a node's memory with many keys and with few. Until the caches are full, it grows with the requests served.
+//	cold     gets from data that is larger than the memory
+//	copies   a join, a backup, a restore and a rolling restore, with TLS and tokens; -copy-keys sets their size
+//
+// Ctrl-C prints the table of the finished rounds. To see where the time of a row goes, take a profile from debug-addr
+// while `sett bench --workload kubernetes --rows ROW` runs.
 package main
 
 import (
@@ -16,14 +33,14 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/cli/kubebench"
-	"github.com/settkv/sett/internal/testing/nocloud"
+	"github.com/settkv/sett/cmd/sett/bench"
+	"github.com/settkv/sett/test/nocloud"
 )
 
 type options struct {
 	sett, etcd, against     string
 	settFlags, againstFlags string
-	nats                    string
+	nats, etcdutl           string
 	nodeMemoryMiB           int
 	duration                time.Duration
 	valueBytes, keys        int
@@ -38,6 +55,7 @@ type options struct {
 	nodes       int
 	roundTrip   time.Duration
 	memoryKeys  int
+	copyKeys    int
 	memorySpan  time.Duration
 	far, tails  bool
 
@@ -60,6 +78,7 @@ func main() {
 	flag.StringVar(&clients, "clients", "1,64", "numbers of concurrent clients; each is measured on its own")
 	flag.StringVar(&o.etcd, "etcd", "", "compare with etcd; the path of its binary")
 	flag.StringVar(&o.nats, "nats", "", "the binary of scripts/bench/nats, for the parts queue and nats-kv")
+	flag.StringVar(&o.etcdutl, "etcdutl", "etcdutl", "the binary of etcdutl, for the part copies")
 	flag.StringVar(&o.against, "against", "", "compare with another sett binary instead of etcd")
 	flag.StringVar(&o.settFlags, "sett-flags", "", "more flags for sett serve, separated by spaces")
 	flag.StringVar(&o.againstFlags, "against-flags", "", "the same for the binary of -against")
@@ -67,7 +86,7 @@ func main() {
 	flag.StringVar(&o.chart, "chart", "", "with -etcd or -against: draw the ratios into this SVG file")
 	flag.Func("rows", "the loads and rows of the part kube, as for sett bench (default all but big)", func(text string) error {
 		o.rows = strings.Split(text, ",")
-		_, err := kubebench.Loads(o.rows)
+		_, err := bench.KubeLoads(o.rows)
 		return err
 	})
 	flag.Float64Var(&o.scale, "scale", 1, "multiplies the keys, watchers, waiters and leases of the part kube")
@@ -79,6 +98,7 @@ func main() {
 	flag.IntVar(&o.pods, "pods", 150_000, "with -big-cluster: pods of 10 to 20 KB")
 	flag.IntVar(&o.rate, "rate", 1000, "with -big-cluster, -replace or -overwrite: updates a second")
 	flag.IntVar(&o.memoryKeys, "memory-keys", 1_000_000, "keys of the part memory")
+	flag.IntVar(&o.copyKeys, "copy-keys", 250_000, "keys of the part copies, with values of 256 bytes and of 4 KiB")
 	flag.DurationVar(&o.memorySpan, "memory-duration", 15*time.Second, "least length of a load of the part memory")
 	flag.IntVar(&o.rounds, "rounds", 3, "number of rounds for each side of a comparison")
 	flag.IntVar(&o.nodeMemoryMiB, "node-memory", 0, "MiB of a control group for each node of -sett, which needs root; -big has -memory instead")
@@ -89,7 +109,7 @@ func main() {
 	flag.IntVar(&o.disk, "disk", 0, "measure only disk use while this many megabytes are put, overwritten and deleted")
 	flag.StringVar(&o.tuning, "tuning", "", "measure only one node with each of these settings: lines of flags of sett serve, separated by |; the first line, usually empty, is the base")
 	flag.Parse()
-	if flag.NArg() > 0 || min(o.rounds, o.keys, o.memoryKeys, o.nodes, o.pods, o.rate, o.big.valueBytes) < 1 ||
+	if flag.NArg() > 0 || min(o.rounds, o.keys, o.memoryKeys, o.copyKeys, o.nodes, o.pods, o.rate, o.big.valueBytes) < 1 ||
 		o.scale <= 0 || o.duration <= 0 || o.valueBytes < 0 {
 		fmt.Fprintln(os.Stderr, "bench: want only flags, and positive numbers; -h lists the flags")
 		os.Exit(2)

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/settkv/sett/internal/cli/bench"
+	"github.com/settkv/sett/cmd/sett/bench"
 	"github.com/settkv/sett/kv"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/settkv/sett/internal/cli/bench"
-	"github.com/settkv/sett/internal/testing/procs"
+	"github.com/settkv/sett/cmd/sett/bench"
+	"github.com/settkv/sett/test/procs"
 )
 
 // natsStore returns NATS JetStream. Its program, from the module in the directory nats, also runs its load.

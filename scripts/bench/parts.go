@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-const defaultParts = "kube,http,rest,go,queue,nats,memory"
+const defaultParts = "kube,http,rest,go,queue,nats,memory,copies"
 
 // part is a measurement with clusters of its own, so that it does not pay for the background work of another.
 type part struct {
@@ -27,6 +27,7 @@ func parts() []part {
 		{[]string{"idle"}, onPair((*comparison).measureIdleCPU)},
 		{[]string{"memory"}, (*comparison).measureMemory},
 		{[]string{"cold"}, (*comparison).measureColdGets},
+		{[]string{"copies"}, (*comparison).measureCopies},
 	}
 }
 

@@ -10,8 +10,8 @@ import (
 	recipe "go.etcd.io/etcd/client/v3/experimental/recipes"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/cli/bench"
-	"github.com/settkv/sett/internal/testing/jobload"
+	"github.com/settkv/sett/cmd/sett/bench"
+	"github.com/settkv/sett/test/jobload"
 )
 
 const queueName = "jobs"

@@ -9,9 +9,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/testing/blackbox"
-	"github.com/settkv/sett/internal/testing/procs"
+	"github.com/settkv/sett/internal/wait"
+	"github.com/settkv/sett/test/blackbox"
+	"github.com/settkv/sett/test/procs"
 )
 
 // measureRestart writes o.restartKeys keys to three nodes, kills nodes with SIGKILL during more writes, starts them
@@ -48,7 +48,7 @@ func measureRestart(ctx context.Context, o options) error {
 func restartAll(ctx context.Context, o options, victims []*procs.Node, urls []string) error {
 	const clients = 16
 	stop := inBackground(ctx, bareHTTP(urls), o.load(put, clients))
-	sleep.For(ctx, 3*time.Second)
+	wait.For(ctx, 3*time.Second)
 	for _, n := range victims {
 		n.Kill()
 	}
@@ -83,7 +83,7 @@ func awaitReady(ctx context.Context, n *procs.Node) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	for blackbox.Ready(ctx, n.URL) != nil {
-		if !sleep.For(ctx, 10*time.Millisecond) {
+		if !wait.For(ctx, 10*time.Millisecond) {
 			return fmt.Errorf("%s is not ready: %w", n.URL, ctx.Err())
 		}
 	}

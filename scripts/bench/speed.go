@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/settkv/sett/internal/cli/bench"
+	"github.com/settkv/sett/cmd/sett/bench"
 )
 
 // speedRow describes rows of the table that differ only in the number of clients.

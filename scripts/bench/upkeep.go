@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/cli/bench"
-	"github.com/settkv/sett/internal/testing/blackbox"
-	"github.com/settkv/sett/internal/testing/procs"
+	"github.com/settkv/sett/cmd/sett/bench"
+	"github.com/settkv/sett/internal/wait"
+	"github.com/settkv/sett/test/blackbox"
+	"github.com/settkv/sett/test/procs"
 )
 
 const (
@@ -21,7 +21,7 @@ const (
 	overwriteClients = 64
 	// compactEvery is the time between two compactions of the history during overwrites.
 	compactEvery = 10 * time.Second
-	// spareBytes and diskFactor are the rule of docs/reference/sizing.md.
+	// spareBytes and diskFactor are the rule of docs/run/sizing.md.
 	spareBytes, diskFactor = 2 << 30, 3
 )
 
@@ -130,7 +130,7 @@ func measureOverwrites(ctx context.Context, o options) error {
 		first, err := diskUseOf(ctx, c.nodes[0])
 		now, highest := first, first
 		began, compacted := time.Now(), time.Now()
-		for err == nil && now.merges < first.merges+2 && sleep.For(ctx, time.Second) {
+		for err == nil && now.merges < first.merges+2 && wait.For(ctx, time.Second) {
 			merges := now.merges
 			now, err = diskUseOf(ctx, c.nodes[0])
 			if now.disk > highest.disk {

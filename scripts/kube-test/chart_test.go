@@ -3,8 +3,6 @@
 package kubetest
 
 import (
-	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"regexp"
 	"strings"
@@ -15,8 +13,7 @@ import (
 
 // disasters drains a host, loses a volume, and loses all. It runs alone, because a drain evicts every release's pods.
 func disasters(r *release) {
-	const values = "podAntiAffinity: hard, tls: {enabled: true, clientAuth: true}, auth: {enabled: true}, " +
-		"backup: {existingClaim: backups}"
+	const values = "podAntiAffinity: hard, tls: {enabled: true, clientAuth: true}, backup: {existingClaim: backups}"
 	r.run("rm -rf /shared/backups; install -d -o 65532 /shared/backups; kubectl create --validate=false -f backups.yaml")
 	r.provision(0, 1, 2)
 	r.install(3, values)
@@ -37,11 +34,8 @@ func disasters(r *release) {
 	r.awaitRestorable()
 	r.uninstall()
 	r.loseVolumes(0, 1, 2)
-	r.clusterID = ""
-	r.install(3, values)
-	if keys := r.keys(pod(0)); len(keys) > 0 {
-		r.t.Fatalf("the new cluster has %d keys", len(keys))
-	}
+	r.formAgain(3, values)
+	r.refuses("kubectl exec sett-0 -- sett ls write- --timeout 2m", "no key matches")
 	restore := regexp.MustCompile(`(?m)^kubectl exec .* restore s3:.*`).FindString(readFile(r.t, "docs/run/kubernetes.md"))
 	r.run(strings.Replace(restore, "s3://backups/sett", "/backups", 1))
 	r.expectAllWrites()
@@ -65,8 +59,10 @@ func testChart(t *testing.T) {
 		"single":    singleNode,
 		"refusals":  refusals,
 		"majority":  lostMajority,
-		"secured":   securedLater,
-		"secure":    secureFromTheStart,
+		"lost":      allVolumesLost,
+		"wasopen":   upgradeOpen,
+		"hadtokens": upgradeWithTokens,
+		"hadtls":    upgradeWithTokensAndTLS,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -78,23 +74,28 @@ func testChart(t *testing.T) {
 }
 
 func lifeCycle(r *release) {
-	r.install(3, "tls: {enabled: true, clientAuth: true}, auth: {enabled: true}")
+	r.install(3, "tls: {enabled: true, clientAuth: true}")
 	r.underLoad(func() {
 		before := r.pods()
-		r.run(deploy("settings: {slow-request: 2s}") + "--wait")
-		r.expectMembers(3)
-		for name, now := range r.pods() {
-			if now.Status.PodIP == before[name].Status.PodIP {
-				r.t.Errorf("%s was not restarted on a new address", name)
+		expectNewAddresses := func() {
+			for name, now := range r.pods() {
+				if now.Status.PodIP == before[name].Status.PodIP {
+					r.t.Errorf("%s was not restarted on a new address", name)
+				}
 			}
 		}
+		r.run(deploy("settings: {slow-request: 2s}") + "--wait")
+		r.expectMembers(3)
+		expectNewAddresses()
 		r.scale(5)
 		r.run("kubectl exec sett-0 -- sett transfer-leader sett-4 --timeout 2m")
 		r.scale(3)
 		r.scale(5) // on the volumes of the removed members
 		r.scaleBy("helm rollback sett", 3)
+		before = r.pods()
 		r.remove("pod/", 0, 1, 2)
 		r.expectMembers(3)
+		expectNewAddresses()
 	})
 
 	// A client of etcd reaches the Service, and then each node under its name in the list of members.
@@ -106,7 +107,7 @@ func lifeCycle(r *release) {
 }
 
 func singleNode(r *release) {
-	r.install(1, "replicaCount: 1")
+	r.install(1, open+", replicaCount: 1")
 	r.underLoad(func() {
 		r.scale(3)
 		r.run("kubectl exec sett-0 -- sett transfer-leader sett-1 --timeout 2m")
@@ -114,14 +115,13 @@ func singleNode(r *release) {
 		r.scaleBy("helm rollback sett", 3)
 	})
 	r.uninstall()
-	r.install(3, "")
+	r.install(3, open)
 	r.expectAllWrites()
 
 	r.run("kubectl exec sett-0 -- sett backup - >all.backup")
 	r.uninstall()
 	r.loseVolumes(0)
-	r.clusterID = ""
-	r.install(1, "replicaCount: 1")
+	r.formAgain(1, open+", replicaCount: 1")
 	r.run("kubectl exec -i sett-0 -- sett restore --keys-only - <all.backup")
 	r.expectAllWrites()
 }
@@ -164,52 +164,21 @@ func lostMajority(r *release) {
 	})
 	r.suspend(3, 4)
 	r.loseVolumes(0, 1, 2)
-	for i := range 3 {
-		await(r.t, "an empty pod that waits", func() error {
-			_, err := r.try("kubectl exec " + pod(i) + " -- sett health --endpoints http://127.0.0.1:8090")
-			if err == nil {
-				r.t.Fatalf("%s has formed a second cluster", pod(i))
-			} else if strings.Contains(err.Error(), "3 of 5 servers see each other") {
-				return nil
-			}
-			return err
-		})
-	}
+	r.expectWaiting(0, 1, 2)
 }
 
-// securedLater turns TLS and tokens on in a running cluster, so the hook meets nodes with other settings than its own.
-func securedLater(r *release) {
+// allVolumesLost begins with the default values. After the loss, no command of Helm may form a cluster.
+func allVolumesLost(r *release) {
 	r.install(3, "")
-	plain := r.service.url
-	r.install(3, "tls: {enabled: true}, auth: {enabled: true}, settings: {allowed-hosts: "+r.serviceName()+"}")
 	r.expectTokenRequired()
-
-	r.run("helm rollback sett --wait --wait-for-jobs --timeout 9m")
-	r.service.url = plain
-	r.expectMembers(3)
-	r.expectTokenRequired()
-	r.scale(1)
-}
-
-// secureFromTheStart forms a cluster as the guide does, and scales it. After the loss of all volumes, a new install
-// must form none.
-func secureFromTheStart(r *release) {
-	const sett = "kubectl exec sett-0 -- sett "
-	r.run(deploy("secure: true"))
-	r.await(regexp.MustCompile(`(?m)^kubectl exec .* init .*`).FindString(readFile(r.t, "docs/run/kubernetes.md")))
-	r.run(sett + "policy put app --allow =read,write")
-	r.service = client{
-		url: "https://" + r.list("services")["sett"].Spec.ClusterIP + ":8080", hostHeader: r.serviceName(),
-		token: r.run(sett + "token create app --policy app --output raw 2>/dev/null"),
-		tls:   &tls.Config{RootCAs: x509.NewCertPool(), ServerName: r.serviceName()},
+	r.loseVolumes(0, 1, 2)
+	for _, command := range []string{deploy(""), "helm rollback sett 1", "helm uninstall sett\n" + deploy("")} {
+		r.run(command)
+		r.expectWaiting(0, 1, 2)
 	}
-	r.service.tls.RootCAs.AppendCertsFromPEM([]byte(r.run(sett + "secret authority /etc/sett/cluster/secret")))
+	r.await(regexp.MustCompile(`(?m)^kubectl exec .* init .*`).FindString(readFile(r.t, "docs/run/kubernetes.md")))
+	r.clusterID = ""
+	r.connect()
 	r.expectMembers(3)
 	r.expectTokenRequired()
-	r.underLoad(func() { r.scale(1) })
-
-	r.uninstall()
-	r.loseVolumes(0)
-	r.run(deploy("secure: true, replicaCount: 1"))
-	r.await("{ " + sett + "health --endpoints http://127.0.0.1:8090 2>&1 || true; } | grep 'sett init'")
 }

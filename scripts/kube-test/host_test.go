@@ -2,6 +2,8 @@
 
 // Package kubetest tests the release's files on three hosts with real systemd, containerd, kubelet and kubeadm.
 // run.sh starts the hosts, and runs each test in the network namespace of their bridge.
+//
+// The programs are real, because an imitation of the kubelet would test only what its author expects of it.
 package kubetest
 
 import (

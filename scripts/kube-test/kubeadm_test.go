@@ -59,6 +59,7 @@ func TestNew(t *testing.T) {
 		expectStore(hosts(t, 1), settProgram)
 		for _, h := range hosts(t, 3) {
 			h.run("ctr -n k8s.io images import sett-$VERSION-linux-amd64.oci.tar")
+			h.run("ctr -n k8s.io images import /opt/bin/last.oci.tar")
 			if h.number > 1 {
 				join(h, "")
 			}

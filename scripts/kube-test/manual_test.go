@@ -20,7 +20,7 @@ func readFile(t *testing.T, path string) string {
 
 // manual returns the code blocks of a section of the guide for kubeadm.
 func manual(t *testing.T, heading string) []block {
-	_, section, _ := strings.Cut(readFile(t, "docs/etcd/kubeadm.md"), "\n## "+heading+"\n")
+	_, section, _ := strings.Cut(readFile(t, "docs/etcd/stand-in.md"), "\n## "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	var blocks []block
 	for _, m := range regexp.MustCompile("(?s)(.*?)```\\w+\n(.*?)```").FindAllStringSubmatch(section, -1) {

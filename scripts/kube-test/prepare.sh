@@ -31,6 +31,12 @@ make -s release TARGETS=linux/amd64 VERSION="$VERSION" DIST="$bin"
 go -C scripts/conformance build -ldflags "-s -w" -o "$bin/etcd" go.etcd.io/etcd/server/v3
 go -C scripts/conformance build -ldflags "-s -w" -o "$bin/etcdctl" go.etcd.io/etcd/etcdctl/v3
 
+# The chart's tests upgrade from the last release.
+rm -rf "$bin/last"
+bash scripts/last-release.sh "$bin/last"
+go run ./scripts/image -root "$bin/last/bin" -config "$bin/last/scripts/image/sett.json" -name sett \
+  -version "v$(<"$bin/last/cmd/sett/VERSION")" >"$bin/last.oci.tar"
+
 # Kubernetes' programs are links into /opt/bin, which their pods mount.
 install -D "$root/bin/busybox" "$scratch/bin/busybox"
 for program in sh sleep httpd; do ln -s busybox "$scratch/bin/$program"; done

@@ -4,9 +4,12 @@ package kubetest
 
 import (
 	"cmp"
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"net/http"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -114,26 +117,71 @@ func (r *release) resume(i int) {
 	r.remove("pod/", i) // the kubelet would try the mount again only after minutes
 }
 
+// open has the values for a cluster without TLS and tokens.
+const open = "secure: false, insecure: true"
+
 // deploy returns the command that installs or upgrades the release, and keeps earlier values. The image has the
 // chart's default name.
 func deploy(values string) string {
-	return "echo '{" + values + "}' | helm upgrade --install sett deploy/helm/sett --reuse-values -f - --timeout 9m " +
-		"--set image.pullPolicy=Never,resources.requests.cpu=50m,drainSeconds=2,settings.log-format=text "
+	return "echo '{" + values + "}' | helm upgrade --install sett deploy/helm/sett --reset-then-reuse-values -f - " +
+		"--timeout 9m --set image.pullPolicy=Never,resources.requests.cpu=50m,drainSeconds=2,settings.log-format=text "
 }
 
 // install deploys values that may change the Service's address or credentials, and waits for n members.
 func (r *release) install(n int, values string) {
 	r.t.Helper()
 	r.run(deploy(values) + "--wait --wait-for-jobs")
+	r.connect()
+	r.expectMembers(n)
+}
+
+// connect gives r.service the address and the credentials that the release needs.
+func (r *release) connect() {
+	const sett = "kubectl exec sett-0 -- sett "
 	secrets := r.secrets()
 	address := r.list("services")["sett"].Spec.ClusterIP + ":8080"
 	r.service = client{url: "http://" + address, hostHeader: r.serviceName(), token: string(secrets["sett-admin/token"])}
-	if authority := secrets["sett-tls/ca.crt"]; authority != nil {
-		r.service.url = "https://" + address
-		r.service.tls = clientTLS(r.t, authority, secrets["sett-tls/tls.crt"], secrets["sett-tls/tls.key"])
-		r.service.tls.ServerName = r.serviceName()
+	if strings.Contains(r.run("kubectl get statefulset/sett -o yaml"), "SETT_SECURE") {
+		r.run(sett + "policy put test --cluster auth --timeout 2m")
+		r.service.token = r.run(sett + "token create test-$RANDOM --policy test --timeout 2m --output raw 2>/dev/null")
+		r.service.tls = &tls.Config{RootCAs: x509.NewCertPool()}
+		r.service.tls.RootCAs.AppendCertsFromPEM([]byte(r.run(sett + "secret authority /etc/sett/cluster/secret")))
 	}
+	if authority := secrets["sett-tls/ca.crt"]; authority != nil {
+		r.service.tls = clientTLS(r.t, authority, secrets["sett-tls/tls.crt"], secrets["sett-tls/tls.key"])
+	}
+	if r.service.tls != nil {
+		r.service.url, r.service.tls.ServerName = "https://"+address, r.serviceName()
+	}
+}
+
+// formAgain installs the release on new volumes, and forms a cluster with the command of the chart's notes.
+func (r *release) formAgain(n int, values string) {
+	r.t.Helper()
+	notes := r.run(deploy(values))
+	r.expectWaiting(0)
+	r.await(regexp.MustCompile(`kubectl .* init .*`).FindString(notes))
+	r.clusterID = ""
+	r.connect()
 	r.expectMembers(n)
+}
+
+// expectWaiting checks that no job can form a cluster, and that the pods wait for sett init.
+func (r *release) expectWaiting(pods ...int) {
+	r.t.Helper()
+	r.run(`kubectl get jobs -o json |
+		jq -e '[.items[] | select(.metadata.name | test("-init-"))] | length > 0 and all(.status.succeeded == 1)'`)
+	for _, i := range pods {
+		await(r.t, "an empty pod that waits", func() error {
+			_, err := r.try("kubectl exec " + pod(i) + " -- sett health --endpoints http://127.0.0.1:8090")
+			if err == nil {
+				r.t.Fatalf("%s has formed a second cluster", pod(i))
+			} else if strings.Contains(err.Error(), "sett init") {
+				return nil
+			}
+			return err
+		})
+	}
 }
 
 func (r *release) serviceName() string { return "sett." + r.namespace + ".svc.cluster.local" }

@@ -19,7 +19,7 @@ const (
 	render    = "helm template sett" + oldest
 	store     = "helm upgrade --install sett deploy/helm/sett --no-hooks "
 	apply     = "kubectl apply --server-side --validate=strict --warnings-as-errors -f -"
-	generated = "--set tls.enabled=true,auth.enabled=true "
+	generated = "--set tls.enabled=true "
 )
 
 // testTemplates tests the chart's objects, and starts no pod.
@@ -65,7 +65,10 @@ func badValuesAreRejected(t *testing.T) {
 	} {
 		h.refuses(render+"-f -"+input(values), "schema(s)", cause)
 	}
-	h.refuses(render+"--set secure=true,auth.enabled=true", "set auth.enabled to false")
+	h.refuses(render+"--set auth.enabled=true", "set auth.enabled=false")
+	h.refuses(render+"--set secure=false", "insecure=true")
+	h.refuses(render+"--set insecure=true", "secure=false")
+	h.run(render + "--set secure=true,bootstrap=false,auth.enabled=false")
 	h.refuses("helm template a.b"+oldest, "set fullnameOverride")
 }
 
@@ -73,8 +76,8 @@ func badValuesAreRejected(t *testing.T) {
 func existingSecretsRenderTheSame(t *testing.T) {
 	first := firstHost(t).run(render + "-f values/gitops.yaml")
 	second := firstHost(t).run(render + "-f values/gitops.yaml")
-	if second != first || strings.Contains(first, "kind: Secret") {
-		t.Errorf("the output differs, or has a secret:\n%s\n%s", first, second)
+	if second != first || strings.Contains(first, "kind: Secret") || strings.Contains(first, `"init"`) {
+		t.Errorf("the output differs, has a secret, or forms a cluster:\n%s\n%s", first, second)
 	}
 }
 
@@ -84,8 +87,8 @@ func nodeAcceptsRenderedSettings(t *testing.T) {
 	must(t, yaml.Unmarshal([]byte(h.run(render+"-f values/everything.yaml -s templates/configmap.yaml")), &files))
 	settings := h.run("sett serve --config - --print-config" + input(files.Data["sett-4.yaml"]))
 	for _, want := range []string{
-		`bootstrap-expect\W+5\b`, `max-value-bytes\W+(16MiB|16777216)`, `compression\W+zstd`, `backup-keep\W+28`,
-		`allowed-hosts\W+sett.example\W+127.0.0.1\W+sett-0.sett-headless.default.svc.k8s.example`,
+		`max-value-bytes\W+(16MiB|16777216)`, `compression\W+zstd`, `backup-keep\W+28`,
+		`allowed-hosts\W+sett.example\W+sett\W.*\Wsett-8.sett-headless.default.svc.k8s.example`,
 	} {
 		if !regexp.MustCompile(want).MatchString(settings) {
 			t.Errorf("%s is not in\n%s", want, settings)
@@ -159,12 +162,12 @@ func generatedSecretsSurvive(t *testing.T) {
 	r := releaseWithoutPods(t)
 	r.run(store + generated)
 	first := r.secrets()
-	if len(first) != 5 {
-		t.Fatalf("got %d keys in secrets, want the cluster secret, the token and three for TLS", len(first))
+	if len(first) != 4 {
+		t.Fatalf("got %d keys in secrets, want the cluster secret and three for TLS", len(first))
 	}
 	for _, command := range []string{
 		store + generated + "--set replicaCount=5", store + "--reset-values", "helm rollback sett 1 --no-hooks",
-		"helm uninstall sett", store + generated, store + generated + "--set auth.key=a,clusterSecret.key=b",
+		"helm uninstall sett", store + generated, store + generated + "--set clusterSecret.key=b",
 	} {
 		r.run(command)
 		if !maps.EqualFunc(r.secrets(), first, bytes.Equal) {
@@ -179,15 +182,16 @@ func generatedSecretsSurvive(t *testing.T) {
 		}
 	}
 	r.refuses(render+generated+"-s templates/secrets.yaml | "+apply+" --force-conflicts",
-		`"sett-cluster" is invalid`, `"sett-admin" is invalid`, `"sett-tls" is invalid`)
+		`"sett-cluster" is invalid`, `"sett-tls" is invalid`)
 }
 
 func existingSecretsAreChecked(t *testing.T) {
 	r := releaseWithoutPods(t)
 	long := strings.Repeat("x", 24)
 	r.run(`kubectl create secret generic own --from-literal={token=password,long=` + long + `,tls.crt=x,tls.key=x}$'\n'`)
-	r.refuses(store+"--set auth.enabled=true,auth.existingSecret=own", "has 8 characters")
+	r.refuses(store+"--set secure=false,auth.existingSecret=own", "has 8 characters")
+	r.refuses(store+"--set bootstrap=false", "would form a new cluster")
 	r.refuses(store+"--set tls.enabled=true,tls.existingSecret=own", "no key ca.crt")
 	r.refuses(store+"--set clusterSecret.existingSecret=own", "no key cluster-secret")
-	r.run(store + "--set auth.enabled=true,auth.existingSecret=own,auth.key=long")
+	r.run(store + "--set secure=false,auth.existingSecret=own,auth.key=long")
 }

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/settkv/sett/internal/testing/check"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/test/check"
+	"github.com/settkv/sett/test/long"
 )
 
 const product = `package p

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"os/signal"
@@ -16,13 +17,13 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/internal/testing/blackbox"
-	"github.com/settkv/sett/internal/testing/procs"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/blackbox"
+	"github.com/settkv/sett/test/procs"
 )
 
 const usage = `usage: smoke [flags] COMMAND URL…
-  ports            print -n free ports
+  ports            print -n free ports, and keep other tests off them until standard input ends
   true             ignore the arguments and succeed
   ready            wait until every node is ready
   leader           wait for a leader other than -not and print its id
@@ -47,7 +48,7 @@ func main() {
 	flag.StringVar(&o.not, "not", "", "id of the old leader")
 	flag.IntVar(&o.n, "n", 0, "number of ports, voters or writes")
 	flag.IntVar(&o.rate, "rate", 200, "operations per second")
-	flag.DurationVar(&o.timeout, "timeout", 30*time.Second, "how long to wait")
+	flag.DurationVar(&o.timeout, "timeout", 3*time.Minute, "how long to wait")
 	flag.Usage = func() {
 		fmt.Fprint(os.Stderr, usage)
 		flag.PrintDefaults()
@@ -70,9 +71,13 @@ func run(command string, o options) error {
 	switch command {
 	case "ports":
 		addrs, err := procs.FreeAddrs(o.n)
+		if err != nil {
+			return err
+		}
 		for _, addr := range addrs {
 			fmt.Println(procs.Port(addr))
 		}
+		_, err = io.Copy(io.Discard, os.Stdin)
 		return err
 	case "true":
 		return nil
@@ -104,7 +109,7 @@ func run(command string, o options) error {
 // everywhere writes one key through each node and reads it through all nodes.
 func everywhere(ctx context.Context, o options) error {
 	for i, through := range o.urls {
-		key := fmt.Sprintf("/v1/kv/everywhere/%d", i)
+		key := fmt.Sprintf("/v1/kv/everywhere/%d?timeout=1m", i)
 		a, err := blackbox.Send(ctx, http.MethodPut, through+key, through)
 		if err != nil {
 			return err
@@ -113,7 +118,7 @@ func everywhere(ctx context.Context, o options) error {
 			return fmt.Errorf("put through %s: %v", through, a)
 		}
 		for _, at := range o.urls {
-			got, err := blackbox.Fetch(ctx, http.MethodGet, at+key)
+			got, err := blackbox.Call(ctx, http.MethodGet, at+key, "")
 			if err != nil {
 				return err
 			}

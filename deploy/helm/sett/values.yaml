@@ -1,17 +1,20 @@
 # docs/run/kubernetes.md in Sett's repository is the manual of this chart.
+# `helm get notes RELEASE` prints the commands for your values, such as the one that forms a new cluster.
 
 # 1, 3, 5, 7 or 9. Change it here and not with kubectl scale, which would not remove members.
+# Until the Service has dropped a removed pod, that pod applies nothing, and responds with 503. On etcd's API it
+# responds with Unavailable, and closes its gRPC connections within about two seconds.
 replicaCount: 3
 
-# TLS and tokens from the first request, both from the cluster secret. The pods form a cluster only when you run
-# `sett init`, whatever bootstrap says. It replaces auth; tls.enabled is only for certificates of your own.
-secure: false
+# TLS and tokens from the first request, both from the cluster secret. false needs insecure or auth.existingSecret.
+# Each pod makes its own certificate, for the names of both Services and for tls.extraNames.
+secure: true
 
-# For the trial of an upgrade: with 4, helm rollback can return to 0.2.0. 0 is off.
+# With secure: false, serve everybody who reaches the pods, without a token.
+insecure: false
+
+# For the trial of an upgrade: with 5, helm rollback can return to 0.3.0. 0 is off.
 holdFeatureLevel: 0
-
-# Form a new cluster if the volumes of all pods are empty. With false, the pods wait for their data instead.
-bootstrap: true
 
 image:
   repository: sett # with the registry, without the tag
@@ -27,23 +30,23 @@ commonLabels: {}
 
 # Settings of `sett serve`, such as {history-retention: 24h, badger: {compression: zstd}}. A change restarts the pods in turn.
 # The schema rejects unknown names, and those that the chart sets itself: addresses, formation, secrets, certificates and backups.
+# The chart adds the names of its Services to allowed-hosts.
 settings: {}
 
 clusterSecret:
   # A Secret with the output of `sett secret new`. Without it the chart generates one.
   # Required with `helm template` and Argo CD, which can't read the generated one back.
+  #   kubectl create secret generic sett --from-literal=cluster-secret="$(sett secret new)"
   existingSecret: ""
   key: cluster-secret # in existingSecret
 
 auth:
-  # Require tokens. Setting this back to false does not open the cluster.
-  enabled: false
-  # A Secret with the administrator's token, 24 random characters or more. Without it the chart generates one.
+  # With secure: false, for a cluster that requires tokens: a Secret with an administrator's token, for the jobs.
   existingSecret: ""
   key: token # in existingSecret
 
 tls:
-  # TLS for the clients of both APIs. Traffic between the nodes is always encrypted.
+  # TLS for clients from a Secret, in place of the certificate of secure. Traffic between the nodes is always encrypted.
   enabled: false
   # A Secret with tls.crt, tls.key and ca.crt. Without it and without issuerRef, the chart generates one for ten years.
   existingSecret: ""
@@ -139,6 +142,7 @@ livenessProbe: {periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
 # It takes longer to fail than an election lasts.
 readinessProbe: {periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 3}
 # The pause after a pod is ready, before the next one is updated. A pod that has lost its data gets its vote back in it.
+# Older versions of Kubernetes skip it for parallel pods.
 minReadySeconds: 5
 # How long a pod goes on serving while the Services drop it.
 drainSeconds: 5
@@ -147,7 +151,7 @@ extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
 
-# The jobs that remove members, add members and enable tokens.
+# The jobs that form the cluster, remove members and add members.
 jobs:
   podLabels: {}
   podAnnotations: {}

@@ -4,7 +4,7 @@
 //
 // Invariants:
 //
-//   - one door: no other package uses unsafe, reflect or go:linkname on Badger. The import rules check that.
+//   - one door: no other package uses unsafe, reflect or go:linkname on Badger.
 //     (Package raftstore uses reflect on raft-badger, only to get its *badger.DB.)
 //   - no pointer escapes: no method returns the address of one of Badger's fields. Each takes Badger's lock itself, unless
 //     its comment says what the caller must rule out.

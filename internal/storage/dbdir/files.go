@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/files"
 )
 
 // LogHeaderBytes is the size of a value log's header: the key id and the base of the initialisation vectors.

@@ -10,7 +10,7 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 
 	"github.com/settkv/sett/internal/storage/dbdir"
-	"github.com/settkv/sett/internal/testing/badgertest"
+	"github.com/settkv/sett/test/badgertest"
 )
 
 var testMasterKey = []byte("0123456789abcdef")

@@ -1,16 +1,19 @@
 package recovery
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	badger "github.com/dgraph-io/badger/v2"
 	sst "github.com/dgraph-io/badger/v2/table"
+	"github.com/gofrs/flock"
 
-	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/files"
 	"github.com/settkv/sett/internal/storage/dbdir"
 )
 
@@ -28,6 +31,7 @@ func Guard(opt badger.Options, open func() error) (err error) {
 	if !present {
 		return open()
 	}
+	awaitUnlocked(opt)
 	defer func() {
 		if err != nil && !opt.ReadOnly {
 			dbdir.MarkOpen(opt.Dir)
@@ -41,6 +45,20 @@ func Guard(opt badger.Options, open func() error) (err error) {
 		return fmt.Errorf("%w: %w", dbdir.ErrCorrupt, err)
 	}
 	return nil
+}
+
+// awaitUnlocked gives the lock of an earlier open some seconds to end. Badger unlocks a directory by closing it, but a
+// child process that is just being started shares the descriptor until its exec. Badger reports a lock that stays.
+func awaitUnlocked(opt badger.Options) {
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	lock := flock.New(opt.Dir, flock.SetFlag(os.O_RDONLY))
+	defer lock.Close() // it unlocks for child processes too
+	try := lock.TryLockContext
+	if opt.ReadOnly {
+		try = lock.TryRLockContext
+	}
+	_, _ = try(ctx, time.Millisecond)
 }
 
 // OpenManaged is badger.OpenManaged within Guard.

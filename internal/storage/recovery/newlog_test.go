@@ -9,7 +9,7 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 
 	"github.com/settkv/sett/internal/storage/dbdir"
-	"github.com/settkv/sett/internal/testing/badgertest"
+	"github.com/settkv/sett/test/badgertest"
 )
 
 // Some file systems write the length of a file before its content. After a power cut, the parts of a file that were not

@@ -10,8 +10,8 @@ import (
 
 	badger "github.com/dgraph-io/badger/v2"
 
-	"github.com/settkv/sett/internal/base/files"
-	"github.com/settkv/sett/internal/testing/badgertest"
+	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/test/badgertest"
 )
 
 func filesIn(t *testing.T, dir string) map[string]string {

@@ -12,9 +12,9 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 
 	"github.com/settkv/sett/internal/storage/dbdir"
-	"github.com/settkv/sett/internal/testing/badgertest"
-	"github.com/settkv/sett/internal/testing/crash"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/test/badgertest"
+	"github.com/settkv/sett/test/crash"
+	"github.com/settkv/sett/test/long"
 )
 
 func count(t *testing.T, dir string) int {

@@ -12,8 +12,8 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 
 	"github.com/settkv/sett/internal/storage/dbdir"
-	"github.com/settkv/sett/internal/testing/badgertest"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/test/badgertest"
+	"github.com/settkv/sett/test/long"
 )
 
 func seeded(t *testing.T) *rand.Rand {

@@ -34,6 +34,8 @@ const (
 
 	// missingTailBytes is the number of trailing zeros that identify a torn write: the file had already grown, but the
 	// end of the data never reached the disk. No complete write ends with so many zeros.
+	// Recovery can't always tell a corrupt last entry from a torn one if the checksum of that entry ends with a zero
+	// byte.
 	missingTailBytes = 64
 
 	// sectorBytes is the size of the unit that a disk writes completely or not at all. File systems write blocks that

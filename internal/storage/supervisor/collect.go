@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/storage/dbdir"
+	"github.com/settkv/sett/internal/wait"
 )
 
 // collection is the state of a Database's value-log collection.
@@ -25,7 +25,7 @@ type collection struct {
 // and at once if there is a new file, or if a write may have freed an older one. The round after the last write may come
 // before the flush of its memtable, so another round follows it.
 func (s *Supervisor) collect(ctx context.Context) error {
-	for sleep.For(ctx, sleep.UntilTick(min(s.cfg.CollectEvery, s.cfg.PollInterval))) {
+	for wait.For(ctx, wait.UntilTick(min(s.cfg.CollectEvery, s.cfg.PollInterval))) {
 		for _, d := range s.databases {
 			select {
 			case <-d.collection.token:

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/files"
 	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/internal/storage/tree"
 )
@@ -186,6 +186,7 @@ func (d *Database) Replace(what string, f func() error) error {
 // If a synced write grows a file, the disk needs a second step to store the new length. With the length set in advance,
 // only the data has to be synced. Badger truncates the file to its content when it opens or closes it, or moves on to
 // the next file.
+// On ext4 the length goes through the journal, for which the writes of all files wait.
 func (d *Database) extend() {
 	if d.cfg.LogFileBytes == 0 || !d.life.TryLock() {
 		return

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/settkv/sett/internal/storage/dbdir"
-	"github.com/settkv/sett/internal/testing/badgertest"
+	"github.com/settkv/sett/test/badgertest"
 )
 
 // A link to a device that can't be synced shows whether a write syncs the file of that name.

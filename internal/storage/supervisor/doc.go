@@ -3,6 +3,8 @@
 // process. It also holds writes back while level 0 is full, deletes old value logs, and closes the databases in order.
 //
 // Each call of a database runs between Database.Enter and Leave, and each write within Database.Write.
+// One type has all these tasks, because the order in which they stop is the hard part. Full merges are left to the
+// engine, which alone knows what is garbage.
 //
 // Invariants:
 //

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/settkv/sett/internal/base/sleep"
 	"github.com/settkv/sett/internal/storage/dbdir"
+	"github.com/settkv/sett/internal/wait"
 )
 
 var (
@@ -237,7 +237,7 @@ const (
 // AwaitSpace waits until size more bytes can be written with StopBytes left free. If compactions don't free the space in
 // time, the Supervisor fails. It fails at once if less than half of StopBytes would be left.
 func (s *Supervisor) AwaitSpace(size int64) error {
-	for waited := new(sleep.Stopwatch); ; {
+	for waited := new(wait.Stopwatch); ; {
 		if err := s.measure(); err != nil {
 			return err
 		}
@@ -295,7 +295,7 @@ func (s *Supervisor) noSpace() error {
 // If the process is paused during a write, the write seems to hang for the length of the pause. So only the time in
 // which this loop was running counts towards StallTimeout.
 func (s *Supervisor) watch() {
-	var awake sleep.Stopwatch
+	var awake wait.Stopwatch
 	moved := make([]time.Duration, len(s.databases)) // the reading of awake when each database last made progress
 	var briefs uint64
 	var briefMoved time.Duration
@@ -335,6 +335,7 @@ func (s *Supervisor) watch() {
 //
 // After a failure Close does not wait. It leaves the databases open, for the next start to recover, and returns the
 // failure. Closing them would write, and could hang on a full or failing disk.
+// It would also record a replay position behind misplaced entries.
 func (s *Supervisor) Close() error {
 	s.closeOnce.Do(func() {
 		s.closing.Store(true)

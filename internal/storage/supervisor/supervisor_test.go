@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/storage/dbdir"
-	"github.com/settkv/sett/internal/testing/badgertest"
+	"github.com/settkv/sett/test/badgertest"
 )
 
 // kept is a Supervisor with a fake database and a fake disk.

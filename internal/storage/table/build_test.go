@@ -15,8 +15,8 @@ import (
 	"github.com/golang/snappy"
 
 	"github.com/settkv/sett/internal/storage/dbdir"
-	"github.com/settkv/sett/internal/testing/badgertest"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/test/badgertest"
+	"github.com/settkv/sett/test/long"
 )
 
 // TestBuilderWritesBadgersFormat compares the files of both builders. Encrypted ones differ by chance, and those with

@@ -12,4 +12,6 @@
 //   - Badger's format: for the same entries and block limits, a Builder writes the bytes that Badger's builder writes.
 //   - bounded memory: a Builder holds one chunk of its table. When readers hold too many blocks together, a Scan that
 //     rests frees its own, and a Recent takes no more.
+//
+// It maps no file. Even with MADV_RANDOM, one block would take several page faults in a row.
 package table

@@ -14,7 +14,7 @@ import (
 	"github.com/dgraph-io/badger/v2/y"
 
 	"github.com/settkv/sett/internal/storage/dbdir"
-	"github.com/settkv/sett/internal/testing/badgertest"
+	"github.com/settkv/sett/test/badgertest"
 )
 
 const pagedKeys = 2000

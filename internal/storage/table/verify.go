@@ -11,7 +11,7 @@ import (
 	"github.com/dgraph-io/badger/v2/pb"
 	"github.com/dgraph-io/badger/v2/y"
 
-	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/files"
 	"github.com/settkv/sett/internal/storage/badgerhook"
 	"github.com/settkv/sett/internal/storage/dbdir"
 )

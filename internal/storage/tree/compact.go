@@ -14,6 +14,7 @@ import (
 
 	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/internal/storage/table"
+	"github.com/settkv/sett/internal/wait"
 )
 
 // deepLevel divides the levels between the two compactors. The first compacts the levels above it, for which writes may
@@ -60,10 +61,7 @@ func (t *Tree) due(in *opened, first, end int) (j job, due bool) {
 
 func (in *opened) wakeCompactors() {
 	for _, wake := range in.wake {
-		select {
-		case wake <- struct{}{}:
-		default:
-		}
+		wait.Signal(wake)
 	}
 }
 

@@ -2,7 +2,7 @@
 // memtable. A full memtable is flushed as a table of level 0, and a full level is compacted into the next one. A read
 // searches from the newest data to the oldest. Badger keeps the write-ahead log and the manifest.
 //
-// docs/develop/tree.md describes the design, and ADR 0042 the reasons.
+// docs/develop/storage.md describes the design, and docs/design/storage.md the reasons.
 //
 // Invariants:
 //
@@ -14,4 +14,6 @@
 //     only after that.
 //   - first error is final: an error of a read, a flush or a compaction is reported to the owner, and leaves the files as
 //     they are.
+//
+// Badger itself builds each table in a buffer that doubles, which takes a fifth of a busy node's CPU time.
 package tree

@@ -10,7 +10,7 @@ import (
 	sst "github.com/dgraph-io/badger/v2/table"
 	"github.com/dgraph-io/badger/v2/y"
 
-	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/files"
 	"github.com/settkv/sett/internal/storage/badgerhook"
 	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/internal/storage/table"

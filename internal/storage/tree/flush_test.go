@@ -13,8 +13,8 @@ import (
 
 	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/internal/storage/table"
-	"github.com/settkv/sett/internal/testing/badgertest"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/test/badgertest"
+	"github.com/settkv/sett/test/long"
 )
 
 // openManaged opens a new database in which tests set the timestamps. It has no compactors, and is never closed after a failure.

@@ -10,7 +10,7 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 
 	"github.com/settkv/sett/internal/storage/dbdir"
-	"github.com/settkv/sett/internal/testing/badgertest"
+	"github.com/settkv/sett/test/badgertest"
 )
 
 // cachingDrive stands for the drive of a Mac, where only the bytes that a file had at its last full sync are durable.

@@ -8,7 +8,7 @@ import (
 	sst "github.com/dgraph-io/badger/v2/table"
 
 	"github.com/settkv/sett/internal/storage/table"
-	"github.com/settkv/sett/internal/testing/badgertest"
+	"github.com/settkv/sett/test/badgertest"
 )
 
 // TestMerge: a merge can be stopped before each step. The compactions of full levels continue meanwhile, so that writes don't

@@ -9,7 +9,7 @@ import (
 	sst "github.com/dgraph-io/badger/v2/table"
 	"github.com/dgraph-io/badger/v2/y"
 
-	"github.com/settkv/sett/internal/base/files"
+	"github.com/settkv/sett/internal/files"
 	"github.com/settkv/sett/internal/storage/badgerhook"
 	"github.com/settkv/sett/internal/storage/table"
 )
@@ -133,6 +133,7 @@ func (o *output) endTable(b *table.Builder) error {
 
 // pace is called after each chunk. It syncs the chunk, because a sync of the Raft log would otherwise wait behind a
 // whole table. While level 0 is filling up, it skips the sync.
+// Pauses between the chunks would not shorten the latencies.
 func (o *output) pace(file *os.File) error {
 	if !o.flushes {
 		o.tree.Burst.Wait()

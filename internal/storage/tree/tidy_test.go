@@ -9,9 +9,9 @@ import (
 
 	badger "github.com/dgraph-io/badger/v2"
 
-	"github.com/settkv/sett/internal/testing/badgertest"
-	"github.com/settkv/sett/internal/testing/check"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/test/badgertest"
+	"github.com/settkv/sett/test/check"
+	"github.com/settkv/sett/test/long"
 )
 
 // growing is a database with tables of about 55 keys, and what it must hold.

@@ -21,8 +21,8 @@ import (
 	"github.com/settkv/sett/internal/storage/badgerhook"
 	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/internal/storage/table"
-	"github.com/settkv/sett/internal/testing/badgertest"
-	"github.com/settkv/sett/internal/testing/long"
+	"github.com/settkv/sett/test/badgertest"
+	"github.com/settkv/sett/test/long"
 )
 
 // openVerified opens the database. corrupted receives the errors of compactions.

@@ -10,8 +10,8 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/settkv/sett/internal/base/sleep"
-	"github.com/settkv/sett/internal/testing/jobload"
+	"github.com/settkv/sett/internal/wait"
+	"github.com/settkv/sett/test/jobload"
 )
 
 // name is that of the stream, its subject and its consumer.
@@ -53,7 +53,7 @@ func retry(ctx context.Context, try func(context.Context) error) error {
 		attempt, cancel := context.WithTimeout(ctx, time.Second) // a cluster without a leader does not respond
 		err := try(attempt)
 		cancel()
-		if err == nil || !sleep.For(ctx, 50*time.Millisecond) {
+		if err == nil || !wait.For(ctx, 50*time.Millisecond) {
 			return err
 		}
 	}
@@ -125,7 +125,7 @@ func (q *queue) Len(ctx context.Context) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		if info.State.Msgs == 0 || !sleep.For(ctx, 50*time.Millisecond) {
+		if info.State.Msgs == 0 || !wait.For(ctx, 50*time.Millisecond) {
 			return int(info.State.Msgs), nil
 		}
 	}

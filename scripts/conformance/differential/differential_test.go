@@ -1,7 +1,7 @@
 // Package differential sends the same random calls to etcd and to Sett, and compares each response and each event. It
 // kills members of Sett in between, during writes.
 //
-// It tolerates only the differences in known_test.go, which quotes them from docs/reference/etcd-differences.md.
+// It tolerates only the differences in known_test.go, which quotes them from docs/etcd/api.md.
 package differential
 
 import (

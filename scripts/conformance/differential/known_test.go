@@ -37,7 +37,7 @@ const (
 	differences // their number
 )
 
-// quotes has the words with which docs/reference/etcd-differences.md describes each difference.
+// quotes has the words with which docs/etcd/api.md describes each difference.
 var quotes = [differences]string{
 	longKey:            "A put of a key over `max_key_bytes` (4096, at most 28 KiB) fails with `ResourceExhausted`",
 	requestLimits:      "A request may have `max_request_bytes` (32 MiB), and a transaction 100 000 compares",
@@ -54,11 +54,11 @@ var quotes = [differences]string{
 }
 
 func TestToleratedDifferencesAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/reference/etcd-differences.md")
+	page, err := os.ReadFile("../../../docs/etcd/api.md")
 	rig.Must(t, err)
 	for d, quote := range quotes {
 		if quote == "" || !strings.Contains(string(page), quote) {
-			t.Errorf("etcd-differences.md lacks difference %d, %q; document it, or stop tolerating it", d, quote)
+			t.Errorf("docs/etcd/api.md lacks difference %d, %q; document it, or stop tolerating it", d, quote)
 		}
 	}
 }

@@ -25,7 +25,7 @@ var knownToFail = map[string][]string{
 }
 
 func TestKnownFailuresAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/reference/etcd-differences.md")
+	page, err := os.ReadFile("../../../docs/etcd/api.md")
 	rig.Must(t, err)
 	for base, names := range knownToFail {
 		if !slices.ContainsFunc(suites, func(s suite) bool { return path.Base(s.dir) == base }) {
@@ -33,7 +33,7 @@ func TestKnownFailuresAreDocumented(t *testing.T) {
 		}
 		for _, name := range names {
 			if !strings.Contains(string(page), "`"+name+"`") {
-				t.Errorf("etcd-differences.md lacks `%s` of the suite %s; say there why it fails, or make it pass", name, base)
+				t.Errorf("docs/etcd/api.md lacks `%s` of the suite %s; say there why it fails, or make it pass", name, base)
 			}
 		}
 	}

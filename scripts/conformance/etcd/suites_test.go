@@ -108,7 +108,7 @@ func (s suite) run(t *testing.T, program string, long bool, start rig.Starter) {
 		}
 		t.Run(name, func(t *testing.T) {
 			if slices.Contains(failing, name) {
-				t.Skip("SKIPPED: it is known to fail; docs/reference/etcd-differences.md says why")
+				t.Skip("SKIPPED: it is known to fail; docs/etcd/api.md says why")
 			}
 			t.Parallel()
 			rig.Pass(t, program, name, start)

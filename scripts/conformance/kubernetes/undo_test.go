@@ -125,7 +125,8 @@ func startInformer(t *testing.T, api *kubernetes.Clientset) func(want map[types.
 	}
 }
 
-// TestUndoOfANamespace follows docs/use/undo.md after Kubernetes has deleted a namespace and compacted the history.
+// TestUndoOfANamespace follows docs/etcd/stand-in.md after Kubernetes has deleted a namespace and compacted the
+// history.
 func TestUndoOfANamespace(t *testing.T) {
 	program, err := filepath.EvalSymlinks(rig.Program(t))
 	rig.Must(t, err)

@@ -35,7 +35,7 @@ func testFence(t *testing.T, r release) {
 	if out, err := exec.Command(r.etcdutl, "defrag", "--data-dir", m.dir).CombinedOutput(); err == nil {
 		t.Errorf("defrag finds a database:\n%s", out)
 	}
-	for _, gone := range []string{"proxy", "member"} { // a program that embeds etcd ignores proxy
+	for _, gone := range []string{"proxy", "member/snap"} { // a program that embeds etcd ignores proxy
 		rig.Must(t, os.RemoveAll(filepath.Join(m.dir, gone)))
 		for _, s.more = range [][]string{{"--force-new-cluster"}, nil} {
 			s.expectEtcdRefuses()

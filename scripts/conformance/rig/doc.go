@@ -2,6 +2,6 @@
 //
 // The server is the program that CONFORMANCE_SERVER names. It gets etcd's flags, so the suites can run against etcd itself too.
 //
-// _procs is a symbolic link to internal/testing/procs. An import of that path would need Sett's module, whose
+// _procs is a symbolic link to test/procs. An import of that path would need Sett's module, whose
 // requirements would raise the versions of etcd and of other modules here.
 package rig

@@ -113,43 +113,30 @@ func measureLag(t *testing.T, source *site, minute time.Duration) {
 	rig.Await(t, "a lag below a second", func(ctx context.Context) error {
 		rev := source.revision()
 		<-time.After(time.Second)
-		return failure(to.Get(ctx, "a", clientv3.WithRev(rev)))
+		return failure(to.Get(ctx, "a", clientv3.WithRev(rev), clientv3.WithSerializable()))
 	})
 	t.Logf("RESULT after a pause of %v and %d revisions, it caught up within %v, at %.0f more writes a second",
 		minute, missed, time.Since(began), float64(written.Load())/time.Since(began).Seconds())
 }
 
-// probeLag measures the time from the acknowledgement of a write to its event at the standby. stop returns the sorted
+// probeLag measures the time from the acknowledgement of a write until the standby serves it. stop returns the sorted
 // times.
 func (p pair) probeLag() (stop func() []time.Duration) {
-	from := p.source.client()
-	events := p.standby.client().Watch(p.t.Context(), "probe", clientv3.WithRev(p.source.revision()+1))
-	var seen sync.Map
-	go func() {
-		for res := range events {
-			for _, e := range res.Events {
-				seen.Store(e.Kv.ModRevision, time.Now())
+	from, to := p.source.client(), p.standby.client()
+	var lags []time.Duration
+	end := load(p.t, 1, 50, func(ctx context.Context) {
+		res, err := from.Put(ctx, "probe", "")
+		for acknowledged := time.Now(); err == nil; <-time.After(time.Millisecond) {
+			var got *clientv3.GetResponse
+			got, err = to.Get(ctx, "probe", clientv3.WithSerializable())
+			if err == nil && got.Header.Revision >= res.Header.Revision {
+				lags = append(lags, time.Since(acknowledged).Round(time.Millisecond))
+				return
 			}
 		}
-	}()
-	acknowledged := map[int64]time.Time{}
-	end := load(p.t, 1, 50, func(ctx context.Context) {
-		if res, err := from.Put(ctx, "probe", ""); err == nil {
-			acknowledged[res.Header.Revision] = time.Now()
-		}
 	})
-	return func() (lags []time.Duration) {
+	return func() []time.Duration {
 		end()
-		for rev, at := range acknowledged {
-			rig.Await(p.t, "an event", func(context.Context) error {
-				arrived, ok := seen.Load(rev)
-				if !ok {
-					return fmt.Errorf("revision %d is missing", rev)
-				}
-				lags = append(lags, arrived.(time.Time).Sub(at).Round(time.Millisecond))
-				return nil
-			})
-		}
 		slices.Sort(lags)
 		return lags
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -102,6 +103,9 @@ func (p pair) awaitEqual() (want []string) {
 }
 
 func has(s *site, want []string) error {
+	if s.follows() { // a switch compares the leases
+		want = slices.DeleteFunc(slices.Clone(want), func(line string) bool { return strings.HasPrefix(line, "lease ") })
+	}
 	got, err := s.data()
 	if diff := cmp.Diff(want, got); err == nil && diff != "" {
 		return fmt.Errorf("the data differs (-want +got):\n%s", diff)

@@ -11,10 +11,13 @@ import (
 	"testing"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/settkv/sett/scripts/conformance/rig"
 	procs "github.com/settkv/sett/scripts/conformance/rig/_procs"
@@ -142,7 +145,9 @@ type call func(context.Context, *clientv3.Client) error
 func failure[T any](_ T, err error) error { return err }
 
 func get(key string) call {
-	return func(ctx context.Context, c *clientv3.Client) error { return failure(c.Get(ctx, key)) }
+	return func(ctx context.Context, c *clientv3.Client) error {
+		return failure(c.Get(ctx, key, clientv3.WithSerializable()))
+	}
 }
 
 func put(key string) call {
@@ -181,10 +186,28 @@ func (s *site) must(calls ...call) {
 	}
 }
 
-// data describes the revision, the keys and the leases.
+// follows reports whether the site is a standby, which serves only serializable reads of keys.
+func (s *site) follows() bool {
+	var header metadata.MD
+	_ = s.call(func(ctx context.Context, c *clientv3.Client) error { // the caller's next call fails too
+		return failure(pb.NewMaintenanceClient(c.ActiveConnection()).Status(ctx, &pb.StatusRequest{}, grpc.Header(&header)))
+	})
+	return len(header["sett-standby"]) > 0
+}
+
+// newest returns the options for a read of the newest data that the site has.
+func (s *site) newest(more ...clientv3.OpOption) []clientv3.OpOption {
+	if !s.isEtcd && s.follows() {
+		return append(more, clientv3.WithSerializable())
+	}
+	return more
+}
+
+// data describes the revision and the keys, and the leases unless the site follows.
 func (s *site) data() (lines []string, err error) {
 	err = s.call(func(ctx context.Context, c *clientv3.Client) error {
-		keys, err := c.Get(ctx, "", clientv3.WithPrefix())
+		options := s.newest(clientv3.WithPrefix())
+		keys, err := c.Get(ctx, "", options...)
 		if err != nil {
 			return err
 		}
@@ -192,6 +215,9 @@ func (s *site) data() (lines []string, err error) {
 		for _, k := range keys.Kvs {
 			lines = append(lines, fmt.Sprintf("%q=%.40q of %d bytes, created %d, changed %d, version %d, lease %x",
 				k.Key, k.Value, len(k.Value), k.CreateRevision, k.ModRevision, k.Version, k.Lease))
+		}
+		if clientv3.OpGet("", options...).IsSerializable() {
+			return nil
 		}
 		leases, err := c.Leases(ctx)
 		if err != nil {

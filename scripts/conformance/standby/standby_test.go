@@ -91,14 +91,14 @@ func enableLogins(ctx context.Context, c *clientv3.Client) error { return failur
 func (p pair) wantHistory(rev int64) {
 	p.t.Helper()
 	p.standby.must(func(ctx context.Context, c *clientv3.Client) error {
-		return failure(c.Get(ctx, "a", clientv3.WithRev(rev)))
+		return failure(c.Get(ctx, "a", p.standby.newest(clientv3.WithRev(rev))...))
 	})
 }
 
 func (s *site) revision() (rev int64) {
 	s.t.Helper()
 	s.must(func(ctx context.Context, c *clientv3.Client) error {
-		res, err := c.Get(ctx, "a")
+		res, err := c.Get(ctx, "a", s.newest()...)
 		if err == nil {
 			rev = res.Header.Revision
 		}

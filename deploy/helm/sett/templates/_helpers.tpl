@@ -77,8 +77,9 @@ secretName: {{ include "sett.clusterSecret" . | quote }}
 items: [{key: {{ include "sett.key" (list .Values.clusterSecret "cluster-secret") | quote }}, path: secret}]
 {{- end }}
 
+{{/* The Secret with an administrator's token, or nothing. With secure, the cluster secret replaces it. */}}
 {{- define "sett.tokenSecret" -}}
-{{ .Values.auth.existingSecret | default (printf "%s-admin" (include "sett.fullname" .)) }}
+{{ if not .Values.secure }}{{ .Values.auth.existingSecret }}{{ end }}
 {{- end }}
 
 {{/* The key in a Secret. The argument is (list values default). A generated Secret is immutable, so its key is always the default. */}}
@@ -127,14 +128,17 @@ securityContext:
 {{/* The settings that all nodes share, except those that the pod gets as variables. */}}
 {{- define "sett.settings" -}}
 {{- $s := .Values.settings | default dict | deepCopy }}
-{{- $hosts := get $s "allowed-hosts" | default list | toStrings | join "," }}
-{{- if not (regexMatch "(?i)^\\s*(all)?\\s*$" $hosts) }}
-{{- /* The jobs and kubectl exec use these names. All possible pods are listed, so that scaling restarts none. */}}
-{{- $hosts = print $hosts ",127.0.0.1" }}
+{{- $hosts := get $s "allowed-hosts" | default list | toStrings | join "," | trim }}
+{{- if and (ne (lower $hosts) "all") (or $hosts (and .Values.insecure (not .Values.tls.enabled))) }}
+{{- /* An open node serves only the names that it knows. All possible pods are listed, so that scaling restarts none. */}}
+{{- $names := list $hosts }}
+{{- range $name := include "sett.tlsNames" . | fromJsonArray }}
+{{- $names = append $names (trimPrefix "*." $name) }}
 {{- range until 9 }}
-{{- $hosts = printf "%s,%s-%d.%s" $hosts (include "sett.fullname" $) . (include "sett.domain" $) }}
+{{- $names = append $names (replace "*" (printf "%s-%d" (include "sett.fullname" $) .) $name) }}
 {{- end }}
-{{- $_ := set $s "allowed-hosts" $hosts }}
+{{- end }}
+{{- $_ := set $s "allowed-hosts" ($names | compact | uniq | join ",") }}
 {{- end }}
 {{- with .Values.backup }}
 {{- if or .bucket .existingClaim }}
@@ -144,12 +148,21 @@ securityContext:
 {{- toYaml $s }}
 {{- end }}
 
+{{/* The arguments of the sett init that forms the cluster, as a JSON list. The argument is (list $ host). */}}
+{{- define "sett.initArguments" -}}
+{{- $ := index . 0 }}
+{{- $args := list "init" (printf "%s://%s" (include "sett.scheme" $) (index . 1)) "--nodes" (toString $.Values.replicaCount) "--no-context" }}
+{{- if $.Values.tls.clientAuth }}
+{{- $args = concat $args (list "--cert" "/etc/sett/tls/tls.crt" "--key" "/etc/sett/tls/tls.key") }}
+{{- end }}
+{{- toJson $args }}
+{{- end }}
+
 {{/*
 The pod of a job that runs one client command. The argument is (list $ arguments).
 
-The secrets are optional, and the token is there even without auth.enabled. A hook runs before the secrets of its revision exist,
-and after a rollback it meets a cluster that still requires tokens. It uses no service account, which may not exist yet either.
-With secure, the cluster secret replaces the token and the authority.
+The secrets are optional, because a hook runs before the secrets of its revision exist. It uses no service account, which may
+not exist yet either. With secure, the cluster secret replaces the token and the authority.
 */}}
 {{- define "sett.jobTemplate" -}}
 {{- $ := index . 0 }}
@@ -157,16 +170,16 @@ With secure, the cluster secret replaces the token and the authority.
 {{- range until (int $.Values.replicaCount) }}
 {{- $endpoints = append $endpoints (printf "%s://%s-%d.%s:8080" (include "sett.scheme" $) (include "sett.fullname" $) . (include "sett.domain" $)) }}
 {{- end }}
-{{- $secrets := dict "SETT_TOKEN" (list (include "sett.tokenSecret" $) (include "sett.key" (list $.Values.auth "token"))) }}
-{{- if $.Values.tls.enabled }}
-{{- $tls := include "sett.tlsSecret" $ }}
-{{- $_ := set $secrets "SETT_CACERT" (list $tls "ca.crt") }}
+{{- $secrets := dict }}
+{{- with include "sett.tokenSecret" $ }}
+{{- $_ := set $secrets "SETT_TOKEN" (list . (include "sett.key" (list $.Values.auth "token"))) }}
+{{- end }}
+{{- if and $.Values.tls.enabled (not $.Values.secure) }}
+{{- $_ := set $secrets "SETT_CACERT" (list (include "sett.tlsSecret" $) "ca.crt") }}
+{{- end }}
 {{- if $.Values.tls.clientAuth }}
+{{- $tls := include "sett.tlsSecret" $ }}
 {{- $_ := merge $secrets (dict "SETT_CERT" (list $tls "tls.crt") "SETT_KEY" (list $tls "tls.key")) }}
-{{- end }}
-{{- end }}
-{{- if $.Values.secure }}
-{{- $secrets = omit $secrets "SETT_TOKEN" "SETT_CACERT" }}
 {{- end -}}
 metadata:
   labels:
@@ -194,13 +207,20 @@ spec:
         {{- end }}
       resources:
         {{- toYaml $.Values.jobs.resources | nindent 8 }}
-  {{- if $.Values.secure }}
+  {{- $forms := eq (first (index . 1)) "init" }}
+  {{- if or $.Values.secure $forms }}
       volumeMounts:
         - {name: cluster, mountPath: /etc/sett/cluster, readOnly: true}
+        {{- if and $forms $.Values.tls.clientAuth }}
+        - {name: tls, mountPath: /etc/sett/tls, readOnly: true}
+        {{- end }}
   volumes:
     - name: cluster
       secret:
         {{- include "sett.clusterSecretSource" $ | nindent 8 }}
-        optional: true
+        optional: {{ not $forms }}
+    {{- if and $forms $.Values.tls.clientAuth }}
+    - {name: tls, secret: {secretName: {{ include "sett.tlsSecret" $ | quote }}}}
+    {{- end }}
   {{- end }}
 {{- end }}

@@ -1,14 +1,7 @@
 {{- /*
-Each pod has a file of its own, and bootstrap-expect is the number of files. So pod i always expects more than i nodes, and a
-cluster forms only when the pods 0 to replicaCount-1 are all empty. Pods that are added later can't form a second one: a pod
-that sees an outdated ConfigMap, or that kubectl scale has added, has no file and does not start.
-
-The number is not in the pod template, so that scaling restarts no pod.
-
-With secure, only a person forms the cluster. A job could not tell the first install from one after the loss of all volumes.
+Each pod has a file of its own, so a pod that kubectl scale has added does not start. It would become a member, and nothing
+would remove that member when the pod goes.
 */ -}}
-{{- $settings := include "sett.settings" . | fromYaml }}
-{{- $_ := set $settings "bootstrap-expect" (ternary (int .Values.replicaCount) 0 (and .Values.bootstrap (not .Values.secure))) -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -16,5 +9,5 @@ metadata:
 data:
   {{- range until (int .Values.replicaCount) }}
   {{ include "sett.fullname" $ }}-{{ . }}.yaml: |
-    {{- toYaml $settings | nindent 4 }}
+    {{- include "sett.settings" $ | nindent 4 }}
   {{- end }}

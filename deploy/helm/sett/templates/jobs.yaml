@@ -33,17 +33,3 @@ spec:
   template:
     {{- $template | nindent 4 }}
 {{- end }}
-{{- if .Values.auth.enabled }}
----
-apiVersion: batch/v1
-kind: Job
-metadata:
-  {{- include "sett.metadata" (list . "-auth") | nindent 2 }}
-  annotations:
-    helm.sh/hook: post-install,post-upgrade
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-spec:
-  backoffLimit: 6
-  template:
-    {{- include "sett.jobTemplate" (list . (list "auth" "enable" "--use-token" "--timeout" "4m")) | nindent 4 }}
-{{- end }}

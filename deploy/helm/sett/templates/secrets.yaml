@@ -26,12 +26,6 @@ data:
 {{- end }}
 {{- end }}
 
-{{- with .Values.auth }}
-{{- if and .enabled (not .existingSecret) }}
-{{- include "sett.secret" (list $ "-admin" "Opaque" (dict "token" (print "sett_" (randAlphaNum 43) | b64enc))) }}
-{{- end }}
-{{- end }}
-
 {{- with .Values.tls }}
 {{- if and .enabled (not .existingSecret) (not .certManager.issuerRef) }}
 {{- $name := include "sett.fullname" $ }}

@@ -1,5 +1,6 @@
 {{- $name := include "sett.fullname" . }}
 {{- $domain := include "sett.domain" . }}
+{{- $token := include "sett.tokenSecret" . }}
 {{- $backup := .Values.backup -}}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -57,6 +58,7 @@ spec:
             - {name: SETT_CONFIG, value: "/etc/sett/config/$(SETT_ID).yaml"}
             - {name: SETT_CLUSTER_SECRET_FILE, value: /etc/sett/cluster/secret}
             - {name: SETT_JOIN, value: "{{ $domain }}:7946"}
+            - {name: SETT_HOME, value: "$(SETT_ID).{{ $domain }}"}
             - {name: SETT_PROBE_ADDR, value: "0.0.0.0:8090"}
             - {name: SETT_HTTP_ADVERTISE, value: "$(SETT_ID).{{ $domain }}:8080"}
             {{- if .Values.etcd.enabled }}
@@ -70,7 +72,9 @@ spec:
             {{- with .Values.holdFeatureLevel }}
             - {name: SETT_HOLD_FEATURE_LEVEL, value: {{ quote . }}}
             {{- end }}
-            {{- if .Values.secure }}
+            {{- if .Values.insecure }}
+            - {name: SETT_INSECURE, value: "true"}
+            {{- else if .Values.secure }}
             - {name: SETT_SECURE, value: "true"}
             {{- if not .Values.tls.enabled }}
             {{- /* curl and OpenSSL ignore a wildcard before a single label, so the pod's short name is listed too. */}}
@@ -95,7 +99,7 @@ spec:
             - {name: SETT_CERT, value: /etc/sett/tls/tls.crt}
             - {name: SETT_KEY, value: /etc/sett/tls/tls.key}
             {{- end }}
-            {{- if .Values.auth.enabled }}
+            {{- if $token }}
             - {name: SETT_TOKEN_FILE, value: /etc/sett/admin/token}
             {{- end }}
             {{- with .Values.extraEnv }}
@@ -135,7 +139,7 @@ spec:
             {{- if .Values.tls.enabled }}
             - {name: tls, mountPath: /etc/sett/tls, readOnly: true}
             {{- end }}
-            {{- if .Values.auth.enabled }}
+            {{- if $token }}
             - {name: admin, mountPath: /etc/sett/admin, readOnly: true}
             {{- end }}
             {{- if $backup.existingClaim }}
@@ -159,10 +163,10 @@ spec:
           secret:
             secretName: {{ include "sett.tlsSecret" . | quote }}
         {{- end }}
-        {{- if .Values.auth.enabled }}
+        {{- if $token }}
         - name: admin
           secret:
-            secretName: {{ include "sett.tokenSecret" . | quote }}
+            secretName: {{ quote $token }}
             items: [{key: {{ include "sett.key" (list .Values.auth "token") | quote }}, path: token}]
         {{- end }}
         {{- with $backup.existingClaim }}

@@ -4,7 +4,6 @@ imagePullSecrets: [{name: registry}]
 clusterDomain: k8s.example
 commonLabels: {team: "1"}
 settings: {allowed-hosts: [sett.example], max-value-bytes: 16777216, badger: {compression: zstd}}
-auth: {enabled: true}
 tls: {enabled: true, clientAuth: true, extraNames: [sett.example], certManager: {issuerRef: {name: ca, kind: ClusterIssuer}}}
 service: {type: LoadBalancer, ports: {http: 443}, loadBalancerSourceRanges: [192.0.2.0/24], annotations: {a: "b: c"}}
 persistence: {size: 1Ti, storageClass: fast, annotations: {a: b}}

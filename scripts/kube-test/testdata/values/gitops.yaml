@@ -1,6 +1,6 @@
-bootstrap: false
+secure: false
 clusterSecret: {existingSecret: secrets}
-auth: {enabled: true, existingSecret: secrets}
+auth: {existingSecret: secrets}
 tls: {enabled: true, existingSecret: certificate}
 backup: {existingClaim: backups}
 networkPolicy: {enabled: true}

@@ -1,4 +1,6 @@
 replicaCount: 1
+secure: false
+insecure: true
 etcd: {enabled: false}
 service: {type: NodePort}
 persistence: {enabled: false}

@@ -1,3 +1,2 @@
-secure: true
-holdFeatureLevel: 4
+holdFeatureLevel: 5
 tls: {extraNames: [sett.example]}

@@ -1,6 +1,0 @@
-package etcdapi
-
-import "github.com/settkv/sett/internal/front/gate"
-
-// Gate returns the server's gate, so that a test can fill its accounts.
-func (s *Server) Gate() *gate.Gate { return s.gate }

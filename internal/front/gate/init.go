@@ -1,8 +1,0 @@
-package gate
-
-import "context"
-
-// Init makes one attempt to form a cluster, unless this node has one.
-func (s Session) Init(ctx context.Context, nodes int) (formed bool, err error) {
-	return run(s.write, "", nil, func() (bool, error) { return s.c.backend.Init(s.c.bound(ctx), nodes) })
-}

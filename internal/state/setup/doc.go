@@ -1,5 +1,0 @@
-// Package setup plans how a cluster gets the tokens, users and policies of another one (ADR 0053).
-//
-// A [Plan] is for package transfer. It never deletes a token or a policy, and never opens a closed cluster. A [Mirror]
-// is for a standby, which follows deletions too.
-package setup

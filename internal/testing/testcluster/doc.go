@@ -1,4 +1,0 @@
-// Package testcluster runs a cluster of Sett nodes inside one test process, over a network in which the test injects
-// faults. Only that network and the timing of membership differ from production: the nodes have databases on disk, use Raft and HTTP
-// over internal/testing/faultnet, and gossip over loopback.
-package testcluster

@@ -1,0 +1,34 @@
+package wait
+
+import (
+	"context"
+	"time"
+)
+
+// For blocks for d and returns true. It returns false if ctx ends first.
+func For(ctx context.Context, d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// UntilTick returns the time until the clock's next multiple of period: more than a tenth of period, and at most eleven tenths.
+// Periodic jobs that wait for it run at the same instants. An idle process then wakes once for all of them, and waking costs
+// more than their work.
+func UntilTick(period time.Duration) time.Duration {
+	now := time.Now()
+	return now.Add(period / 10).Truncate(period).Add(period).Sub(now)
+}
+
+// Signal wakes the goroutine that waits for ch, which has a buffer of one. It never blocks.
+func Signal(ch chan<- struct{}) {
+	select {
+	case ch <- struct{}{}:
+	default:
+	}
+}

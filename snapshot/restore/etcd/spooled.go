@@ -1,0 +1,87 @@
+package etcd
+
+import (
+	"encoding/binary"
+	"io"
+
+	"github.com/settkv/sett/snapshot/etcdfile"
+)
+
+const (
+	// The first page of a snapshot has the size of a page u32, and the top page of the tree of all buckets u64.
+	pageSizeAt = etcdfile.PageHeadBytes + 8
+	rootAt     = etcdfile.PageHeadBytes + 16
+	// A bucket begins with its top page u64. If that is 0, its only page follows after bucketHeadBytes.
+	bucketHeadBytes = 16
+)
+
+// spooled reads small buckets of a snapshot. bbolt can't, because it maps its file, which would have to be in plain
+// text. Like bbolt, spooled may panic on a corrupt page: see file.guard.
+type spooled struct {
+	in        io.ReaderAt
+	pageBytes uint64
+	left      uint64 // bytes that may still be read
+}
+
+// each is like file.each.
+func (s *spooled) each(bucket string, do func(k, v []byte) error) error {
+	meta, err := s.read(0, rootAt+bucketHeadBytes)
+	if err != nil {
+		return err
+	}
+	if string(meta[etcdfile.PageHeadBytes:][:len(etcdfile.Magic)]) != etcdfile.Magic {
+		return corrupt("it is not a database of bbolt")
+	}
+	s.pageBytes = uint64(binary.LittleEndian.Uint32(meta[pageSizeAt:]))
+	return s.walkTree(binary.LittleEndian.Uint64(meta[rootAt:]), 0, func(name, head []byte) error {
+		if string(name) != bucket {
+			return nil
+		}
+		if top := binary.LittleEndian.Uint64(head); top != 0 {
+			return s.walkTree(top, 0, do)
+		}
+		return s.walkPage(head[bucketHeadBytes:], 0, do)
+	})
+}
+
+func (s *spooled) read(at, size uint64) ([]byte, error) {
+	if size > s.left {
+		return nil, corrupt("its users and roles fill too many pages")
+	}
+	s.left -= size
+	b := make([]byte, size)
+	if _, err := s.in.ReadAt(b, int64(at)); err != nil {
+		return nil, corrupt("a page can't be read (%v)", err)
+	}
+	return b, nil
+}
+
+func (s *spooled) walkTree(id uint64, depth int, do func(k, v []byte) error) error {
+	head, err := s.read(id*s.pageBytes, etcdfile.PageHeadBytes)
+	if err != nil {
+		return err
+	}
+	page, err := s.read(id*s.pageBytes, (1+uint64(binary.LittleEndian.Uint32(head[12:])))*s.pageBytes)
+	if err != nil {
+		return err
+	}
+	return s.walkPage(page, depth, do)
+}
+
+func (s *spooled) walkPage(page []byte, depth int, do func(k, v []byte) error) (err error) {
+	order := binary.LittleEndian
+	flags, count := order.Uint16(page[8:]), int(order.Uint16(page[10:]))
+	if depth > maxDepth || flags != etcdfile.BranchPage && flags != etcdfile.LeafPage {
+		return corrupt("its pages form no tree")
+	}
+	for i := 0; i < count && err == nil; i++ {
+		element := page[etcdfile.PageHeadBytes+i*etcdfile.ElementBytes:]
+		if flags == etcdfile.BranchPage {
+			err = s.walkTree(order.Uint64(element[8:]), depth+1, do)
+			continue
+		}
+		entry, keyBytes := element[order.Uint32(element[4:]):], order.Uint32(element[8:])
+		err = do(entry[:keyBytes], entry[keyBytes:][:order.Uint32(element[12:])])
+	}
+	return err
+}

@@ -28,7 +28,7 @@ PACKAGES := ./...
 RUN      := .
 # The other modules that have Go files.
 MODULES := scripts/conformance scripts/badger scripts/bench/etcd scripts/bench/nats
-WIDTH_SINCE := 6df10b90
+WIDTH_SINCE := 4dfecf03
 # The suites of `make conformance`, and the server that they test.
 CONFORMANCE        ?= ./...
 CONFORMANCE_SERVER ?= $(CURDIR)/bin/etcd

@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"syscall"
+
+	"github.com/settkv/sett/internal/files"
 )
 
 // group returns the group that shares the target. A target is shared if its group may create and delete all files.
@@ -14,14 +16,8 @@ func (t directory) group() (gid int, shared bool) {
 	if err != nil {
 		return 0, false
 	}
-	return groupOf(info), info.Mode()&(fs.ModeSticky|0o070) == 0o070
-}
-
-func groupOf(info fs.FileInfo) int {
-	if stat, ok := info.Sys().(*syscall.Stat_t); ok {
-		return int(stat.Gid)
-	}
-	return -1
+	_, gid = files.Owner(info)
+	return gid, info.Mode()&(fs.ModeSticky|0o070) == 0o070
 }
 
 // makeDir creates a directory in the target. If the target is shared, so is the directory, even if it exists.
@@ -49,7 +45,7 @@ func (t directory) share(f *os.File) {
 	if !shared || err != nil {
 		return
 	}
-	if groupOf(info) != gid {
+	if _, group := files.Owner(info); group != gid {
 		err = f.Chown(-1, gid)
 	}
 	mode := info.Mode() | 0o040

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/settkv/sett/internal/files"
 	"github.com/settkv/sett/test/check"
 )
 
@@ -28,8 +29,8 @@ func TestGroupThatMayWriteTheTargetSharesItsFiles(t *testing.T) {
 		for name, perm := range map[string]fs.FileMode{"old": want.dir, "old/new": want.dir, "old/new/x": want.file} {
 			info, err := os.Stat(dir.path(name))
 			check.Must(t, err)
-			if info.Mode().Perm() != perm || shared && groupOf(info) != gid {
-				t.Errorf("in %v, %s has %v and group %d; want %v, %d", mode, name, info.Mode(), groupOf(info), perm, gid)
+			if _, group := files.Owner(info); info.Mode().Perm() != perm || shared && group != gid {
+				t.Errorf("in %v, %s has %v and group %d; want %v, %d", mode, name, info.Mode(), group, perm, gid)
 			}
 		}
 	}

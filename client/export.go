@@ -40,7 +40,7 @@ func (c *Client) Export(ctx context.Context, w io.Writer, prefix string, o kv.Re
 		return ExportResult{}, err
 	}
 	for s.nextLine(ctx) {
-		if item, ok := bytes.CutSuffix(s.line, []byte(wire.ProtectedEnd)); ok { // 0.3.0 takes it only in the first line
+		if item, ok := bytes.CutSuffix(s.line, []byte(wire.ProtectedEnd)); ok { // the first line says so already
 			s.line = append(item, '}')
 		}
 		if _, err := w.Write(append(s.line, '\n')); err != nil {

@@ -16,10 +16,6 @@ func (t *transport) InstallSnapshot(id raft.ServerID, addr raft.ServerAddress, a
 		return errOldTerm
 	}
 	err := t.install(id, addr, args, resp, data)
-	// Invariant (corruption does not spread): the follower may have found that this server's data is corrupt.
-	if stream, ok := data.(interface{ NotInstalled() }); ok && (err != nil || !resp.Success) {
-		stream.NotInstalled()
-	}
 	if err != nil {
 		// An open snapshot keeps replaced values on disk, so it must not stay open while the server is silent. raft
 		// closes it a second time.
@@ -45,8 +41,11 @@ func (t *transport) install(id raft.ServerID, addr raft.ServerAddress, args *raf
 	defer cancel()
 	t.c.goRun(func() { t.endLostInstall(ctx, string(id), args.Term) })
 	sent := time.Now()
-	data = t.c.pace(data, id, in.startBytes)
-	err := t.NetworkTransport.InstallSnapshot(id, t.target(id, addr), args, resp, data)
+	err := t.NetworkTransport.InstallSnapshot(id, t.target(id, addr), args, resp, t.c.pace(data, id, in.startBytes))
+	// Invariant (corruption does not spread): the follower may have found that this server's data is corrupt.
+	if stream, ok := data.(interface{ NotInstalled() }); ok && (err != nil || !resp.Success) {
+		stream.NotInstalled()
+	}
 	if err == nil && resp.Success && resp.Term == args.Term {
 		t.c.acks.record(string(id), ack{term: args.Term, sent: sent, toRaft: sent, match: args.LastLogIndex, matchTerm: args.LastLogTerm})
 	}

@@ -43,6 +43,9 @@ func (j *job) copy(ctx context.Context, gap string) error {
 		}
 		return cmp.Or(in.err, err)
 	}
+	if src, ok := j.src.(role.SettSource); ok {
+		src.Stored(in.BackupFiles)
+	}
 	rev := j.revision()
 	j.log.Info("the standby has a whole copy", "event", "standby-copied", "revision", rev, "keys", in.progress.Keys)
 	return j.done(func(r *role.Record) { r.Recopy, r.Comparison = false, nil })

@@ -104,6 +104,9 @@ type SettSource interface {
 	Introduce(id string, endpoints []string)
 	// Replace sends StepReplace.
 	Replace(ctx context.Context, id string) error
+	// Stored says that the standby has stored c, a result of Copy. Follow then fails with ErrGap if the source's clock
+	// was corrected after c.
+	Stored(c kv.BackupFiles)
 	// Digests passes the Sum of each range at rev to do, and at last that of an empty range. The source reads rate bytes
 	// in a second. It may fail with ErrGap.
 	Digests(ctx context.Context, rev kv.Revision, rate int64, do func(sum []byte) error) error

@@ -35,7 +35,7 @@ func (s *Source) Follow(ctx context.Context, after kv.Revision, do func(role.Rev
 func (s *Source) journal(f *files, after kv.Revision) ([]kv.BackupEntry, error) {
 	h, skew := f.Header(), f.manifest.Corrections.Skew()
 	s.skew.CompareAndSwap(nil, &skew)
-	switch was := *cmp.Or(s.skew.Load(), &skew); {
+	switch was := *s.skew.Load(); {
 	case h.Base != after:
 		return nil, f.response.broken(fmt.Errorf("a journal continues revision %d instead of %d", h.Base, after))
 	case h.Revision-after > maxSpan:

@@ -24,7 +24,8 @@ type Source struct {
 	results atomic.Pointer[resultMark]
 	// repeats is set if the last read of the results has brought only known ones.
 	repeats atomic.Bool
-	// skew is that of the expiry times in the first journal since the last copy, or nil before that journal.
+	// skew is that of the expiry times in the last stored copy. A leader that has stored none takes that of its first
+	// journal, and leaves an earlier correction to the next comparison.
 	skew atomic.Pointer[time.Duration]
 }
 
@@ -133,8 +134,14 @@ func (s *Source) Copy(ctx context.Context) (kv.BackupFiles, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.skew.Store(nil) // the comparison after each copy finds a correction that precedes the next journal
 	return f, nil
+}
+
+// Stored implements role.SettSource.
+func (s *Source) Stored(c kv.BackupFiles) {
+	if f, ok := c.(*files); ok {
+		s.skew.Store(new(f.manifest.Corrections.Skew()))
+	}
 }
 
 // Results implements role.SettSource.

@@ -77,8 +77,9 @@ func (p production) replaceMachine() {
 	// A context on a host must not make its checks ask another node, nor stop the change of the secret.
 	p.sh("for host in host2 host3; do ssh $host sett init host1 --cluster-secret-file /etc/sett/secret; done")
 	p.fails("host3:8080", "ssh host3 'systemctl stop sett; sett health'")
-	p.sh("new-host host3")
+	// Once the nodes know that the name leads to a new machine, that gets a row of its own.
 	p.sh("if sett status -o json >status.json; then exit 1; fi; jq -e 'length == 3' status.json")
+	p.sh("new-host host3")
 	p.follow(productionPage, "Replace a machine")
 	p.prints("3 of 3 voters", "sett health --cluster")
 }

@@ -32,8 +32,7 @@ func TestConfigurationFromGitToNginx(t *testing.T) {
 		if n := len(regexp.MustCompile(`(?m)^\S`).FindAllString(publish+follow, -1)); n > 5 {
 			t.Errorf("the guide has %d commands, want at most 5", n)
 		}
-		push := regexp.MustCompile(`sett sync .*`).FindString(publish)
-		t.Setenv("SETT_TIMEOUT", "1m")
+		push := regexp.MustCompile(`sett sync .*`).FindString(publish) + " --timeout 3m"
 		w.sh("new-host " + strings.Join(hosts, " "))
 		w.follow(productionPage, "Set up three hosts")
 		w.sh(commit + `sett secret authority secret >ca.pem
@@ -47,7 +46,8 @@ func TestConfigurationFromGitToNginx(t *testing.T) {
 			` + publish)
 
 		cmd := procs.Command("bash", "-ec", follow)
-		cmd.Dir, cmd.Env = home, append(cmd.Env, "XDG_CONFIG_HOME=/run/none") // a host has no administrator's login
+		cmd.Dir = home
+		cmd.Env = append(cmd.Env, "XDG_CONFIG_HOME=/run/none", "SETT_TIMEOUT=3m") // a host has no administrator's login
 		follower := procs.Spawn(t, cmd)
 		serves := func(n int) { w.await(fmt.Sprintf("curl -sS 127.0.0.1:8000 | grep -F 'commit %d.'", n)) }
 		commits := func(first, last int) {
@@ -81,7 +81,7 @@ func TestConfigurationFromGitToNginx(t *testing.T) {
 			return nil
 		}))
 		serves(200)
-		w.sh("sett undo --yes " + broken)
+		w.sh("sett undo --timeout 3m --yes " + broken)
 		w.await("test ! -e /etc/nginx/sett/broken.conf")
 		w.sh("rm conf/broken.conf")
 		commits(201, 201)

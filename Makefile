@@ -115,17 +115,17 @@ $(GOLANGCI): scripts/tools/go.mod
 test: ## the quick tests of every package, as a newcomer runs them
 	$(GO) test ./...
 
-# Many tests wait more than they work, so three packages run at a time, and those that wait most start first. The tests of
-# whole clusters have timers that the big packages would exceed, so testcluster comes last, and faulttest runs alone. That
+# The tests of whole clusters have timers, and one such package fills two cores, so those run one at a time. faulttest
 # limits the memory of nodes, so its files must be on a disk. FAULT_SIZES is more environment for it.
-WAITING := -e /compat$$ -e /etcdapi$$ -e /takeover$$ -e /guides$$
+CLUSTERS := -e /compat$$ -e /etcdapi$$ -e /takeover$$ -e /guides$$ -e /testcluster$$
 test-long: ## all tests at their full size; some need root
 	packages=$$($(GO) list $(PACKAGES)) || exit; status=0; \
 	pick() { echo "$$packages" | grep "$$@"; }; \
-	run() { [ $$# -eq 0 ] || TEST_LONG=1 $(GO) test -count=1 -p 3 -timeout 30m -run '$(RUN)' "$$@"; }; \
-	(export TEST_LONG=1 $(FAULT_SIZES); run $$(pick /faulttest)) || status=1; \
-	most=$$(pick $(WAITING); pick -v $(WAITING) -e /testcluster -e /faulttest; pick /testcluster); \
-	(export TMPDIR="$(CHECK_TMPDIR)"; run $$most) || status=1; \
+	run() { [ $$# -eq 1 ] || TEST_LONG=1 $(GO) test -count=1 -timeout 30m -run '$(RUN)' "$$@"; }; \
+	(export TEST_LONG=1 $(FAULT_SIZES); run -p=1 $$(pick /faulttest)) || status=1; \
+	export TMPDIR="$(CHECK_TMPDIR)"; \
+	run -p=1 $$(pick $(CLUSTERS)) || status=1; \
+	run -p=2 $$(pick -v $(CLUSTERS) -e /faulttest) || status=1; \
 	exit $$status
 
 seeds: ## every seeded test with 100 seeds, a slow one with ten; SEEDS=N changes the number

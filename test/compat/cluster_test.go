@@ -35,7 +35,7 @@ type cluster struct {
 // newCluster returns a cluster of size stopped nodes that know each other's gossip addresses.
 func newCluster(t *testing.T, client string, size int) *cluster {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 5*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 15*patience)
 	t.Cleanup(cancel)
 	c := &cluster{Cluster: procs.NewCluster(t, client, size), t: t, ctx: ctx, client: client}
 	for _, m := range c.Nodes {

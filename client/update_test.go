@@ -379,6 +379,7 @@ func TestUpdateBeyondTheLimitsWritesNothing(t *testing.T) {
 
 // Zero bytes are valid text, and their escapes in JSON would exceed max_request_bytes.
 func TestUpdateWritesMegabytesOfZeroBytes(t *testing.T) {
+	long.NoRace(t)
 	t.Parallel()
 	s := newLiveStore(t)
 	keys, zeros := []string{"a", "b", "c"}, make([]byte, 2<<20)

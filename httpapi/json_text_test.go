@@ -40,12 +40,12 @@ func TestBulkLoadRejectsForeignFiles(t *testing.T) {
 	const etcd = `{"key":"YQ==","create_revision":2,"mod_revision":2,"version":1,"value":"c2hvcA=="}`
 	for text, want := range map[string]string{
 		etcd:                                 "etcd",
-		`{"header":{},"kvs":[` + etcd + `]}`: "etcd",
-		`{"header":{},"count":"1"}`:          "etcd",
-		`{"key":"a","flags":0,"value":""}`:   "Consul",
-		"[\n]":                               "array",
-		"{\n}":                               "indented",
-		`{"delete":"a"}{"delete":"b"}`:       "--data-binary",
+		`{"header":{},"kvs":[` + etcd + `]}`: `unknown field "header"`,
+		`{"header":{},"count":"1"}`:          `bad value at "/count"`,
+		`{"key":"a","flags":0,"value":""}`:   `unknown field "flags"`,
+		"[\n]":                               "it takes an object",
+		"{\n}":                               "line 1: the JSON ends too early",
+		`{"delete":"a"}{"delete":"b"}`:       "after top-level value",
 	} {
 		if p := wantProblem(t, f.load(t, text), 400, kv.CodeInvalidArgument); !strings.Contains(p.Detail, want) || *p.Applied != 0 {
 			t.Errorf("%s: %+v", text, p)

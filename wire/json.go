@@ -135,7 +135,7 @@ func explain(err error, body []byte) error {
 		if n := bytes.Count(body[:at], []byte{'\n'}); n > 0 {
 			line = ", in line " + strconv.Itoa(n+1)
 		}
-		return badBody("is malformed at byte %d%s: %s", at, line, SyntaxCause(syntax.Err, body[at:]))
+		return badBody("is malformed at byte %d%s: %v", at, line, syntax.Err)
 	case !errors.As(err, &bad):
 		return badBody("is malformed")
 	case errors.Is(bad.Err, json.ErrUnknownName):
@@ -145,7 +145,7 @@ func explain(err error, body []byte) error {
 	if bad.JSONPointer != "" {
 		where = " at " + Quote(string(bad.JSONPointer))
 	}
-	e := badBody("has a bad value%s: %s%s", where, complaint(bad), depthAdvice(body[min(int(bad.ByteOffset), len(body)):]))
+	e := badBody("has a bad value%s: %s", where, complaint(bad))
 	if len(bad.JSONPointer) <= maxPointerBytes {
 		e.Param = string(bad.JSONPointer)
 	}

@@ -86,12 +86,7 @@ func (p *LineParser) Parse(line []byte) (op kv.Op, m StreamMarker, err error) {
 	f := &p.form
 	*f = lineForm{}
 	if err := Parse(line, f); err != nil {
-		e := *kv.AsError(err)
-		e.Msg += layoutAdvice(line)
-		if e.Param == "/lease" && bytes.Contains(line, []byte(`"mod_revision"`)) {
-			e.Msg += foreignField("lease")
-		}
-		return op, m, aboutLine(e)
+		return op, m, aboutLine(*kv.AsError(err))
 	}
 	if f.Begin || f.End || f.Error != nil {
 		return op, f.StreamMarker, nil
@@ -133,8 +128,8 @@ func (f *lineForm) op() (op kv.Op, err error) {
 		dec := jsontext.NewDecoder(bytes.NewReader(f.Unknown))
 		_, _ = dec.ReadToken() // can't fail: the object was parsed before
 		name, _ := dec.ReadToken()
-		return op, badBody("has an unknown field %s; here it takes key, value, content_type, ttl, expires_at or lease to put, delete to delete%s",
-			Quote(name.String()), foreignField(name.String()))
+		return op, badBody("has an unknown field %s; here it takes key, value, content_type, ttl, expires_at or lease "+
+			"to put, delete to delete", Quote(name.String()))
 	case f.Count != nil || f.Revision != 0 || f.Prefix != nil || f.PrefixBase64 != nil:
 		return op, errors.New(`count, revision and prefix are for the lines with "begin" and "end"`)
 	case f.Delete != nil || f.DeleteBase64 != nil:

@@ -134,7 +134,7 @@ func TestBadInputYieldsNoLineAndNamesTheCause(t *testing.T) {
 		"[" + shop + `,{"key":"b","key":"c"}]`:         `line 2: an object has the field "key" twice`,
 		"[" + shop + `,{"key":"b","valu":"c"}]`:        `entry 2, which ends in line 2: the JSON has an unknown field "valu"`,
 		`[{"key":"a","value":5}]`:                      "double quotes",
-		`[{"key":"a","value":"` + "\xe9" + `"}]`:       "as UTF-8",
+		`[{"key":"a","value":"` + "\xe9" + `"}]`:       "invalid UTF-8",
 		"[" + reordered + "]":                          "--format etcd",
 		`{"a":"1"}`:                                    "to_entries",
 		`{"value":[` + shop + `],"key":"a"}`:           `no field "key"`,

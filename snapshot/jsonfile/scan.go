@@ -230,5 +230,5 @@ func (s *scanner) explain(err error) error {
 	if errors.Is(err, jsontext.ErrDuplicateName) {
 		return fmt.Errorf("line %d: an object has the field %s twice", s.line(at), wire.Quote(syntax.JSONPointer.LastToken()))
 	}
-	return fmt.Errorf("line %d: the JSON is malformed: %s", s.line(at), wire.SyntaxCause(syntax.Err, unread[at:]))
+	return fmt.Errorf("line %d: the JSON is malformed: %w", s.line(at), syntax.Err)
 }

@@ -98,7 +98,7 @@ func TestEveryCommandIsListedCompletedAndDocumented(t *testing.T) {
 	run := matching(t)
 	run("help all", exitDone, `(?s)Exit codes: .* --version `)
 	run("__complete help a", exitDone, `(?s)append\t.*\nall\t`)
-	run("--help all", exitUsage, `did you mean sett help all`)
+	run("--help all", exitUsage, `unknown command "all"`)
 	run("help al1", exitUsage, `unknown command "al1"`)
 }
 

@@ -18,7 +18,7 @@ import (
 func TestGuessesLeadToRollingRestore(t *testing.T) {
 	t.Chdir(t.TempDir()) // the package's own directory has one with the name rolling
 	for _, line := range []string{
-		"restore --rolling f", "restore rolling f", "rolling-restore f", "rolling restore f",
+		"restore --rolling f", "restore rolling f", "rolling-restore f",
 		"snapshot restore --rolling f", "snapshot restore rolling", "snapshot rolling restore f",
 	} {
 		r := sett(t, "", nil, strings.Fields(line)...)

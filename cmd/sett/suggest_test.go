@@ -3,8 +3,6 @@ package main
 import (
 	"strings"
 	"testing"
-
-	"github.com/settkv/sett/cmd/sett/cli"
 )
 
 func TestMistypedCommandsAndFlagsGetASuggestion(t *testing.T) {
@@ -23,21 +21,21 @@ func TestMistypedCommandsAndFlagsGetASuggestion(t *testing.T) {
 		"snapshot svae f --help":   "sett snapshot save",
 		"save f":                   "sett snapshot save",
 		"member list -w table":     "sett members",
-		"member add n4":            "sett join",
-		"endpoint health":          "sett health",
-		"snapshot status f":        "sett snapshot inspect",
-		"kv put k v":               "sett put",
-		"kv delete -recurse a/":    "sett del",
-		"operator raft list-peers": "sett members",
+		"member add n4":            "sett members",
+		"endpoint health":          "",
+		"snapshot status f":        "",
+		"kv put k v":               "",
+		"kv delete -recurse a/":    "",
+		"operator raft list-peers": "",
 		"get k --endpoint x":       "--endpoints",
 		"get k --rev=3":            "--revision",
 		"get -recurse a/":          "--prefix",
 		"members -w json":          "--output",
 		"serve --data-dri d":       "--data-dir",
-		"node list":                "sett members",
-		"node remove n3":           "sett remove",
-		"cluster init":             "sett init",
-		"token renew t":            "sett token rotate",
+		"node list":                "",
+		"node remove n3":           "",
+		"cluster init":             "",
+		"token renew t":            "",
 		"rolling":                  "sett snapshot rolling",
 		"rolling backup d":         "sett snapshot rolling",
 		"rolling-restore d":        "sett snapshot rolling-restore",
@@ -48,16 +46,6 @@ func TestMistypedCommandsAndFlagsGetASuggestion(t *testing.T) {
 		_, got, _ := strings.Cut(r.stderr, " (did you mean ")
 		if got, _, _ = strings.Cut(got, "?); "); r.code != exitUsage || got != want || r.out != "" {
 			t.Errorf("%s: %+v, want the suggestion %q", line, r, want)
-		}
-	}
-}
-
-func TestSuggestedCommandsExist(t *testing.T) {
-	t.Parallel()
-	root := (&app{}).root()
-	for theirs, ours := range cli.ForeignCommands {
-		if problem := checkCommandLine(root, strings.Fields(ours)); problem != "" {
-			t.Errorf("%s leads to sett %s: %s", theirs, ours, problem)
 		}
 	}
 }

@@ -55,8 +55,8 @@ func TestChangesAndUndo(t *testing.T) {
 	run("undo 5 --partial", exitOther,
 		`(?s)skip +shop/orders.*1 key would return, 1 key would be skipped.*Go on.*nothing was changed`)
 	run("undo 5 --strict --yes", exitPrecondition, "nothing was changed")
-	run("revert 5", exitUsage, "undo")
-	run("rollback 5", exitUsage, "undo")
+	run("revert 5", exitUsage, "unknown command")
+	run("rollback 5", exitUsage, "unknown command")
 	run("undo 5 --partial <no", exitOther, "nothing was changed")
 	run("undo 5 --dry-run --yes", exitPrecondition, "1 key would return")
 	run("undo 5 --partial <Y\r\n", exitDone, "1 key returned, 1 key skipped. To take this back: sett undo 7")

@@ -4,7 +4,7 @@
 // # Command lines
 //
 // These functions adapt cobra to the command lines that people type. They read the values of flags as the settings do,
-// and explain an unknown command or flag: it may be misspelled, or belong to etcdctl, Consul, Vault or redis-cli.
+// and suggest the right spelling of an unknown command or flag.
 //
 // Invariant: a suggestion is only printed. A command line with a mistake never runs.
 //

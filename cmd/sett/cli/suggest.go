@@ -16,21 +16,6 @@ import (
 // AllCommands is the word after help that lists all commands.
 const AllCommands = "all"
 
-// ForeignCommands maps the commands of etcdctl, consul, vault and redis-cli to those of Sett that do the same. It has
-// only commands that the spelling does not find.
-var ForeignCommands = map[string]string{
-	"node list": "members", "nodes": "members", "operator": "members", "cluster": "status", "info": "status",
-	"member add": "join", "node add": "join", "member remove": "remove", "node remove": "remove",
-	"member promote": "promote", "move-leader": "transfer-leader", "bootstrap": "init", "cluster init": "init",
-	"endpoint": "status", "endpoint health": "health", "alarm": "status", "ping": "health",
-	"agent": "serve", "start": "serve", "run": "serve", "defrag": "compact", "compaction": "compact",
-	"snapshot status": "snapshot inspect", "dump": "export", "load": "import", "rollback": "undo", "revert": "undo",
-	"user": "token", "role": "policy", "acl": "token", "token renew": "token rotate", "auth status": "whoami",
-	"login": "context set", "config": "context", "keygen": "secret new", "tls": "cert", "all": "help all",
-	"kv get": "get", "kv put": "put", "kv delete": "del", "read": "get", "write": "put", "keys": "ls", "scan": "ls",
-	"rolling restore": "snapshot rolling-restore",
-}
-
 // seeHelp appends a pointer to the help of cmd to a usage error.
 func seeHelp(err error, cmd *cobra.Command) error {
 	return fmt.Errorf("%w; see %q", err, cmd.CommandPath()+" --help")
@@ -53,7 +38,7 @@ func CheckCommand(root *cobra.Command, args []string) error {
 	if !cmd.HasSubCommands() || len(words) == 0 {
 		return nil
 	}
-	hint := DidYouMean(suggestCommand(cmd, words))
+	hint := DidYouMean(suggestCommand(cmd, words[0]))
 	if cmd == root {
 		return seeHelp(fmt.Errorf("unknown command %q%s", words[0], hint), cmd)
 	}
@@ -82,14 +67,8 @@ func subcommandNames(cmd *cobra.Command) string {
 	return strings.Join(names, ", ")
 }
 
-// suggestCommand returns the command line that words most likely mean, or "". They follow parent, which does not know the first.
-func suggestCommand(parent *cobra.Command, words []string) string {
-	above := strings.Fields(parent.CommandPath())[1:]
-	for n := len(words); n > 0; n-- {
-		if ours, ok := ForeignCommands[strings.ToLower(strings.Join(slices.Concat(above, words[:n]), " "))]; ok {
-			return parent.Root().Name() + " " + ours
-		}
-	}
+// suggestCommand returns the command that a word most likely means, or "". It follows parent, which does not know it.
+func suggestCommand(parent *cobra.Command, word string) string {
 	var names []string
 	paths := map[string]string{}
 	for _, sub := range parent.Commands() {
@@ -97,11 +76,11 @@ func suggestCommand(parent *cobra.Command, words []string) string {
 			names, paths[name] = append(names, name), sub.CommandPath()
 		}
 	}
-	if name := input.Closest(words[0], names); name != "" {
+	if name := input.Closest(word, names); name != "" {
 		return paths[name]
 	}
 	for _, group := range parent.Commands() { // as in sett save
-		if sub, _, err := group.Find(words[:1]); err == nil && sub != group {
+		if sub, _, err := group.Find([]string{word}); err == nil && sub != group {
 			return sub.CommandPath()
 		}
 	}

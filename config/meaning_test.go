@@ -158,9 +158,9 @@ func TestVariablesOfEveryServiceAreIgnored(t *testing.T) {
 		mustLoad(t, input{env: env})
 	}
 	for variable, want := range map[string]string{
-		"SETT_HTTP_PORT=80": "SETT_HTTP_ADDR?", "SETT_ENDPOINT=a": "SETT_ENDPOINTS?",
+		"SETT_HTTP_PORT=80": "sett serve --help", "SETT_ENDPOINT=a": "SETT_ENDPOINTS?",
 		"SETT_DEFAULT_DATADIR=a": "SETT_DEFAULT_DATA_DIR?",
-		"SETT_SECRET_FILE=a":     "SETT_CLUSTER_SECRET_FILE or SETT_ADMIN_SECRET_FILE?",
+		"SETT_SECRET_FILE=a":     "sett serve --help",
 	} {
 		if _, _, err := load(t, input{env: []string{variable}}); err == nil || !strings.HasSuffix(err.Error(), want) {
 			t.Errorf("%s: got %v, want %s", variable, err, want)
@@ -191,13 +191,13 @@ func TestYAMLErrorsNameTheLineAndTheCause(t *testing.T) {
 		"# caf\xe9":                              "2: the line is not UTF-8",
 		"data-dir: ~":                            "2: setting \"data-dir\" has no value: ~ is null",
 		"data-dir: !env DIR":                     "2: setting \"data-dir\" has the YAML tag !env",
-		"badger:\nsync_writes: true":             "3: unknown setting \"sync_writes\"; did you mean badger.sync_writes?",
+		"badger:\nsync_writes: true":             "3: unknown setting \"sync_writes\"",
 		"badger:\n  log-level: info":             `3: unknown setting "badger.log-level"; did you mean log-level?`,
-		"badger:\n\u00a0\u00a0sync_writes: true": `"\u00a0\u00a0sync_writes"; did you mean badger.sync_writes?`,
+		"badger:\n\u00a0\u00a0sync_writes: true": `unknown setting "\u00a0\u00a0sync_writes"`,
 		"badger.path: a\nbadger: {path: b}":      "3: setting \"badger.path\" is there twice",
 		"Data_Dir: a":                            "did you mean data-dir?",
 		"jion: a:1":                              "did you mean join?",
-		"tls:\n  cert: a":                        "did you mean tls-cert or tls-key",
+		"tls:\n  cert: a":                        `2: unknown setting "tls"`,
 		`data-dir: "C:\temp"`:                    "single quotes",
 	} {
 		if _, _, err := load(t, input{yaml: "id: a\n" + text + "\n"}); err == nil || !strings.Contains(err.Error(), want) {

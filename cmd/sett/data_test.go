@@ -13,6 +13,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/settkv/sett/wire"
 )
 
 const (
@@ -73,7 +75,8 @@ func (f *ranges) serve(w http.ResponseWriter, r *http.Request) {
 		}
 	case "DELETE /v1/kv":
 		if q.Get("prefix") == "huge" {
-			problemOf(w, 413, `{"code":"too-large","outcome":"not-applied","detail":"too many; DELETE /v1/kv with atomic=0 deletes a range in pages"}`)
+			problemOf(w, 413, `{"code":"too-large","outcome":"not-applied","hint":"pages",`+
+				`"detail":"too many; `+wire.AdvicePages+`","hint_text":"`+wire.AdvicePages+`"}`)
 			return
 		}
 		_, _ = io.WriteString(w, `{"deleted":2,"revision":10}`)

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/settkv/sett/kv"
-	"github.com/settkv/sett/wire"
 )
 
 const orInit = "; for a secure cluster, run sett init with its secret"
@@ -41,9 +40,6 @@ func inOwnTerms(e kv.Error) string {
 		e.Reword(flagOf(e.Param))
 	case e.Hint == kv.HintUnknownParam:
 		e.Reword(unknownFlag(e.Param))
-	}
-	if e.Hint == "" || e.Hint == kv.HintGetResult { // that one quotes the last response
-		return oldAdvice.Replace(e.Msg)
 	}
 	return e.Msg
 }
@@ -92,19 +88,3 @@ func DidYouMean(name string) string {
 	}
 	return " (did you mean " + name + "?)"
 }
-
-// oldAdvice replaces the advice in messages without a hint, such as stored results. Its texts never change.
-var oldAdvice = strings.NewReplacer(
-	wire.AdviceToken, hintWords[kv.HintToken],
-	wire.AdviceRetryAfter, hintWords[kv.HintRetryLater],
-	wire.AdviceReadiness, hintWords[kv.HintReadiness],
-	wire.AdviceSameKey, hintWords[kv.HintSameKey],
-	wire.AdviceTimeout, hintWords[kv.HintTimeout],
-	wire.AdvicePages, hintWords[kv.HintPages],
-	wire.NoSuchResource, hintWords[kv.HintUnknownRoute],
-	"bring the others back first, or use force", hintWords[kv.HintForce],
-	"max_key_bytes, max_value_bytes, max_request_bytes", hintWords[kv.HintLimits],
-	"in pages, atomic=0)", "in pages, with --paged)",
-	"a longer timeout parameter", "a longer --timeout",
-	"more than the maximum staleness", "more than --max-staleness",
-)

@@ -3,8 +3,6 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"regexp"
-	"strings"
 	"testing"
 
 	"github.com/settkv/sett/kv"
@@ -25,25 +23,6 @@ func TestErrorsAreWordedByTheirHints(t *testing.T) {
 	} {
 		if got := Line(wire.NewProblem(e).Err()); got != want {
 			t.Errorf("got %q, want %q", got, want)
-		}
-	}
-}
-
-func TestErrorsOfOlderNodesNameFlagsInsteadOfHTTP(t *testing.T) {
-	t.Parallel()
-	http := regexp.MustCompile(`Authorization|Bearer|Retry-After|/readyz|Idempotency-Key|parameter|/v1/|\w=\w|header|_addr`)
-	for msg, want := range map[string]string{
-		"no; " + wire.AdviceToken:                           "SETT_TOKEN",
-		"no; " + wire.AdviceRetryAfter:                      "wait",
-		"no; " + wire.AdviceReadiness:                       "sett status",
-		"no; " + wire.AdviceSameKey:                         "--idempotency-key",
-		"no; " + wire.AdviceTimeout:                         "--timeout",
-		"no; " + wire.AdvicePages:                           "--paged",
-		wire.NoSuchResource:                                 "older version",
-		"send it faster or give a longer timeout parameter": "a longer --timeout",
-	} {
-		if got := Line(kv.Errorf(kv.CodeConflict, "%s", msg)); !strings.Contains(got, want) || http.MatchString(got) {
-			t.Errorf("%q becomes %q, want %q in it", msg, got, want)
 		}
 	}
 }

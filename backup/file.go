@@ -12,7 +12,6 @@ import (
 	"filippo.io/age"
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/settkv/sett/internal/format"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/kv/input"
 )
@@ -138,7 +137,8 @@ func (s *Secret) addKey(line string) error {
 	}
 	ids, err := age.ParseIdentities(strings.NewReader(line))
 	if err != nil {
-		return errors.New(keyMistake(strings.ToLower(line)))
+		return errors.New("is not one whole age key: a public one begins with age1, a private one with " +
+			"AGE-SECRET-KEY-, and a comment with #; SSH keys, plugins and encrypted keys don't work")
 	}
 	s.identities = append(s.identities, ids...)
 	switch id := ids[0].(type) {
@@ -148,24 +148,6 @@ func (s *Secret) addKey(line string) error {
 		s.recipients = append(s.recipients, id.Recipient())
 	}
 	return nil
-}
-
-// keyMistake says why a line, in lower case, is no key.
-func keyMistake(line string) string {
-	has := func(part string) bool { return strings.Contains(line, part) }
-	switch {
-	case has("ssh-") || has("openssh"):
-		return "is an SSH key, which Sett does not support; create a key with sett secret backup-key"
-	case has(format.AgeMagic) || has("age encrypted file"):
-		return "begins an encrypted file; if it has the keys, decrypt it with age -d"
-	case has("age-plugin-"):
-		return "is a key for a plugin of age, which Sett does not support; create a key with sett secret backup-key"
-	case !has("age1") && !has("age-secret-key-"):
-		return "is no age key: a public one begins with age1, a private one with AGE-SECRET-KEY-, and a comment with #"
-	case strings.ContainsAny(line, " \t\"',;:="):
-		return "has other text beside a key; write each key alone on its line"
-	}
-	return "has an age key that is truncated, mistyped or not from age-keygen; copy it again"
 }
 
 // Encrypt returns a writer that encrypts into w. Closing it completes the stream but does not close w.

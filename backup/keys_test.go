@@ -13,16 +13,17 @@ func TestKeyFileErrorNamesTheLine(t *testing.T) {
 		t.Fatal(err)
 	}
 	private, public := id.String(), id.Recipient().String()
+	const noKey = "not one whole age key"
 	for line, want := range map[string]string{
-		public[:55]:               "truncated",
-		private[:70]:              "truncated",
+		public[:55]:               noKey,
+		private[:70]:              noKey,
 		private:                   "mixes",
-		public + " " + private:    "other text",
-		"Public key: " + public:   "other text",
+		public + " " + private:    noKey,
+		"Public key: " + public:   noKey,
 		"ssh-ed25519 AAAA":        "SSH key",
 		"AGE-PLUGIN-YUBIKEY-1ABC": "plugin",
 		"age-encryption.org/v1":   "encrypted",
-		private[16:]:              "no age key",
+		private[16:]:              noKey,
 	} {
 		_, err := ParseKeys([]byte("# keys\r\n" + public + " # the first\n\n" + line))
 		if err == nil || !strings.HasPrefix(err.Error(), "line 4 ") || !strings.Contains(err.Error(), want) ||

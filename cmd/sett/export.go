@@ -78,7 +78,7 @@ can't hold.`,
 			if err == nil && res.Count == 0 && prefix != "" {
 				err = kv.Errorf(kv.CodeNotFound, "no key has the prefix %q", prefix)
 			}
-			return withPrefixMistake(err, prefix)
+			return err
 		}
 		if len(args) == 0 || isOutput(args[0]) {
 			return export(a.out)

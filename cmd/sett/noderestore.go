@@ -58,7 +58,7 @@ formats need --max-key-bytes and --max-value-bytes.`,
 		defer release()
 		res, err := node.RestoreJob(cmd.Context(), cfg, opts, restore.Job{Source: src, Options: o, Report: from.report})
 		if err != nil {
-			return withPrefixMistake(restore.BadData(err), o.Prefix)
+			return restore.BadData(err)
 		}
 		if o.DryRun {
 			return a.printf("would restore %d entries\n", res.Keys)

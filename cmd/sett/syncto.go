@@ -190,8 +190,8 @@ func (s *syncer) keepUp(ctx context.Context, dir *syncedDir, newest <-chan prefi
 // step gives the directory the files of state, and reports whether that has changed it.
 func (s *syncer) step(dir *syncedDir, state prefixState) (changed bool, err error) {
 	if len(state.files) == 0 && !state.emptied && !s.allowEmpty {
-		return false, withPrefixMistake(kv.Errorf(kv.CodeNotFound, "no key has the prefix %q, so %q stays as it is; "+
-			"for an empty directory, give --allow-empty", s.prefix, s.to), s.prefix)
+		return false, kv.Errorf(kv.CodeNotFound, "no key has the prefix %q, so %q stays as it is; "+
+			"for an empty directory, give --allow-empty", s.prefix, s.to)
 	}
 	changed, err = dir.update(state)
 	if err != nil {

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -11,8 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
-	"github.com/settkv/sett/cmd/sett/cli"
-	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/kv/input"
 	"github.com/settkv/sett/snapshot/restore"
 	"github.com/settkv/sett/snapshot/restore/remote"
@@ -156,7 +153,7 @@ func (t *openTransfer) agree() (plan *restore.Plan, err error) {
 	if err == nil && ask {
 		err = t.conn.app.confirm() // here Ctrl-C ends the command
 	}
-	return plan, withPrefixMistake(err, t.Options.Prefix)
+	return plan, err
 }
 
 // carryOut runs a plan, and prints the result.
@@ -168,13 +165,5 @@ func (t *openTransfer) carryOut(plan *restore.Plan) (res restore.Result, err err
 		}
 		return t.printResult(plan, res)
 	})
-	return res, withPrefixMistake(err, t.Options.Prefix)
-}
-
-// withPrefixMistake adds a likely mistake in the prefix to an error that says that nothing was found.
-func withPrefixMistake(err error, prefix string) error {
-	if mistake := cli.PrefixMistake(prefix); mistake != "" && errors.Is(err, kv.ErrNotFound) {
-		return fmt.Errorf("%w; %s", err, mistake)
-	}
-	return err
+	return res, err
 }

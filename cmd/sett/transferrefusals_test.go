@@ -72,7 +72,7 @@ func TestTransferWithoutWorkFails(t *testing.T) {
 		"restore DIR/all", "restore DIR/json", "restore DIR/all --missing-only", "restore DIR/all --dry-run",
 		"import DIR/all", "import DIR/json", "export DIR/part", "node restore --id n1 --data-dir DIR/node DIR/all",
 	} {
-		o.run(line+" --prefix shop/*", exitNotFound, `prefix "shop/\*".*no wildcards`)
+		o.run(line+" --prefix shop/*", exitNotFound, `no key .* prefix "shop/\*"`)
 	}
 	o.run("restore DIR/all --prefix new/", exitNotFound, "--force")
 	o.do("get new/a", "export DIR/part --prefix shop/", "restore DIR/all --prefix new/ --force")

@@ -5,7 +5,6 @@ import (
 	"io"
 	"os"
 
-	"github.com/settkv/sett/cmd/sett/cli"
 	"github.com/settkv/sett/kv/input"
 )
 
@@ -20,9 +19,6 @@ func (a *app) openFile(name string) (io.ReadCloser, error) {
 		return nil, usagef("bad file name %q: %w", name, err)
 	}
 	f, err := os.Open(path)
-	if err != nil && cli.IsFileReference(name) {
-		err = fmt.Errorf("%w; leave out the @", err)
-	}
 	if err != nil {
 		return nil, err
 	}

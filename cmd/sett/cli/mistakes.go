@@ -19,8 +19,8 @@ import (
 var fileName = regexp.MustCompile(`(?i)^(\.\.?|~|[a-z]:)?[/\\]\S+$|` +
 	`^\S+\.(jsonl?|ndjson|ya?ml|toml|hcl|xml|html|sql|txt|csv|conf|cfg|ini|env|properties|pem|crt|key|bin|gz|backup)$`)
 
-// IsFileReference reports whether s is @ and the name of a file or of standard input, as curl, Consul and Vault take it.
-func IsFileReference(s string) bool {
+// isFileReference reports whether s is @ and the name of a file or of standard input, as curl and Consul take it.
+func isFileReference(s string) bool {
 	name, ok := strings.CutPrefix(s, "@")
 	if !ok || name == input.Stdin || fileName.MatchString(name) {
 		return ok
@@ -38,7 +38,7 @@ func ArgumentMistake(value string) string {
 	switch {
 	case value == input.Stdin:
 		return `the value would be the text "-" (to read standard input, leave VALUE out)`
-	case IsFileReference(value):
+	case isFileReference(value):
 		return fmt.Sprintf("the value would be the text %q (to read that file, give its name to --file)", value)
 	case strings.HasSuffix(value, "\r"):
 		return "the value ends in a carriage return (does the script have Windows line ends?)"

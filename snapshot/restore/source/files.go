@@ -79,8 +79,6 @@ func (o *opener) findLocal(address string) (restore.File, error) {
 	case err != nil && strings.Contains(address, "://"):
 		_, unknown := target.Open(address, os.Getenv) // it names the addresses that work
 		return f, cmp.Or(unknown, err)
-	case err != nil && strings.HasPrefix(address, "@") && input.Stat(address[1:]) != nil:
-		return f, fmt.Errorf("%w; leave out the @", err)
 	case err != nil:
 		return f, err
 	case info.IsDir():

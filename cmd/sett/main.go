@@ -49,7 +49,7 @@ func (a *app) run(ctx context.Context, args []string) int {
 	root := a.root()
 	line := cli.NegativeLast(root, args)
 	if err := cmp.Or(cli.CheckCommand(root, args), cli.CheckRepeats(root, line)); err != nil {
-		return a.fail(asUsage(err), "")
+		return a.fail(asUsage(err))
 	}
 	if len(args) > 0 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd) {
 		a.addCompletions()
@@ -62,15 +62,13 @@ func (a *app) run(ctx context.Context, args []string) int {
 	case errors.Is(err, errReported):
 		return exitCode(err)
 	case !a.parsed:
-		return a.fail(asUsage(cli.Explain(cmd, err)), "")
-	case cmd.HasAlias(cmd.CalledAs()): // the user may have expected another command, as with rm for remove
-		return a.fail(err, fmt.Sprintf(" (%s is an alias of %s)", cmd.CalledAs(), cmd.CommandPath()))
+		return a.fail(asUsage(cli.Explain(cmd, err)))
 	}
-	return a.fail(err, "")
+	return a.fail(err)
 }
 
-// fail prints an error and a note in one line, and returns the exit code.
-func (a *app) fail(err error, note string) int {
+// fail prints an error in one line, and returns the exit code.
+func (a *app) fail(err error) int {
 	line := cli.Line(err)
 	for _, c := range a.connections {
 		if c.token != "" { // the advice to give a token would mislead
@@ -81,7 +79,7 @@ func (a *app) fail(err error, note string) int {
 	if !a.parsed { // the error may quote an endpoint that stands in the wrong place
 		line = network.WithoutLogins(line)
 	}
-	fmt.Fprintln(a.err, "sett: "+line+note)
+	fmt.Fprintln(a.err, "sett: "+line)
 	return exitCode(err)
 }
 

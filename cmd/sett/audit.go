@@ -72,9 +72,6 @@ out.
 	return cmd
 }
 
-// plainSlashes gives a key one spelling in records of older versions, which logged it as the client had encoded it.
-var plainSlashes = strings.NewReplacer("%2F", "/", "%2f", "/")
-
 func parseSince(text string) (time.Time, error) {
 	if t, err := time.Parse(time.RFC3339, strings.ToUpper(strings.TrimSpace(text))); err == nil {
 		return t, nil
@@ -104,9 +101,9 @@ func printAudit(out io.Writer, output string, in io.Reader, want func(*auditReco
 		if !want(&r) {
 			continue
 		}
-		target, revision := plainSlashes.Replace(r.Target), "-"
+		target, revision := r.Target, "-"
 		if r.Query != "" {
-			target += "?" + plainSlashes.Replace(r.Query)
+			target += "?" + r.Query
 		}
 		if len(r.Ops) > 0 {
 			target += " " + r.Ops[0]

@@ -54,9 +54,10 @@ func TestAuditCommand(t *testing.T) {
 	}
 }
 
-func TestAuditShowsOneSpellingOfAKey(t *testing.T) {
+func TestAuditReadsALogThatWasSavedOnWindows(t *testing.T) {
 	t.Parallel()
-	log := "\ufeff" + `{"msg":"audit","target":"/v1/kv/shop%2Fa"}` + "\r\n" + `{"msg":"audit","target":"/v1/kv","query":"key=shop%2Fa"}` + "\r\n"
+	log := "\ufeff" + `{"msg":"audit","target":"/v1/kv/shop/a"}` + "\r\n" +
+		`{"msg":"audit","target":"/v1/kv","query":"key=shop/a"}` + "\r\n"
 	if r := sett(t, log, nil, "audit"); strings.Count(r.out, "shop/a") != 2 {
 		t.Errorf("%+v", r)
 	}

@@ -4,14 +4,23 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"reflect"
 	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 
+	"github.com/settkv/sett/fsm/command"
 	"github.com/settkv/sett/test/long"
 )
+
+const module = "github.com/settkv/sett/"
+
+// nameOf returns the name of a function in the result of heapBy. Unlike a string, it follows a function that moves.
+func nameOf(function any) string {
+	return strings.TrimPrefix(runtime.FuncForPC(reflect.ValueOf(function).Pointer()).Name(), module)
+}
 
 // heapBy returns the size of the sampled live objects that each function of this module has allocated, itself or through
 // the standard library. Objects of some MiB are always sampled.
@@ -26,7 +35,7 @@ func heapBy() map[string]int64 {
 		for more := true; more; {
 			var f runtime.Frame
 			f, more = frames.Next()
-			if name, ours := strings.CutPrefix(f.Function, "github.com/settkv/sett/"); ours {
+			if name, ours := strings.CutPrefix(f.Function, module); ours {
 				bytes[name] += r.InUseBytes()
 				break
 			}
@@ -56,7 +65,8 @@ func TestLeaderFreesABigCommandWhileItIsApplied(t *testing.T) {
 		for ctx.Err() == nil && !freed.Load() {
 			heap := heapBy()
 			applying := heap["fsm.(*txn).set"] > 0 // it allocates the new records
-			freed.Store(applying && heap["fsm.EncodeTxn"]+heap["fsm.EncodePermitted"]+heap["fsm.joinParts"] < copyBytes)
+			copies := heap[nameOf(command.EncodeTxn)] + heap[nameOf(command.EncodePermitted)] + heap[nameOf(command.JoinParts)]
+			freed.Store(applying && copies < copyBytes)
 		}
 	})
 	for i := 0; !freed.Load(); i++ {

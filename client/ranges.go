@@ -26,6 +26,8 @@ type ListOptions struct {
 	Reverse bool
 	// KeysOnly omits the values.
 	KeysOnly bool
+	// Sizes lets the node omit the values. Item.Size still returns their lengths.
+	Sizes bool
 	// Delimiter, if not empty, groups keys as object stores do. If a key contains it after the
 	// prefix of the range, the page has only the common prefix that ends with the delimiter.
 	Delimiter string
@@ -56,6 +58,7 @@ func (c *Client) List(ctx context.Context, r kv.Range, o ListOptions) (Page, err
 	setText(req.query, "delimiter", o.Delimiter)
 	setFlag(req.query, "reverse", o.Reverse)
 	setFlag(req.query, "keys_only", o.KeysOnly)
+	req.setSizes(o.Sizes)
 	a, err := c.do(ctx, req)
 	if err != nil {
 		return Page{}, err

@@ -151,5 +151,8 @@ func (s *Scanner) next() (bool, error) {
 	if s.q.KeysOnly {
 		s.entry.Item.Value = nil
 	}
+	if s.q.Sizes {
+		s.entry.Item.OmittedBytes = int(rec.Size) - len(s.entry.Item.Value)
+	}
 	return true, err
 }

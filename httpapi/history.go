@@ -31,7 +31,8 @@ func (s *Server) getHistory(ctx context.Context, x *exchange) error {
 		}
 		opts.Revision = kv.Revision(rev)
 	}
-	h, err := x.session.History(ctx, request.HistoryQuery{Key: x.params.get("key"), Limit: limit, ReadOptions: opts})
+	key, sizes := x.params.get("key"), x.accepts(wire.SizesHeader)
+	h, err := x.session.History(ctx, request.HistoryQuery{Key: key, Limit: limit, Sizes: sizes, ReadOptions: opts})
 	if err != nil {
 		return err
 	}

@@ -235,6 +235,10 @@ paths:
         - {$ref: "#/components/parameters/at"}
         - {$ref: "#/components/parameters/raw"}
         - {name: Accept, in: header, schema: {type: string}}
+        - name: Sett-Sizes
+          in: header
+          description: A page then has `omitted_bytes` in place of each value that is not empty.
+          schema: {type: string, enum: ["true", "false"]}
       responses:
         "200":
           description: A page, a stream, or with key the value
@@ -845,6 +849,10 @@ paths:
         - {$ref: "#/components/parameters/min_revision"}
         - {$ref: "#/components/parameters/past-revision"}
         - {$ref: "#/components/parameters/at"}
+        - name: Sett-Sizes
+          in: header
+          description: Cuts each value after 512 bytes; `omitted_bytes` counts the rest.
+          schema: {type: string, enum: ["true", "false"]}
       responses:
         "200":
           description: A page of changes. It is empty if the key has not existed since oldest_revision.
@@ -2821,6 +2829,7 @@ components:
         content_type: {type: string}
         expires_at: {type: string, format: date-time}
         lease: {$ref: "#/components/schemas/LeaseID"}
+        omitted_bytes: {type: integer, format: int64, minimum: 1, description: "with Sett-Sizes: what the value lacks at its end"}
         requires_tokens: {const: true, description: "marks protected data: a single item, or a stream's or page's first"}
     ItemOrNull:
       oneOf: [{$ref: "#/components/schemas/Item"}, {type: "null"}]
@@ -3200,6 +3209,7 @@ components:
         content_type: {type: string}
         expires_at: {type: string, format: date-time}
         lease: {$ref: "#/components/schemas/LeaseID"}
+        omitted_bytes: {type: integer, format: int64, minimum: 1, description: "with Sett-Sizes: what the value lacks at its end"}
         previous: {$ref: "#/components/schemas/ItemOrNull"}
         last: {const: true, description: this event is the last of its revision}
         time: {type: string, format: date-time, description: time of day by the majority of the voters}

@@ -99,7 +99,8 @@ func (x *exchange) sendPage(ctx context.Context, l *listing) error {
 	}
 	empty := text{hold: &x.call.Hold}
 	p := &draft{l: l, scan: l.rest, body: empty, prefixes: empty, binary: empty, protected: x.call.HasToken()}
-	p.scan.KeysOnly = p.scan.KeysOnly || l.countOnly
+	p.scan.Sizes = x.accepts(wire.SizesHeader) // not a part of l, because the cursor must be the same without it
+	p.scan.KeysOnly = p.scan.KeysOnly || l.countOnly || p.scan.Sizes
 	sc, err := x.session.Scan(ctx, p.scan, l.opts)
 	if err != nil {
 		return err

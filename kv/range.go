@@ -63,8 +63,8 @@ func (r Range) Prefix() (prefix string, ok bool) { return r.Start, PrefixEnd(r.S
 type Scan struct {
 	Range   Range
 	Reverse bool
-	// KeysOnly omits the values: Item.Value is nil.
-	KeysOnly bool
+	// KeysOnly omits the values: Item.Value is nil. With Sizes, Item.OmittedBytes then has their lengths.
+	KeysOnly, Sizes bool
 	// Delimiter, if not empty, groups keys like directories. The scan looks for it after the first
 	// len(Prefix) bytes of a key. All keys that are equal up to and including its first occurrence
 	// become one entry with that common prefix.

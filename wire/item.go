@@ -14,6 +14,10 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
+// SizesHeader asks for the sizes of values in place of the values; see kv.Item.OmittedBytes. It is no query parameter,
+// so that a node which does not know it sends the values, and they give the same sizes.
+const SizesHeader = "Sett-Sizes"
+
 // These fields name a key, and hold its value.
 type (
 	// keyForm and pairForm are the fields for a key, and for a key with its value.
@@ -40,13 +44,20 @@ type itemForm struct {
 	Lease     LeaseID    `json:"lease"`
 }
 
-func (f *itemForm) item() (it kv.Item, err error) {
+// readForm is the form of an item in a response. A bulk load must not accept a value that was cut.
+type readForm struct {
+	itemForm
+	OmittedBytes int `json:"omitted_bytes"`
+}
+
+func (f *readForm) item() (it kv.Item, err error) {
 	key, err := f.key()
 	if err != nil {
 		return it, err
 	}
 	it = kv.Item{Key: key, CreateRevision: f.CreateRevision, ModRevision: f.ModRevision, Version: f.Version}
 	it.ContentType, it.Lease = f.ContentType, kv.LeaseID(f.Lease)
+	it.OmittedBytes = f.OmittedBytes
 	if f.ExpiresAt != nil {
 		it.ExpiresAt = f.ExpiresAt.UTC()
 	}
@@ -55,7 +66,7 @@ func (f *itemForm) item() (it kv.Item, err error) {
 }
 
 func readItem(dec *jsontext.Decoder, it *kv.Item) error {
-	var f itemForm
+	var f readForm
 	err := json.UnmarshalDecode(dec, &f)
 	if err == nil {
 		*it, err = f.item()
@@ -110,6 +121,9 @@ func appendRest(dst []byte, it *kv.Item) []byte {
 	dst = appendUint(dst, `,"create_revision":`, uint64(it.CreateRevision))
 	dst = appendUint(dst, `,"mod_revision":`, uint64(it.ModRevision))
 	dst = appendUint(dst, `,"version":`, it.Version)
+	if it.OmittedBytes > 0 {
+		dst = appendUint(dst, `,"omitted_bytes":`, uint64(it.OmittedBytes))
+	}
 	return appendLease(appendAttributes(dst, it), it.Lease)
 }
 

@@ -95,7 +95,7 @@ type WatchLine struct {
 func ParseWatchLine(data []byte) (l WatchLine, err error) {
 	var f struct {
 		Revision kv.Revision `json:"revision"`
-		itemForm
+		readForm
 		Previous *kv.Item `json:"previous"`
 		Last     bool     `json:"last"`
 		Attribution

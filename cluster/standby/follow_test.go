@@ -219,7 +219,7 @@ func TestPlantedDifferenceBlocksTheSwitch(t *testing.T) {
 		`only the source has the key "b"`:   func(it *kv.Item) { it.Key = "d" },
 		`only the standby has the key "ab"`: func(it *kv.Item) { it.Key = "ab" },
 	}
-	if len(plants) != reflect.TypeFor[kv.Item]().NumField() { // Key has two, and PutVersion none
+	if len(plants) != reflect.TypeFor[kv.Item]().NumField()-1 { // Key has two; PutVersion and OmittedBytes have none
 		t.Error("kv.Item has a new field: compare it in differentField, and add it here")
 	}
 	for want, plant := range plants {

@@ -178,7 +178,8 @@ func TestDigestCoversEachField(t *testing.T) {
 		}
 		sums = append(sums, string(d.Sum))
 	}
-	if len(variants) != reflect.TypeFor[kv.Item]().NumField() { // one is empty; see differentField for PutVersion
+	// A standby never asks for sizes, so OmittedBytes is 0.
+	if len(variants) != reflect.TypeFor[kv.Item]().NumField()-1 { // one is empty; see differentField for PutVersion
 		t.Error("kv.Item has a new field, which the digest must cover")
 	}
 	if _, err := role.NextDigest(&listing{err: errDown}); !errors.Is(err, errDown) {

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
 
@@ -265,7 +266,7 @@ func TestWatchOutput(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", output, r.out, want)
 		}
 	}
-	if got := shortened(bytes.Repeat([]byte("x"), 201)); !strings.HasSuffix(got, `x"… (201 bytes)`) {
+	if got := shortened(&kv.Item{Value: bytes.Repeat([]byte("x"), 201)}); !strings.HasSuffix(got, `x"… (201 bytes)`) {
 		t.Error(got)
 	}
 }

@@ -32,8 +32,7 @@ func (a *app) delCommand() *cobra.Command {
 		case prefix != "" && (len(args) > 0 || cmd.Flags().Changed("if-match")):
 			return usagef("--prefix can't be combined with a KEY or --if-match")
 		case prefix != "" && dryRun:
-			keysOnly := conn.output != outputJSON && conn.output != outputTable
-			return conn.list(ctx, cl, prefix, client.ListOptions{KeysOnly: keysOnly, Match: match}, conn.printEntries)
+			return conn.listKeys(ctx, cl, prefix, client.ListOptions{Match: match})
 		case prefix != "":
 			return conn.deletePrefix(ctx, cl, prefix,
 				client.DeleteRangeOptions{Paged: paged, IdempotencyKey: o.IdempotencyKey, Match: match})

@@ -31,6 +31,7 @@ The exit code is 3 if the cluster keeps none. --output wide shows long values co
 	a.readFlags(cmd, &o.ReadOptions)
 	limitFlag(cmd, &o.Limit, "list at most this many changes (default all)")
 	return a.streamCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
+		o.Sizes = conn.output != outputJSON && conn.output != outputRaw && !conn.wide
 		return conn.history(ctx, cl, args[0], o)
 	})
 }
@@ -99,11 +100,11 @@ func changeRow(e *kv.Event, whole bool) []string {
 		return []string{fmt.Sprint(e.Revision), e.Type.String(), "", "", "", ""}
 	}
 	it := &e.Item
-	value := shortened(it.Value)
+	value := shortened(it)
 	if whole {
 		value = fmt.Sprintf("%q", it.Value)
 	}
-	return []string{fmt.Sprint(e.Revision), e.Type.String(), fmt.Sprint(it.Version), strconv.Itoa(len(it.Value)), keyExpiry(it), value}
+	return []string{fmt.Sprint(e.Revision), e.Type.String(), fmt.Sprint(it.Version), strconv.Itoa(it.Size()), keyExpiry(it), value}
 }
 
 // keyExpiry formats the end of a key, which may have a lease.

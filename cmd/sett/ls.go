@@ -47,9 +47,15 @@ The exit code is 3 if PREFIX or --match matches no key, but --count then prints 
 		if count {
 			return conn.printCount(ctx, cl, prefix.value, o)
 		}
-		o.KeysOnly = conn.output != outputJSON && conn.output != outputTable
-		return conn.list(ctx, cl, prefix.value, o, conn.printEntries)
+		return conn.listKeys(ctx, cl, prefix.value, o)
 	})
+}
+
+// listKeys prints the keys with a prefix. It reads no more of them than the output shows.
+func (c *connection) listKeys(ctx context.Context, cl *client.Client, prefix string, o client.ListOptions) error {
+	o.Sizes = c.output == outputTable
+	o.KeysOnly = c.output != outputJSON && !o.Sizes
+	return c.list(ctx, cl, prefix, o, c.printEntries)
 }
 
 func (c *connection) printCount(ctx context.Context, cl *client.Client, prefix string, o client.ListOptions) error {
@@ -125,7 +131,7 @@ func (c *connection) printEntries(entries []kv.ScanEntry) error {
 		for _, e := range entries {
 			row := []string{fmt.Sprintf("%q", nameOf(e)), "", "", "", ""}
 			if it := &e.Item; e.CommonPrefix == "" {
-				size := strconv.Itoa(len(it.Value))
+				size := strconv.Itoa(it.Size())
 				row = []string{row[0], fmt.Sprint(it.ModRevision), fmt.Sprint(it.Version), size, keyExpiry(it)}
 			}
 			rows = append(rows, row)

@@ -164,7 +164,7 @@ func (c *connection) printBatch(b kv.WatchBatch, o client.WatchOptions) error {
 		case c.output == outputRaw:
 			text = fmt.Appendf(text, "%d\t%s\t%s\n", e.Revision, e.Type, c.app.listed(e.Item.Key))
 		case e.Type == kv.EventPut:
-			text = fmt.Appendf(text, "%d\t%s\t%q\t%s\n", e.Revision, e.Type, e.Item.Key, shortened(e.Item.Value))
+			text = fmt.Appendf(text, "%d\t%s\t%q\t%s\n", e.Revision, e.Type, e.Item.Key, shortened(&e.Item))
 		default:
 			text = fmt.Appendf(text, "%d\t%s\t%q\n", e.Revision, e.Type, e.Item.Key)
 		}
@@ -189,12 +189,12 @@ func markOf(b kv.WatchBatch) string {
 }
 
 // shortened returns a quoted value, truncated to fit on a line.
-func shortened(value []byte) string {
+func shortened(it *kv.Item) string {
 	const most = 200
-	if len(value) <= most {
-		return fmt.Sprintf("%q", value)
+	if len(it.Value) <= most {
+		return fmt.Sprintf("%q", it.Value)
 	}
-	return fmt.Sprintf("%q… (%d bytes)", value[:most], len(value))
+	return fmt.Sprintf("%q… (%d bytes)", it.Value[:most], it.Size())
 }
 
 // execAll runs command for each event of a revision.

@@ -17,7 +17,7 @@ const (
 
 // KeyHistory returns a page of the changes of a key up to the image's revision, the newest first.
 func (im *Image) KeyHistory(q request.HistoryQuery, admit request.Admit) (kv.History, error) {
-	p := historyPage{History: kv.History{Revision: im.Rev, OldestRevision: im.State.Compact}, im: im, key: q.Key, limit: q.Limit, admit: admit}
+	p := historyPage{History: kv.History{Revision: im.Rev, OldestRevision: im.State.Compact}, im: im, q: q, admit: admit}
 	if err := p.read(); err != nil {
 		return kv.History{}, err
 	}
@@ -28,8 +28,7 @@ func (im *Image) KeyHistory(q request.HistoryQuery, admit request.Admit) (kv.His
 type historyPage struct {
 	kv.History
 	im    *Image
-	key   string
-	limit int
+	q     request.HistoryQuery
 	admit request.Admit
 
 	bytes, blocks int // read so far
@@ -39,7 +38,7 @@ type historyPage struct {
 // at its own pace, and all nodes must return the same history.
 func (p *historyPage) read() error {
 	im := p.im
-	rec, err := im.Get(im.State.Set.CurrentKey(p.key))
+	rec, err := im.Get(im.State.Set.CurrentKey(p.q.Key))
 	if err != nil {
 		return err
 	}
@@ -50,7 +49,7 @@ func (p *historyPage) read() error {
 		}
 		newer = rec.Mod
 	}
-	it := im.versions(p.key, im.Rev, false)
+	it := im.versions(p.q.Key, im.Rev, false)
 	defer it.Close()
 	// Stop at the oldest revision, so that the iterator does not step over the tombstones of trimmed records.
 	for !p.More && (newer == 0 || newer > p.OldestRevision) && it.Next() {
@@ -73,8 +72,8 @@ func (p *historyPage) read() error {
 
 // reserve admits a change whose value has size bytes. It returns false, and sets More, if the page is full.
 func (p *historyPage) reserve(size int) (bool, error) {
-	p.bytes += len(p.key) + size
-	if n := len(p.Changes); n > 0 && (n >= p.limit || p.bytes > HistoryPageBytes || p.blocks >= historyPageBlocks) {
+	p.bytes += len(p.q.Key) + size
+	if n := len(p.Changes); n > 0 && (n >= p.q.Limit || p.bytes > HistoryPageBytes || p.blocks >= historyPageBlocks) {
 		p.More = true
 		return false, nil
 	}
@@ -83,10 +82,14 @@ func (p *historyPage) reserve(size int) (bool, error) {
 }
 
 func (p *historyPage) addPut(rec *Record) error {
-	if ok, err := p.reserve(int(rec.Size)); !ok {
+	read, size := p.im.Item, rec.Size
+	if p.q.Sizes && rec.InPieces() {
+		read, size = p.im.cutItem, min(size, PieceBytes)
+	}
+	if ok, err := p.reserve(int(size)); !ok {
 		return err
 	}
-	it, err := p.im.Item(p.key, rec)
+	it, err := read(p.q.Key, rec)
 	p.Changes = append(p.Changes, &kv.Event{Type: kv.EventPut, Revision: rec.Mod, Item: *it})
 	return err
 }
@@ -97,7 +100,7 @@ func (p *historyPage) addRemoval(rec *Record) error {
 	if !ok {
 		return err
 	}
-	e := &kv.Event{Type: kv.EventDelete, Revision: rec.End, Item: kv.Item{Key: p.key}}
+	e := &kv.Event{Type: kv.EventDelete, Revision: rec.End, Item: kv.Item{Key: p.q.Key}}
 	if rec.Expires != 0 {
 		e.Type, err = p.changeKind(rec.End)
 	}
@@ -119,7 +122,7 @@ func (p *historyPage) changeKind(rev kv.Revision) (kv.EventType, error) {
 		}
 		p.blocks++
 		for i := range b.Changes {
-			if c := &b.Changes[i]; c.Rev == rev && c.Key == p.key {
+			if c := &b.Changes[i]; c.Rev == rev && c.Key == p.q.Key {
 				return c.Kind, nil
 			}
 		}

@@ -186,6 +186,15 @@ func (im *Image) Item(key string, r *Record) (*kv.Item, error) {
 	return it, err
 }
 
+// cutItem is like Item for a value in pieces, but returns only its first InlineBytes. It reads one piece.
+func (im *Image) cutItem(key string, r *Record) (*kv.Item, error) {
+	it := r.Item(key)
+	first, err := im.Piece(r.Runs[0].Piece(0))
+	it.Value = first[:min(len(first), InlineBytes)]
+	it.OmittedBytes = int(r.Size) - len(it.Value)
+	return it, err
+}
+
 // join reads all pieces of a value.
 func (im *Image) join(r *Record) ([]byte, error) {
 	var v []byte

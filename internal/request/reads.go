@@ -34,6 +34,8 @@ type HistoryQuery struct {
 	Key string
 	// Limit is the largest number of changes, from 1 to MaxRangeLimit. Big values make a page end earlier.
 	Limit int
+	// Sizes cuts long values; see kv.Item.OmittedBytes.
+	Sizes bool
 	// The page begins with the last change at or before ReadOptions.Revision.
 	kv.ReadOptions
 }

@@ -13,8 +13,8 @@ const entryOverhead = 128
 // Beyond minCacheBytes, an append drops the entries that are older than maxCacheAge. Only a follower that lags still
 // needs them, and each byte in the cache costs two of the process's memory.
 const (
-	minCacheBytes = 4 << 20
-	maxCacheAge   = 2 * time.Second
+	minCacheBytes = 1 << 20
+	maxCacheAge   = 500 * time.Millisecond
 )
 
 type cachedEntry struct {

@@ -20,8 +20,8 @@ import (
 	"github.com/settkv/sett/internal/storage/dbdir"
 )
 
-// chunkBytes is the amount of a table that is written at once.
-const chunkBytes = 1 << 20
+// A table is written in parts of partBytes, which each Builder keeps in memory. It is paced in chunks of chunkBytes.
+const partBytes, chunkBytes = 128 << 10, 1 << 20
 
 const maxGroupBytes = 64 << 10
 
@@ -32,7 +32,7 @@ const (
 )
 
 // Builder writes tables in the format of Badger's table.Builder (see File), one after the other. Badger's collects a
-// whole table in a buffer that it doubles as it goes; this one needs the memory of one chunk.
+// whole table in a buffer that it doubles as it goes; this one needs the memory of one part.
 type Builder struct {
 	// Options are those of the next table.
 	Options sst.Options
@@ -127,10 +127,11 @@ func (b *Builder) endBlock() (err error) {
 	}
 	b.index.Offsets = append(b.index.Offsets, &pb.BlockOffset{Key: b.firstKey, Offset: uint32(b.written + start), Len: uint32(len(b.out) - start)})
 	b.block, b.offsets = b.block[:0], b.offsets[:0]
-	if len(b.out) < chunkBytes {
+	if len(b.out) < partBytes || b.file == nil { // a Sizer has no file
 		return nil
 	}
-	if err := b.writeOut(); err != nil {
+	chunks := b.written / chunkBytes
+	if err := b.writeOut(); err != nil || b.written/chunkBytes == chunks {
 		return err
 	}
 	return b.Wrote(b.file)

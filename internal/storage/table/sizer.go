@@ -42,7 +42,7 @@ func CompressionOf(setting string) options.CompressionType {
 	return options.None
 }
 
-// Add adds an entry. Keys must come in order, and a value must be far smaller than chunkBytes.
+// Add adds an entry. Keys must come in order.
 func (s *Sizer) Add(key, value []byte) error {
 	b := &s.builder
 	err := b.Add(y.KeyWithTs(key, 1), y.ValueStruct{Value: value}, 0)

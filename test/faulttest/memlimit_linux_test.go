@@ -1,10 +1,10 @@
 package faulttest
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -30,18 +30,32 @@ func memoryCgroup(t *testing.T, limitBytes int) procs.Cgroup {
 	return cgroup
 }
 
+// advisedBytes returns the size of the mappings that ask for huge pages.
+func advisedBytes(t *testing.T, smaps string) (sum int) {
+	t.Helper()
+	for mapping := range strings.SplitSeq(smaps, "\nSize:") {
+		if strings.Contains(mapping, " hg") {
+			var kib int
+			_, err := fmt.Sscan(mapping, &kib)
+			must(t, err)
+			sum += kib << 10
+		}
+	}
+	return sum
+}
+
 // TestRuntimeLimitFollowsTheCgroup: the Go runtime gets three quarters of the cgroup's memory, unless GOMEMLIMIT is set.
-// Its heap gets huge pages unless that limit is small.
+// Its heap gets huge pages from 64 to 128 MiB, unless that limit is small.
 func TestRuntimeLimitFollowsTheCgroup(t *testing.T) {
 	long.Test(t)
 	for _, tt := range []struct {
 		name, setting string
 		want          float64
-		huge          bool
+		hugeBytes     int
 	}{
-		{"without GOMEMLIMIT", "", 384 << 20, true},
-		{"lower GOMEMLIMIT", "200MiB", 200 << 20, false},
-		{"higher GOMEMLIMIT", "450MiB", 450 << 20, true},
+		{"without GOMEMLIMIT", "", 384 << 20, 64 << 20},
+		{"lower GOMEMLIMIT", "200MiB", 200 << 20, 0},
+		{"higher GOMEMLIMIT", "450MiB", 450 << 20, 64 << 20},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			cgroup, c := memoryCgroup(t, 512<<20), emptyCluster(t)
@@ -60,8 +74,8 @@ func TestRuntimeLimitFollowsTheCgroup(t *testing.T) {
 			maps, err := os.ReadFile(fmt.Sprintf("/proc/%d/smaps", n.Pid()))
 			c.must(err)
 			_, err = os.Stat("/sys/kernel/mm/transparent_hugepage")
-			if huge := bytes.Contains(maps, []byte(" hg")); err == nil && huge != tt.huge {
-				t.Errorf("the node asks for huge pages: %v, want %v", huge, tt.huge)
+			if huge := advisedBytes(t, string(maps)); err == nil && huge != tt.hugeBytes {
+				t.Errorf("the node asks for %d bytes of huge pages, want %d", huge, tt.hugeBytes)
 			}
 		})
 	}

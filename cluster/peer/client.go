@@ -146,6 +146,8 @@ func (c *Client) send(ctx context.Context, l lane, r Request) (Answer, error) {
 	if err != nil {
 		return Answer{}, notSent(err)
 	}
+	s.w.calls.Add(1)
+	defer s.w.calls.Add(-1)
 	if err := s.w.send(func(b []byte) []byte { return appendRequest(b, id, budget, r.Body) }); err != nil {
 		s.forget(id)
 		return Answer{}, notSent(err)

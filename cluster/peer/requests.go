@@ -93,7 +93,9 @@ func (s *server) serve(conn net.Conn) {
 			return
 		}
 		slots <- struct{}{}
+		w.calls.Add(1)
 		work.Go(func() {
+			defer w.calls.Add(-1)
 			defer func() { <-slots }()
 			defer s.release(n)
 			ctx, cancel := context.WithTimeout(s.life, budget)

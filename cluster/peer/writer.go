@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -22,6 +23,8 @@ const (
 // So a busy stream needs few system calls, and an idle one no extra goroutine.
 type writer struct {
 	conn net.Conn
+	// calls counts the requests that are in progress on conn. The frame of a lone one has no others to wait for.
+	calls atomic.Int32
 
 	mu      sync.Mutex
 	out     []byte   // frames that are not being written yet
@@ -69,9 +72,11 @@ func (w *writer) sendThen(frame func([]byte) []byte, tail []byte, sent func()) e
 		return nil
 	}
 	w.writing = true
-	w.mu.Unlock()
-	runtime.Gosched() // Others that are about to send, such as those whose results came together, add their frames.
-	w.mu.Lock()
+	if w.calls.Load() > 1 {
+		w.mu.Unlock()
+		runtime.Gosched() // Others that are about to send, such as those whose results came together, add their frames.
+		w.mu.Lock()
+	}
 	// A big frame may block until the other side reads it, which can take longer than the caller's context
 	// allows. So another goroutine writes it.
 	more := w.waitingLocked() > 2*maxSmallBytes || w.writeLocked()

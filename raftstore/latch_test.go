@@ -295,7 +295,7 @@ func TestFreeSpaceFloors(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	var free atomic.Uint64
-	free.Store(1 << 40)
+	free.Store(1 << 30) // with much more, appends would not measure each time
 	f := new(fatals)
 	cfg := testConfig(t, t.TempDir())
 	cfg.MinFreeBytes = 100 << 20
@@ -306,7 +306,7 @@ func TestFreeSpaceFloors(t *testing.T) {
 	defer abandon(s)
 	mustStore(t, s.Logs(), entries(1, 10, 1, 100))
 	if s.Full() {
-		t.Fatal("full with a terabyte free")
+		t.Fatal("full with a gigabyte free")
 	}
 
 	free.Store(99 << 20)

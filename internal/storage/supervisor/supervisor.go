@@ -161,7 +161,8 @@ func (s *Supervisor) Full() bool {
 	return s.full.Load()
 }
 
-// plentyBytes is far more than a disk loses within fullPeriod. With so much space, Available saves its system call.
+// plentyBytes is far more than a disk loses within fullPeriod. With so much space, Available and AwaitSpace save
+// their system calls.
 const plentyBytes = 8 << 30
 
 // Available returns how many bytes may be written before less than StopBytes and ReserveBytes together is free. It is
@@ -235,8 +236,12 @@ const (
 )
 
 // AwaitSpace waits until size more bytes can be written with StopBytes left free. If compactions don't free the space in
-// time, the Supervisor fails. It fails at once if less than half of StopBytes would be left.
+// time, the Supervisor fails. It fails at once if less than half of StopBytes would be left. With a size of 0, it
+// always measures.
 func (s *Supervisor) AwaitSpace(size int64) error {
+	if size > 0 && !s.Full() && s.FreeBytes() > uint64(size)+s.cfg.StopBytes+plentyBytes {
+		return nil
+	}
 	for waited := new(wait.Stopwatch); ; {
 		if err := s.measure(); err != nil {
 			return err

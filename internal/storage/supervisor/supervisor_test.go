@@ -197,6 +197,28 @@ func TestSpaceIsLeftForCompactions(t *testing.T) {
 	}
 }
 
+func TestWriteMeasuresTheDiskUnlessSpaceWasPlentyJustNow(t *testing.T) {
+	for name, tc := range map[string]struct {
+		before uint64
+		age    time.Duration
+		want   error
+	}{
+		"plenty":          {2 * plentyBytes, -time.Hour, nil}, // a time in the future does not grow old during the test
+		"plenty long ago": {2 * plentyBytes, 2 * fullPeriod, dbdir.ErrNoSpace},
+		"not plenty":      {plentyBytes, -time.Hour, dbdir.ErrNoSpace},
+	} {
+		s := &Supervisor{failed: make(chan struct{}), cfg: Config{
+			StopBytes: 100, FreeBytes: func(string) (uint64, error) { return 0, nil },
+			OnFatal: func(error) {}, Logger: slog.New(slog.DiscardHandler),
+		}}
+		s.free.Store(tc.before)
+		s.measured.Store(time.Now().Add(-tc.age).UnixNano())
+		if err := s.AwaitSpace(1); !errors.Is(err, tc.want) {
+			t.Errorf("%s: %v, want %v", name, err, tc.want)
+		}
+	}
+}
+
 // TestCloseWaits: Close waits for calls and tasks, and closes the database once.
 func TestCloseWaits(t *testing.T) {
 	k := keep(t, nil)

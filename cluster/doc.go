@@ -10,7 +10,7 @@
 // The parts of this package:
 //
 //   - The reconciler runs on the leader only. It adds new servers as nonvoters, promotes
-//     them once they have caught up and stayed caught up, updates changed addresses, and
+//     them once they have caught up and their links work, updates changed addresses, and
 //     replaces a server that lost its data. A pure function (plan.go) plans the steps,
 //     and the reconciler makes one membership change at a time.
 //   - One pure function admits or refuses a member that comes by gossip, join or member add (admission.go).

@@ -23,7 +23,7 @@ func testWorld(ids ...string) *world {
 		now: noon, self: "a", clusterID: "X", readySince: noon.Add(-time.Hour), peers: map[string]gossip.Sighting{},
 		records: map[string]roster.MemberRecord{},
 		contact: map[string]time.Time{}, match: map[string]uint64{}, commit: 1000, caughtUp: map[string]time.Time{}, failed: map[string]bool{}, leaving: map[string]bool{},
-		replaceAfter: 30 * time.Second, liveWithin: 3 * time.Second, stabilize: 2 * time.Second,
+		replaceAfter: 30 * time.Second, liveWithin: 3 * time.Second,
 	}
 	for _, id := range ids {
 		w.join(id, true)
@@ -244,10 +244,7 @@ func TestPlan(t *testing.T) {
 			w.peers["d"] = p
 			w.records["d"] = roster.MemberRecord{ServerID: "d", ID: "d", Removed: true}
 		}, ""},
-		{"caught up long enough", func(w *world) {
-			w.join("d", false)
-			w.caughtUp["d"] = noon.Add(-2 * time.Second)
-		}, "promote d"},
+		{"caught up", func(w *world) { w.join("d", false) }, "promote d"},
 		{"a lone second server", func(w *world) {
 			for i := range w.servers[1:] {
 				w.servers[i+1].Voter = false
@@ -264,9 +261,9 @@ func TestPlan(t *testing.T) {
 			w.join("e", false)
 			w.caughtUp["d"], w.caughtUp["e"] = noon.Add(-time.Minute), noon.Add(-time.Minute)
 		}, "promote d"},
-		{"not long enough", func(w *world) {
+		{"no entry yet", func(w *world) {
 			w.join("d", false)
-			w.caughtUp["d"] = noon.Add(-time.Second)
+			delete(w.match, "d")
 		}, ""},
 		{"behind again", func(w *world) {
 			w.join("d", false)
@@ -466,5 +463,21 @@ func TestDeadServersAreRemoved(t *testing.T) {
 				t.Errorf("got %q, want %q", got, tt.want)
 			}
 		})
+	}
+}
+
+// The leader steps often for such a server, so no lasting state of a healthy cluster may count.
+func TestOnlyARunningServerThatLacksEntriesIsOnItsWay(t *testing.T) {
+	w := testWorld("a", "voter")
+	for _, id := range []string{"caught-up", "replica", "stopped", "new"} {
+		w.join(id, false)
+	}
+	w.records["replica"] = roster.MemberRecord{Nonvoter: true}
+	w.match = map[string]uint64{"caught-up": w.commit}
+	w.lose("stopped", 0)
+	for _, s := range w.servers {
+		if got := w.isOnItsWay(s); got != (s.ID == "new") {
+			t.Errorf("%s: %v", s.ID, got)
+		}
 	}
 }

@@ -29,7 +29,7 @@ type Timing struct {
 	Formation   time.Duration // interval of formation's steps; default 100 ms
 	Reconcile   time.Duration // interval of the reconciler's steps; default 500 ms
 	Call        time.Duration // timeout of a call to another node; default 3 s
-	Stabilize   time.Duration // how long a new server must stay caught up before its promotion; default 2 s
+	Stabilize   time.Duration // interval at which a leader looks whether a preferred one is fit; default 2 s
 	LiveWithin  time.Duration // a server with Raft contact this recent is live; default 3 s
 	WarnEvery   time.Duration // shortest interval between equal warnings; default 30 s
 	LeaveWithin time.Duration // how long Close waits for gossip to announce the departure; default 1 s

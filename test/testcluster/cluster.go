@@ -48,7 +48,7 @@ type Node struct {
 	cfg       config.Config
 	log       *logBuffer
 	heartbeat time.Duration // Raft's heartbeat timeout
-	stabilize time.Duration // how long a new server waits for its vote
+	reconcile time.Duration // see cluster.Timing
 	skew      atomic.Int64  // difference of its wall clock from the real time, in nanoseconds
 
 	beforeAppend atomic.Pointer[func()] // if set, it is called before each append to the Raft log
@@ -170,8 +170,8 @@ func (n *Node) StartWithin(ctx context.Context) error {
 		HeartbeatTimeout: n.heartbeat,
 		Timing: cluster.Timing{
 			Probe: probe, Gossip: 50 * time.Millisecond, JoinMin: 20 * time.Millisecond, JoinMax: 200 * time.Millisecond,
-			Formation: 20 * time.Millisecond, Reconcile: 100 * time.Millisecond,
-			Stabilize:  cmp.Or(n.stabilize, 100*time.Millisecond),
+			Formation: 20 * time.Millisecond, Reconcile: cmp.Or(n.reconcile, 100*time.Millisecond),
+			Stabilize:  100 * time.Millisecond,
 			LiveWithin: 3 * probe, LeaveWithin: 100 * time.Millisecond,
 		},
 	}

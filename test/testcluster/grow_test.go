@@ -17,7 +17,7 @@ func TestGrownClusterIsReadyOnlyWithItsVotes(t *testing.T) {
 	long.Test(t)
 	t.Parallel()
 	cl := StartWith(t, 3, 1, func(n *Node) {
-		n.cfg.BootstrapExpect, n.stabilize = 0, 3*time.Second
+		n.cfg.BootstrapExpect, n.reconcile = 0, 15*time.Second // so the votes come late
 		if n.ID == "n1" {
 			n.cfg.BootstrapExpect = 1
 		}

@@ -10,9 +10,14 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// runHasten calls Config.Hasten when a node that gossip has just found completes a quorum without a leader. Raft alone
-// would take up to two more seconds to begin an election.
+// runHasten calls Config.Hasten when a quorum without a leader is complete: gossip has found a node, a cluster was
+// formed, or its only server has started. Raft alone would take up to two more seconds to begin an election.
 func (c *Cluster) runHasten(ctx context.Context) {
+	// A single voter with nonvoters is not alone: runRecoveryCheck must first ask whether one of them was recovered.
+	alone := func() bool { return len(c.cfg.Consensus.Configuration()) == 1 }
+	if alone() {
+		wait.Signal(c.found)
+	}
 	for c.cfg.Hasten != nil {
 		select {
 		case <-ctx.Done():
@@ -20,7 +25,8 @@ func (c *Cluster) runHasten(ctx context.Context) {
 		case <-c.found:
 		}
 		// The voters find each other at the same instant, and would split their votes.
-		if wait.For(ctx, c.cfg.Timing.Gossip/4+rand.N(c.cfg.Timing.Gossip)) && c.cfg.Consensus.Leader() == "" && c.leaderlessQuorum(ctx) {
+		due := alone() || wait.For(ctx, c.cfg.Timing.Gossip/4+rand.N(c.cfg.Timing.Gossip))
+		if due && c.cfg.Consensus.Leader() == "" && c.leaderlessQuorum(ctx) {
 			c.cfg.Hasten()
 		}
 	}

@@ -30,6 +30,7 @@ func newCluster(cfg Config) *Cluster {
 	c.form = formation.New(formation.Config{
 		Node: cfg.Node, Settings: cfg.Settings, State: c.state, Consensus: cfg.Consensus, Gossip: c.gossip, Warnings: c.warn,
 		StandsIn: cfg.Token != "" || len(cfg.Listed) > 0 || cfg.RosterOnly != nil || cfg.TakingOver != nil,
+		Formed:   c.found,
 		Files: formation.Origin{
 			Cluster: cfg.Etcd.Cluster, Member: cfg.Etcd.Member, Snapshot: cfg.EtcdSnapshot, Applied: cfg.Etcd.Applied,
 			Voters: slices.Sorted(slices.Values(cfg.Etcd.Voters)),

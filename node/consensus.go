@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"net"
 
 	"github.com/settkv/sett/cluster/consensus"
@@ -59,8 +58,10 @@ func (n *Node) foundingCommands(ctx context.Context) [][]byte {
 }
 
 func (n *Node) leaderCommand(ctx context.Context, _ uint64) ([]byte, error) {
-	if r := n.replica.Load(); r != nil {
-		return r.Jobs().LeaderCommand(ctx)
+	select {
+	case <-n.assembled:
+		return n.replica.Load().Jobs().LeaderCommand(ctx)
+	case <-ctx.Done():
+		return nil, ctx.Err()
 	}
-	return nil, errors.New("this node is still starting")
 }

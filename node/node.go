@@ -132,6 +132,7 @@ type Node struct {
 	consensus *consensus.Consensus
 	cluster   *cluster.Cluster
 	replica   atomic.Pointer[replica.Replica] // nil until the node is assembled; consensus runs earlier
+	assembled chan struct{}                   // closed once replica is set
 	backups   *schedule.Schedule              // nil without backup-target
 	monitor   *backupMonitor                  // of the backups
 	volumes   health.Volumes
@@ -179,6 +180,7 @@ func Open(ctx context.Context, cfg config.Config, opts Options) (*Node, error) {
 	}
 	n := &Node{cfg: cfg, opts: opts, log: opts.Logger.With("id", cfg.ID), network: opts.Network, metrics: newMetrics()}
 	n.done, n.restart = make(chan struct{}), make(chan struct{})
+	n.assembled = make(chan struct{})
 	if n.network == nil {
 		n.network = &tcpNetwork{net.Dialer{Timeout: 2 * time.Second, KeepAlive: 15 * time.Second}}
 	}

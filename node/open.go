@@ -77,6 +77,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 	memory := budget.New(n.cfg.MaxInflightBytes)
 	n.openBackups(backups)
 	n.openReplica(memory)
+	close(n.assembled)
 	n.monitor.start()
 	n.follower.Start()
 	n.registerFollower()

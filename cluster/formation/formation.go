@@ -69,6 +69,8 @@ type Config struct {
 	Consensus Consensus
 	Gossip    *gossip.Gossip
 	Warnings  *logging.Limiter
+	// Formed is signalled when Raft has its first configuration.
+	Formed chan<- struct{}
 }
 
 // Formation gives a node its cluster. It sends and receives the messages of the machine, accepts a leader's invitation,
@@ -211,6 +213,7 @@ func (f *Formation) startRaft() {
 			return
 		}
 		f.log.Info("cluster formed", "event", "cluster-formed", "cluster", d.ClusterID, "servers", len(servers))
+		wait.Signal(f.cfg.Formed)
 	}
 	if f.cfg.Consensus.LastIndex() == 0 {
 		return // it has a term and perhaps a vote; the leader brings the first entry or a snapshot

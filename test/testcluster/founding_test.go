@@ -10,6 +10,7 @@ import (
 
 	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/test/check"
 	"github.com/settkv/sett/test/long"
 )
 
@@ -94,4 +95,13 @@ func checkLateUndoWindow(t *testing.T, retention, window time.Duration) {
 			t.Errorf("%s has an undo window of %v, want %v", n.ID, s.UndoWindow, window)
 		}
 	}
+}
+
+// Raft's own timer would begin the election only after an hour.
+func TestOnlyServerElectsItselfAtOnce(t *testing.T) {
+	t.Parallel()
+	c := StartWith(t, 1, seedOf(t), func(n *Node) { n.heartbeat = time.Hour })
+	check.Must(t, c.Nodes[0].Stop())
+	check.Must(t, c.Nodes[0].Start())
+	c.AwaitReady(time.Minute)
 }

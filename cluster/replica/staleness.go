@@ -67,8 +67,9 @@ func (r *Replica) keepFresh() {
 		if r.fsm.Access().Enabled() {
 			r.cluster.AnnounceTokens()
 		}
-		next := freshPeriod
+		next, joined := freshPeriod, r.cluster.LeaderChanged()
 		if r.ClusterID() != "" {
+			joined = nil // catchUp waits for a leader
 			began := time.Now()
 			ctx, cancel := context.WithTimeout(r.life, trialTimeout)
 			err := r.catchUp(ctx)
@@ -81,8 +82,11 @@ func (r *Replica) keepFresh() {
 				next = freshPeriod / 4
 			}
 		}
-		if !wait.For(r.life, wait.UntilTick(next)) {
+		select {
+		case <-r.life.Done():
 			return
+		case <-time.After(wait.UntilTick(next)):
+		case <-joined:
 		}
 	}
 }

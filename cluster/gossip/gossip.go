@@ -32,7 +32,7 @@ type Timing struct {
 	Stabilize   time.Duration // interval at which a leader looks whether a preferred one is fit; default 2 s
 	LiveWithin  time.Duration // a server with Raft contact this recent is live; default 3 s
 	WarnEvery   time.Duration // shortest interval between equal warnings; default 30 s
-	LeaveWithin time.Duration // how long Close waits for gossip to announce the departure; default 1 s
+	LeaveWithin time.Duration // how long Close waits for gossip to announce the departure; default 300 ms
 }
 
 // Node describes a node, and how it reaches the others.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/cmd/sett/cli"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 )
 
@@ -91,7 +92,13 @@ func (r *Restore) replaceNext(ctx context.Context) error {
 	if err := r.record(ctx, kv.RollingReplaced); err != nil {
 		return err
 	}
-	err = r.await(ctx, r.Limit, func(v view) error { return r.returned(ctx, v) })
+	err = r.await(ctx, r.Limit, func(v view) error {
+		err := r.returned(ctx, v)
+		if err != nil {
+			awaitRole(ctx, v.at, s)
+		}
+		return err
+	})
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -158,6 +165,7 @@ func (r *Restore) removeServer(ctx context.Context, v view, s Server) error {
 		return err
 	}
 	defer cl.Close()
+	r.best = ""
 	return cl.RemoveMember(ctx, s.ServerID, client.MemberOptions{})
 }
 
@@ -168,6 +176,20 @@ func (r *Restore) joined(v view) error {
 		return fmt.Errorf("%s has not joined as a new server yet", s.ID)
 	}
 	return nil
+}
+
+// awaitRole waits until the successor of s is a member, with a vote if s had one, but no longer than pollPause. The
+// list of members costs far less than a look, which tests all links.
+func awaitRole(ctx context.Context, at *client.Client, s Server) {
+	ctx, cancel := context.WithTimeout(ctx, pollPause)
+	defer cancel()
+	isBack := func(m kv.Member) bool { return m.ID == s.ID && m.ServerID != s.ServerID && (m.Voter || !s.Voter) }
+	for {
+		c, err := at.Cluster(ctx)
+		if err != nil || slices.ContainsFunc(c.Members, isBack) || !wait.For(ctx, pollPause/10) {
+			return
+		}
+	}
 }
 
 // returned returns an error until the present node is ready in its former role.

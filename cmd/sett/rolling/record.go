@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 
+	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/kv"
 )
 
@@ -23,8 +24,8 @@ func (r *Restore) record(ctx context.Context, s kv.RollingStep) error {
 
 // share replaces the cluster's record by progress, which may be nil.
 func (r *Restore) share(ctx context.Context, progress *kv.RollingRestore) error {
-	err := r.await(ctx, r.Cluster.Timeout, func(v view) error {
-		err := v.at.RecordRolling(ctx, kv.RollingRecord{Version: r.version + 1, Rolling: progress})
+	err := r.ask(ctx, func(at *client.Client) error {
+		err := at.RecordRolling(ctx, kv.RollingRecord{Version: r.version + 1, Rolling: progress})
 		if errors.Is(err, kv.ErrConflict) {
 			return errTakenOver
 		}
@@ -54,8 +55,8 @@ func (r *Restore) removeFile() error {
 
 // readRestores asks the cluster.
 func (r *Restore) readRestores(ctx context.Context) (s kv.Restores, err error) {
-	err = r.await(ctx, r.Cluster.Timeout, func(v view) (err error) {
-		s, err = v.at.Restores(ctx)
+	err = r.ask(ctx, func(at *client.Client) (err error) {
+		s, err = at.Restores(ctx)
 		return err
 	})
 	return s, err

@@ -42,6 +42,7 @@ type Restore struct {
 	found     findings
 	version   uint64 // of the cluster's record
 	endpoints []string
+	best      string // the endpoint that the last look has chosen; "" after a removal, which may have hit that node
 	lock      *Lock
 }
 

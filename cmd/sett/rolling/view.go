@@ -107,7 +107,23 @@ func (r *Restore) look(ctx context.Context, use func(view) error) (err error) {
 		return err
 	}
 	defer at.Close()
+	r.best = best.Endpoint
 	return use(view{*best.Cluster, s.Nodes(ctx, all, false), all.Conflicts(), all.Margin().Cuts, at})
+}
+
+// ask makes a call that needs no view. It looks for another node only if the call fails at that of the last look.
+func (r *Restore) ask(ctx context.Context, call func(*client.Client) error) error {
+	if r.best != "" {
+		at, err := r.Cluster.Dial(r.best)
+		if err != nil {
+			return err
+		}
+		defer at.Close()
+		if call(at) == nil {
+			return nil
+		}
+	}
+	return r.await(ctx, r.Cluster.Timeout, func(v view) error { return call(v.at) })
 }
 
 // await repeats look until use succeeds. It begins no attempt after the limit, and then returns the last error.
@@ -125,7 +141,8 @@ func (r *Restore) await(ctx context.Context, limit time.Duration, use func(view)
 		if errors.Is(err, errTakenOver) || errors.Is(err, errSplit) {
 			return err
 		}
-		if time.Since(began) >= limit || !wait.For(ctx, pollPause) {
+		waited := time.Since(began) // the pauses grow with it, because each look asks all nodes
+		if waited >= limit || !wait.For(ctx, min(pollPause, (pollPause+waited)/10)) {
 			return cmp.Or(ctx.Err(), err)
 		}
 		if line := cli.Line(err); line != reason && time.Since(reported) >= reportEvery {

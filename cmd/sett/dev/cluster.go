@@ -37,7 +37,8 @@ type Options struct {
 }
 
 const (
-	pollInterval = 200 * time.Millisecond
+	// pollInterval is the interval at which sett dev asks the nodes that are starting.
+	pollInterval = 25 * time.Millisecond
 	// reportAfter is the time without progress after which sett dev prints why nodes are not ready.
 	reportAfter = 10 * time.Second
 	// stopTimeout is the time that the nodes have to stop before sett dev kills them.
@@ -97,6 +98,10 @@ func Run(ctx context.Context, o Options) (err error) {
 	defer plan.reserved.close()
 	if err != nil {
 		return err
+	}
+	if temporary && len(plan.Nodes) == 1 {
+		// The node has no earlier life. At a port of the kernel's choice, it waits for no members of an earlier cluster.
+		plan.Nodes[0].Raft = loopback(0)
 	}
 	kept := "kept at exit"
 	if temporary {
@@ -270,7 +275,7 @@ Ctrl-C stops all of it.
 // watch prints changes of the leader and nodes that stop. It returns at a signal, or with an
 // error if no node is left.
 func (c *cluster) watch(ctx context.Context) error {
-	tick := time.Tick(5 * pollInterval)
+	tick := time.Tick(time.Second)
 	leader, started := c.leader(ctx), len(c.procs)
 	for {
 		select {

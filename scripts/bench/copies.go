@@ -40,17 +40,25 @@ type copyLoad struct {
 }
 
 func (o options) copyLoads() (loads []copyLoad) {
-	rolling := []copyStep{{"", (*copySite).backup}, {"rolling restore", (*copySite).rollingRestore}}
 	for _, size := range []int{256, 4 << 10} {
 		loads = append(loads, copyLoad{o.copyKeys, size, []copyStep{
 			{"join", (*copySite).join}, {"backup", (*copySite).backup}, {"restore", (*copySite).restore},
-		}}, copyLoad{o.copyKeys, size, rolling})
+		}}, copyLoad{o.copyKeys, size, rollingSteps()})
 	}
-	return append(loads, copyLoad{1, 256, rolling})
+	return loads
+}
+
+func rollingSteps() []copyStep {
+	return []copyStep{{"", (*copySite).backup}, {"rolling restore", (*copySite).rollingRestore}}
 }
 
 // measureCopies measures all that copies the whole data, on idle clusters with TLS and tokens.
 func (c *comparison) measureCopies(ctx context.Context) error {
+	return c.measureCopyLoads(ctx, c.copyLoads()...)
+}
+
+// measureCopyLoads runs each load on new clusters of three nodes.
+func (c *comparison) measureCopyLoads(ctx context.Context, loads ...copyLoad) error {
 	dir, err := os.MkdirTemp("", "sett-bench")
 	if err != nil {
 		return err
@@ -62,7 +70,7 @@ func (c *comparison) measureCopies(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, l := range c.copyLoads() {
+	for _, l := range loads {
 		size := fmt.Sprintf("%d × %d bytes", l.keys, l.valueBytes)
 		for number := range c.rounds {
 			r := round{"copies of " + size, number, stores[:], 3}

@@ -15,6 +15,7 @@
 //	memory   a node's memory with many keys and with few. Until the caches are full, it grows with the requests served.
 //	cold     gets from data that is larger than the memory
 //	copies   a join, a backup, a restore and a rolling restore, with TLS and tokens; -copy-keys sets their size
+//	waits    the same join and rolling restore with almost no data, and the start of a single node
 //
 // Ctrl-C prints the table of the finished rounds. To see where the time of a row goes, take a profile from debug-addr
 // while `sett bench --workload kubernetes --rows ROW` runs.
@@ -78,7 +79,7 @@ func main() {
 	flag.StringVar(&clients, "clients", "1,64", "numbers of concurrent clients; each is measured on its own")
 	flag.StringVar(&o.etcd, "etcd", "", "compare with etcd; the path of its binary")
 	flag.StringVar(&o.nats, "nats", "", "the binary of scripts/bench/nats, for the parts queue and nats-kv")
-	flag.StringVar(&o.etcdutl, "etcdutl", "etcdutl", "the binary of etcdutl, for the part copies")
+	flag.StringVar(&o.etcdutl, "etcdutl", "etcdutl", "the binary of etcdutl, for the parts copies and waits")
 	flag.StringVar(&o.against, "against", "", "compare with another sett binary instead of etcd")
 	flag.StringVar(&o.settFlags, "sett-flags", "", "more flags for sett serve, separated by spaces")
 	flag.StringVar(&o.againstFlags, "against-flags", "", "the same for the binary of -against")

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-const defaultParts = "kube,http,rest,go,queue,nats,memory,copies"
+const defaultParts = "kube,http,rest,go,queue,nats,memory,copies,waits"
 
 // part is a measurement with clusters of its own, so that it does not pay for the background work of another.
 type part struct {
@@ -28,6 +28,7 @@ func parts() []part {
 		{[]string{"memory"}, (*comparison).measureMemory},
 		{[]string{"cold"}, (*comparison).measureColdGets},
 		{[]string{"copies"}, (*comparison).measureCopies},
+		{[]string{"waits"}, (*comparison).measureWaits},
 	}
 }
 

@@ -33,7 +33,8 @@ ENV SETT_DEFAULT_DATA_DIR=/data/sett \
 ARG RUN_AS=65532:65532
 USER ${RUN_AS}
 EXPOSE 8080 7000 7946 7946/udp
-HEALTHCHECK --interval=4s --timeout=3s --start-period=20s --retries=2 CMD ["/sett", "health"]
+# Each check starts a process. At half the interval, that takes about as much CPU time as an idle node.
+HEALTHCHECK --interval=8s --timeout=3s --start-period=20s --retries=2 CMD ["/sett", "health"]
 STOPSIGNAL SIGTERM
 ENTRYPOINT ["/sett"]
 CMD ["serve"]

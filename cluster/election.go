@@ -10,22 +10,25 @@ import (
 	"github.com/settkv/sett/kv"
 )
 
-// runHasten calls Config.Hasten when a quorum without a leader is complete: gossip has found a node, a cluster was
-// formed, or its only server has started. Raft alone would take up to two more seconds to begin an election.
+// runHasten calls Config.Hasten when a quorum without a leader is complete: gossip has found a node, or a cluster was
+// formed. Raft alone would take up to two more seconds to begin an election.
+//
+// A single server that restarts gets no such help. Its disk may be from before its cluster grew, and Raft's timer lets
+// the real leader reach it first.
 func (c *Cluster) runHasten(ctx context.Context) {
-	// A single voter with nonvoters is not alone: runRecoveryCheck must first ask whether one of them was recovered.
-	alone := func() bool { return len(c.cfg.Consensus.Configuration()) == 1 }
-	if alone() {
-		wait.Signal(c.found)
-	}
 	for c.cfg.Hasten != nil {
+		due := false
 		select {
 		case <-ctx.Done():
 			return
 		case <-c.found:
+		case <-c.formed:
+			due = true
 		}
-		// The voters find each other at the same instant, and would split their votes.
-		due := alone() || wait.For(ctx, c.cfg.Timing.Gossip/4+rand.N(c.cfg.Timing.Gossip))
+		if len(c.cfg.Consensus.Configuration()) != 1 {
+			// The voters find each other at the same instant, and would split their votes.
+			due = wait.For(ctx, c.cfg.Timing.Gossip/4+rand.N(c.cfg.Timing.Gossip))
+		}
 		if due && c.cfg.Consensus.Leader() == "" && c.leaderlessQuorum(ctx) {
 			c.cfg.Hasten()
 		}

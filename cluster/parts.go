@@ -17,6 +17,7 @@ func newCluster(cfg Config) *Cluster {
 	c := &Cluster{
 		cfg: cfg, log: cfg.Logger, state: cfg.State, warn: &logging.Limiter{Every: cfg.Timing.WarnEvery}, run: rand.Uint64(),
 		change: make(chan struct{}, 1), poke: make(chan struct{}, 1), found: make(chan struct{}, 1),
+		formed: make(chan struct{}, 1),
 	}
 	c.gossip = gossip.New(gossip.Config{
 		Node: cfg.Node, Warnings: c.warn,
@@ -30,7 +31,7 @@ func newCluster(cfg Config) *Cluster {
 	c.form = formation.New(formation.Config{
 		Node: cfg.Node, Settings: cfg.Settings, State: c.state, Consensus: cfg.Consensus, Gossip: c.gossip, Warnings: c.warn,
 		StandsIn: cfg.Token != "" || len(cfg.Listed) > 0 || cfg.RosterOnly != nil || cfg.TakingOver != nil,
-		Formed:   c.found,
+		Formed:   c.formed,
 		Files: formation.Origin{
 			Cluster: cfg.Etcd.Cluster, Member: cfg.Etcd.Member, Snapshot: cfg.EtcdSnapshot, Applied: cfg.Etcd.Applied,
 			Voters: slices.Sorted(slices.Values(cfg.Etcd.Voters)),

@@ -97,11 +97,17 @@ func checkLateUndoWindow(t *testing.T, retention, window time.Duration) {
 	}
 }
 
-// Raft's own timer would begin the election only after an hour.
-func TestOnlyServerElectsItselfAtOnce(t *testing.T) {
+// Raft's own timer would begin the election only after an hour. A disk that is started again may be from before the
+// cluster grew, so the real leader must get the time to reach it.
+func TestOnlyServerElectsItselfAtOnceOnlyWhenItForms(t *testing.T) {
 	t.Parallel()
 	c := StartWith(t, 1, seedOf(t), func(n *Node) { n.heartbeat = time.Hour })
 	check.Must(t, c.Nodes[0].Stop())
 	check.Must(t, c.Nodes[0].Start())
-	c.AwaitReady(time.Minute)
+	for range 50 {
+		if c.Nodes[0].Running().Consensus().IsLeader() {
+			t.Fatal("the server has elected itself after a restart")
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
 }

@@ -104,7 +104,8 @@ func changeRow(e *kv.Event, whole bool) []string {
 	if whole {
 		value = fmt.Sprintf("%q", it.Value)
 	}
-	return []string{fmt.Sprint(e.Revision), e.Type.String(), fmt.Sprint(it.Version), strconv.Itoa(it.Size()), keyExpiry(it), value}
+	size := strconv.Itoa(it.Size())
+	return []string{fmt.Sprint(e.Revision), e.Type.String(), fmt.Sprint(it.Version), size, keyExpiry(it), value}
 }
 
 // keyExpiry formats the end of a key, which may have a lease.

@@ -3,7 +3,6 @@
 package main
 
 import (
-	"bytes"
 	"fmt"
 	"regexp"
 	"strings"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/test/long"
+	"github.com/settkv/sett/test/procs"
 )
 
 // Two of three listed members form a cluster. The third is removed before it starts. The second moves, and is removed too.
@@ -61,19 +61,14 @@ func TestStandInMembersFromAMajorityToOne(t *testing.T) {
 		t.Errorf("the update: %s", body)
 	}
 	stop1()
-	var log bytes.Buffer
-	moved := program(t, append([]string{"etcd"}, strings.Fields(line(1, peers[3]))...)...)
-	moved.Stderr = &log
-	must(t, moved.Start())
-	defer time.AfterFunc(2*time.Minute, func() { _ = moved.Process.Kill() }).Stop()
-	t.Cleanup(func() { _ = moved.Process.Kill() }) // it has ended, unless the test has failed
+	moved := procs.Spawn(t, program(t, append([]string{"etcd"}, strings.Fields(line(1, peers[3]))...)...))
+	defer time.AfterFunc(2*time.Minute, moved.Kill).Stop()
 	awaitMember(strings.TrimPrefix(peers[3], "http://"))
 	sett(t, "", nil, "put", "k", "v", "--endpoints", clients[0], "--timeout", "1m")
+	awaitPrinted(t, moved, "established TCP streaming connection with remote peer")
 	call("remove", `{"ID": `+found[1]+`}`)
-	if err := moved.Wait(); err != nil || !strings.Contains(log.String(), "permanently removed") {
-		t.Errorf("the removed member: %v\n%s", err, &log)
+	if err := moved.Wait(); err != nil || !strings.Contains(moved.Output(), "permanently removed") {
+		t.Errorf("the removed member: %v\n%s", err, moved.Output())
 	}
-	if all := stop0() + log.String(); !strings.Contains(all, "established TCP streaming connection with remote peer") {
-		t.Errorf("no member has logged a connection:\n%s", all)
-	}
+	stop0()
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/request"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/test/check"
 	"github.com/settkv/sett/test/long"
@@ -104,10 +105,9 @@ func TestOnlyServerElectsItselfAtOnceOnlyWhenItForms(t *testing.T) {
 	c := StartWith(t, 1, seedOf(t), func(n *Node) { n.heartbeat = time.Hour })
 	check.Must(t, c.Nodes[0].Stop())
 	check.Must(t, c.Nodes[0].Start())
-	for range 50 {
+	for brief := within(t, 500*time.Millisecond); wait.For(brief, 10*time.Millisecond); {
 		if c.Nodes[0].Running().Consensus().IsLeader() {
 			t.Fatal("the server has elected itself after a restart")
 		}
-		time.Sleep(10 * time.Millisecond)
 	}
 }

@@ -13,7 +13,7 @@ import (
 // runHasten calls Config.Hasten when a quorum without a leader is complete: gossip has found a node, or a cluster was
 // formed. Raft alone would take up to two more seconds to begin an election.
 //
-// A single server that restarts gets no such help. Its disk may be from before its cluster grew, and Raft's timer lets
+// A single voter that restarts gets no such help. Its disk may be from before its cluster grew, and Raft's timer lets
 // the real leader reach it first.
 func (c *Cluster) runHasten(ctx context.Context) {
 	for c.cfg.Hasten != nil {
@@ -25,7 +25,7 @@ func (c *Cluster) runHasten(ctx context.Context) {
 		case <-c.formed:
 			due = true
 		}
-		if len(c.cfg.Consensus.Configuration()) != 1 {
+		if len(c.Voters()) != 1 {
 			// The voters find each other at the same instant, and would split their votes.
 			due = wait.For(ctx, c.cfg.Timing.Gossip/4+rand.N(c.cfg.Timing.Gossip))
 		}

@@ -100,14 +100,26 @@ func checkLateUndoWindow(t *testing.T, retention, window time.Duration) {
 
 // Raft's own timer would begin the election only after an hour. A disk that is started again may be from before the
 // cluster grew, so the real leader must get the time to reach it.
-func TestOnlyServerElectsItselfAtOnceOnlyWhenItForms(t *testing.T) {
+func TestOnlyVoterElectsItselfAtOnceOnlyWhenItForms(t *testing.T) {
 	t.Parallel()
-	c := StartWith(t, 1, seedOf(t), func(n *Node) { n.heartbeat = time.Hour })
-	check.Must(t, c.Nodes[0].Stop())
-	check.Must(t, c.Nodes[0].Start())
-	for brief := within(t, 500*time.Millisecond); wait.For(brief, 10*time.Millisecond); {
-		if c.Nodes[0].Running().Consensus().IsLeader() {
-			t.Fatal("the server has elected itself after a restart")
-		}
+	for name, nonvoter := range map[string]bool{"alone": false, "with a nonvoter": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := StartWith(t, 1, seedOf(t), func(n *Node) { n.heartbeat = time.Hour })
+			founder := c.Nodes[0]
+			if nonvoter {
+				replica := addNode(t, c)
+				replica.cfg.Nonvoter = true
+				check.Must(t, replica.Start())
+				c.AwaitReady(time.Minute)
+			}
+			check.Must(t, founder.Stop())
+			check.Must(t, founder.Start())
+			for brief := within(t, 2*time.Second); wait.For(brief, 10*time.Millisecond); {
+				if founder.Running().Consensus().IsLeader() {
+					t.Fatal("the voter has elected itself after a restart")
+				}
+			}
+		})
 	}
 }

@@ -26,6 +26,35 @@ versions_sort_as_their_commits() {
   done
 }
 
+# releases VERSION… prints the address of a module proxy that knows these versions of Go.
+releases() {
+  local proxy version name
+  proxy=$(mktemp -d -p "$work")
+  mkdir -p "$proxy/golang.org/toolchain/@v"
+  for version; do
+    name=v0.0.1-go$version.linux-amd64
+    echo "$name" >>"$proxy/golang.org/toolchain/@v/list"
+    echo "{\"Version\": \"$name\"}" >"$proxy/golang.org/toolchain/@v/$name.info"
+  done
+  echo "file://$proxy"
+}
+
+only_the_newest_go_builds_a_release() {
+  local version minor out
+  version=$(go env GOVERSION | grep -oE '1\.[0-9]+\.[0-9]+') && IFS=. read -r _ minor _ <<<"$version"
+  # refused PROXY CAUSE
+  refused() {
+    ! out=$(GOPROXY=$1 make -s release TARGETS=linux/amd64 IMAGES= DIST="$work/refused" 2>&1) || fail "built: $2"
+    has "the refusal" "$out" "$2"
+  }
+  GOPROXY=$(releases "$version" "1.$((minor + 1)).0") bash scripts/newest-go.sh || fail "the newest patch is refused"
+  refused "$(releases "$version" "1.$minor.99")" "lacks the fixes of Go 1.$minor.99"
+  refused "$(releases "$version" "1.$((minor + 2)).0")" "gets no security fixes"
+  refused off "is unknown"
+  ! out=$(TAG=$old VERSION=$old DIST=$work/old bash scripts/publish.sh 2>&1) || fail "a trial was published"
+  has "the refusal to publish" "$out" "has a trial"
+}
+
 # last_release packs the binary, the unit and the configuration of the last release as a .deb.
 last_release() {
   bash scripts/last-release.sh "$work/last"
@@ -37,7 +66,7 @@ last_release() {
 }
 
 build() {
-  release() { make -s release TARGETS=linux/amd64 IMAGES= VERSION="$1" DIST="$work/$2" >/dev/null; }
+  release() { make -s release TRIAL=1 TARGETS=linux/amd64 IMAGES= VERSION="$1" DIST="$work/$2" >/dev/null; }
   release $old old
   release $new new
   if [ -n "${TEST_LONG:-}" ]; then
@@ -264,6 +293,7 @@ inside)
   trap 'rm -rf "$work"' EXIT
   versions_sort_as_their_commits
   build
+  only_the_newest_go_builds_a_release
   work=$work "${private[@]}" bash scripts/package-test.sh enter
   ;;
 esac

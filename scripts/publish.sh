@@ -4,6 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 : "${TAG:?}" "${VERSION:?}" "${DIST:?}"
+[ ! -e "$DIST/TRIAL" ] || { echo "$DIST has a trial; run make release without TRIAL" >&2; exit 1; }
 [ "$TAG" = "$VERSION" ] || { echo "the tag is $TAG, but this checkout is $VERSION; correct cmd/sett/VERSION, and tag that commit" >&2; exit 1; }
 notes=$(awk -v version="${TAG#v}" '/^## / { inside = $2 == version; next } inside' CHANGELOG.md)
 [ -n "$notes" ] || { echo "CHANGELOG.md has no section ${TAG#v}" >&2; exit 1; }

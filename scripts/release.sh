@@ -16,6 +16,11 @@ export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/n
 for target in $TARGETS; do
   [[ $target =~ ^(linux|darwin|windows)/[a-z0-9]+$ ]] || { echo "TARGETS has $target; use OS/ARCH, such as linux/amd64" >&2; exit 2; }
 done
+case ${TRIAL:-} in
+1) ;;
+'') bash scripts/newest-go.sh ;;
+*) echo "TRIAL is $TRIAL; use 1, or leave it out" >&2; exit 2 ;;
+esac
 mkdir -p "$DIST"
 dist=$(cd "$DIST" && pwd) nfpm=$PWD/$NFPM root=$PWD tag=${VERSION//[^A-Za-z0-9.-]/_}
 work=$(mktemp -d)
@@ -125,4 +130,6 @@ done
 
 cd "$work/out"
 sha256sum sett-* | tee SHA256SUMS
+[ -z "${TRIAL:-}" ] || echo "These files are a trial, built with $($GO env GOVERSION). Don't publish them." >"$dist/TRIAL"
 mv -f ./* "$dist"
+[ -n "${TRIAL:-}" ] || rm -f "$dist/TRIAL"

@@ -27,7 +27,7 @@ fi
 mkdir -p "$bin"
 cached "$root" "$packages" eatmydata debootstrap --variant=minbase --include="$packages" bookworm "$root"
 cached "$bin/kube" "$(cat scripts/kube-test/kube/* | sha256sum)" bash scripts/kube-test/kube/build.sh "$bin/kube"
-make -s release TARGETS=linux/amd64 VERSION="$VERSION" DIST="$bin"
+make -s release TRIAL=1 TARGETS=linux/amd64 VERSION="$VERSION" DIST="$bin"
 go -C scripts/conformance build -ldflags "-s -w" -o "$bin/etcd" go.etcd.io/etcd/server/v3
 go -C scripts/conformance build -ldflags "-s -w" -o "$bin/etcdctl" go.etcd.io/etcd/etcdctl/v3
 

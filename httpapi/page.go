@@ -85,9 +85,9 @@ type draft struct {
 	body, prefixes, binary text
 	count                  int
 	items, protected       bool
-	// last is the last entry, and next the one after the page, if there is one. Both have only their names.
+	// last is the last entry, with only its name. more is set if another one follows the page.
 	last kv.ScanEntry
-	next *kv.ScanEntry
+	more bool
 	// lone is the only item of a page if its JSON is bigger than a page. It is not in body.
 	lone *kv.Item
 }
@@ -113,7 +113,7 @@ func (x *exchange) sendPage(ctx context.Context, l *listing) error {
 	err = p.read(ctx, sc)
 	if err == nil && p.lone != nil {
 		if rest, ok := p.scan.Rest(p.last); ok {
-			p.next, err = x.session.Peek(ctx, rest, l.opts)
+			p.more, err = x.session.Peek(ctx, rest, l.opts)
 		}
 	}
 	p.body.cut()
@@ -181,7 +181,7 @@ func (p *draft) read(ctx context.Context, sc request.Scanner) error {
 		case !e.Skipped && p.count < p.l.limit && p.fits(e):
 			p.add(e)
 		case e.Skipped || p.count > 0:
-			p.next = new(nameOf(e))
+			p.more = true
 			return nil
 		default:
 			p.lone = &e.Item
@@ -251,9 +251,9 @@ func (p *draft) finish(s *Server) {
 	}
 	p.prefixes, p.binary = text{}, text{}
 	t.buf = strconv.AppendInt(append(t.buf, `,"count":`...), int64(p.count), 10)
-	if rest, ok := p.scan.Rest(p.last); p.next != nil && ok {
+	if rest, ok := p.scan.Rest(p.last); p.more && ok {
 		t.buf = append(t.buf, `,"more":true,"next":"`...)
-		t.buf = append(append(t.buf, encodeCursor(p.l, s.newCursor(p.rev, rest, *p.next))...), "\"}\n"...)
+		t.buf = append(append(t.buf, encodeCursor(p.l, s.newCursor(p.rev, rest))...), "\"}\n"...)
 	} else {
 		t.buf = append(t.buf, ",\"more\":false}\n"...)
 	}

@@ -422,7 +422,7 @@ func BenchmarkPage(b *testing.B) {
 	}
 }
 
-func TestCursorWithoutSpaceForAStampNamesItsCluster(t *testing.T) {
+func TestCursorNamesItsCluster(t *testing.T) {
 	longKeys := func(c *config.Config, _ *node.Options) { c.MaxKeyBytes = kv.MaxKeyBytesBound }
 	ours, theirs := fixtureOf(t, testnode.Start(t, longKeys)), fixtureOf(t, testnode.Start(t, longKeys))
 	long := strings.Repeat("l", kv.MaxKeyBytesBound-1)

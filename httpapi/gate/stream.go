@@ -145,20 +145,18 @@ func (m *meteredScanner) keep(n int) error {
 
 func (m *meteredScanner) Err() error { return cmp.Or(m.err, m.Scanner.Err()) }
 
-// Peek returns the name of the first result of q at the revision of the last Scan, or nil. That scanner keeps its value.
-func (s Session) Peek(ctx context.Context, q kv.Scan, o kv.ReadOptions) (*kv.ScanEntry, error) {
+// Peek reports whether q has a result at the revision of the last Scan. That scanner keeps its value.
+func (s Session) Peek(ctx context.Context, q kv.Scan, o kv.ReadOptions) (found bool, err error) {
 	q.KeysOnly, o.Revision = true, s.c.Revision
 	unheld := s.c.about
 	unheld.Hold = nil // a second scanner would drop the value of the first from the hold
 	sc, err := s.c.ops.Scan(replica.WithCall(s.c.bound(ctx), &unheld), q, o, &request.Trace{})
 	if err != nil {
-		return nil, s.c.settle(err)
+		return false, s.c.settle(err)
 	}
 	defer sc.Close()
-	if !sc.Next() {
-		return nil, s.c.settle(sc.Err())
-	}
-	return &kv.ScanEntry{Item: kv.Item{Key: sc.Entry().Item.Key}, CommonPrefix: sc.Entry().CommonPrefix}, nil
+	found = sc.Next()
+	return found, s.c.settle(sc.Err())
 }
 
 // Backup reads a backup, and writes the audit record before it returns. The call must be Metered. The caller must close

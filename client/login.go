@@ -47,15 +47,10 @@ func (c *Client) logIn(ctx context.Context, i int) (string, verdict) {
 	r.write, r.forwarded = false, false
 	a, v := c.roundTrip(ctx, i, &r, "")
 	var f wire.LoginToken
-	switch {
-	case v.err == nil:
+	if v.err == nil {
 		if err := r.decode(a, &f); err != nil {
 			v.err = kv.AsError(err)
 		}
-	case v.err.Hint == kv.HintUnknownRoute, v.err.Code == kv.CodeUnauthenticated && v.err.Reason != kv.ReasonBadLogin:
-		v.foreign = true
-		v.err = kv.Errorf(kv.CodeUnauthenticated,
-			"the node at %s runs a version of Sett that takes no password here; upgrade it, or use a token", a.endpoint)
 	}
 	return f.Token, v
 }

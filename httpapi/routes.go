@@ -213,8 +213,8 @@ func (s *Server) routes() http.Handler {
 	return r
 }
 
-// commonParams returns the query parameters that every request under /v1 accepts. numbered has no effect here. It
-// makes nodes of older versions reject a request whose numbered idempotency key they would take for an ordinary one.
+// commonParams returns the query parameters that every request under /v1 accepts. numbered has no effect. Clients
+// of 0.3.0 send it with a numbered idempotency key.
 func commonParams() []string { return []string{"timeout", "timing", "redirect", "numbered"} }
 
 // serveRoute returns the handler of one route.

@@ -75,21 +75,12 @@ func finalError(e *kv.Error, r *apiCall, unknown bool) *kv.Error {
 	u := kv.Unknown(e.Err, "%s: retry it, which is safe", text)
 	if r.once != "" {
 		const advice = "retry it with the idempotency key"
-		u = kv.Unknown(e.Err, "%s: %s %s within %s to get its result", text, advice, r.once, retryTime(r.doubted))
+		kept := max(kv.OnceWindow-time.Since(r.doubted), 0).Truncate(time.Second) // by the cluster, from now on
+		u = kv.Unknown(e.Err, "%s: %s %s within %s to get its result", text, advice, r.once, kv.FormatDuration(kept))
 		u = u.Mark(kv.HintGetResult, advice)
 	}
 	u.Leader = e.Leader
 	return u
-}
-
-// retryTime returns how much longer the cluster keeps the result of an attempt that began at the given time. The
-// zero time stands for now.
-func retryTime(began time.Time) string {
-	left := kv.OnceWindow
-	if !began.IsZero() {
-		left = max(left-time.Since(began), 0)
-	}
-	return kv.FormatDuration(left.Truncate(time.Second))
 }
 
 // withoutHint returns the message of e without the advice at its end.

@@ -6,10 +6,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/go-json-experiment/json/jsontext"
-
 	"github.com/settkv/sett/kv"
-	"github.com/settkv/sett/kv/input"
 	"github.com/settkv/sett/kv/jobkey"
 )
 
@@ -39,24 +36,14 @@ type (
 		ValueBase64 blob   `json:"value_base64,omitzero"`
 		ContentType string `json:"content_type,omitzero"`
 		TTL         TTL    `json:"ttl,omitzero"`
-		Delay       delay  `json:"delay,omitzero"`
+		Delay       Span   `json:"delay,omitzero"`
 	}
-	// delay is a duration that may be 0.
-	delay time.Duration
 	// Retried is the JSON form of a kv.Retried.
 	Retried struct {
 		Returned uint64 `json:"returned"`
 		Skipped  uint64 `json:"skipped"`
 	}
 )
-
-// UnmarshalJSONFrom implements json.UnmarshalerFrom.
-func (d *delay) UnmarshalJSONFrom(dec *jsontext.Decoder) error {
-	return readScalar(dec, (*time.Duration)(d), takesDuration, input.Duration)
-}
-
-// MarshalJSONTo implements json.MarshalerTo.
-func (d delay) MarshalJSONTo(enc *jsontext.Encoder) error { return TTL(d).MarshalJSONTo(enc) }
 
 // NewJobName returns the id and the key of j.
 func NewJobName(j kv.Job) JobName {
@@ -107,7 +94,7 @@ func ParseJob(data []byte) (kv.Job, error) {
 }
 
 func newEnqueueForm(op *kv.Op) *enqueueForm {
-	f := &enqueueForm{ContentType: op.ContentType, TTL: TTL(op.TTL), Delay: delay(op.Delay)}
+	f := &enqueueForm{ContentType: op.ContentType, TTL: TTL(op.TTL), Delay: Span(op.Delay)}
 	f.Queue, f.QueueBase64 = split(op.Key)
 	f.Value, f.ValueBase64 = splitOperand(op.Value)
 	return f

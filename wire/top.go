@@ -42,17 +42,12 @@ func NewTop(t kv.Top) Top {
 }
 
 // Top returns what f describes.
-func (f *Top) Top() (t kv.Top, err error) {
+func (f *Top) Top() (kv.Top, error) {
 	row := func(r TopRow) kv.TopRow {
-		name, bad := join(r.Name, r.NameBase64)
-		if bad != nil {
-			err = bad
-		}
-		return kv.TopRow{Name: string(name), Reads: r.Reads, Writes: r.Writes, Bytes: r.Bytes}
+		return kv.TopRow{Name: either(r.Name, r.NameBase64), Reads: r.Reads, Writes: r.Writes, Bytes: r.Bytes}
 	}
-	t = kv.Top{
+	return kv.Top{
 		Seconds: f.Seconds, Total: row(TopRow{TopRates: f.Total}), Missing: f.Missing,
 		Prefixes: mapped(f.Prefixes, row), Keys: mapped(f.Keys, row), Clients: mapped(f.Clients, row),
-	}
-	return t, err
+	}, nil
 }

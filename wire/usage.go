@@ -36,15 +36,9 @@ func NewUsage(list []kv.Usage, rev kv.Revision) Usage {
 
 // List returns what f describes.
 func (f *Usage) List() ([]kv.Usage, error) {
-	list := make([]kv.Usage, len(f.Directories))
-	for i, d := range f.Directories {
-		name, err := join(d.Prefix, d.PrefixBase64)
-		if err != nil {
-			return nil, err
-		}
-		list[i] = kv.Usage{Directory: string(name), Keys: d.Keys, Bytes: d.Bytes, Quota: d.Quota}
-	}
-	return list, nil
+	return mapped(f.Directories, func(d Directory) kv.Usage {
+		return kv.Usage{Directory: either(d.Prefix, d.PrefixBase64), Keys: d.Keys, Bytes: d.Bytes, Quota: d.Quota}
+	}), nil
 }
 
 // Quotas is the JSON form of all quotas.

@@ -154,9 +154,6 @@ func explain(err error, body []byte) error {
 
 // complaint describes the mistake in a value that is valid JSON.
 func complaint(e *json.SemanticError) string {
-	if e.GoType == reflect.TypeFor[time.Time]() {
-		return `it takes a date, a time and a zone, for example "2030-01-02T15:04:05Z"`
-	}
 	if e.Err != nil && !errors.Is(e.Err, strconv.ErrSyntax) && !errors.Is(e.Err, strconv.ErrRange) {
 		return e.Err.Error()
 	}

@@ -5,16 +5,18 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 )
 
 // Unnamed creates a private file in dir that disappears when it is closed, or when the process ends in any way.
 func Unnamed(dir string) (*os.File, error) {
 	path := filepath.Join(dir, ".sett-"+rand.Text())
-	if f, err := openUnnamed(path); err == nil {
-		return f, nil
+	const create = os.O_RDWR | os.O_CREATE | os.O_EXCL
+	if runtime.GOOS == "windows" {
+		const deleteOnClose = 0x04000000 // FILE_FLAG_DELETE_ON_CLOSE
+		return os.OpenFile(path, create|deleteOnClose, 0o600)
 	}
-	// Some file systems have no such files. A kill before the removal leaves an empty one.
-	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+	f, err := os.OpenFile(path, create, 0o600) // a kill before the removal leaves an empty file
 	if err != nil {
 		return nil, err
 	}

@@ -290,8 +290,8 @@ func integer[T int | uint32 | uint64](low, high T) valueType[T] {
 
 // fraction is the type of a number strictly between 0 and 1.
 var fraction = valueType[float64]{"fraction", func(s string) (float64, error) {
-	f, err := input.Float(s)
-	if err != nil || f <= 0 || f >= 1 {
+	f, err := strconv.ParseFloat(strings.TrimSpace(s), 64)
+	if err != nil || !(f > 0 && f < 1) { // it may be NaN
 		return 0, errors.New("want a number between 0 and 1, for example 0.5")
 	}
 	return f, nil

@@ -81,23 +81,6 @@ func Uint(s string) (uint64, error) {
 	return n.Uint64(), nil
 }
 
-// Float parses a decimal number that may have a fraction. 50% is 0.5.
-func Float(s string) (float64, error) {
-	s, negative := cutSign(s)
-	n, rest := cutDecimal(s)
-	if n == nil || rest != "" && rest != "%" {
-		return 0, errors.New("want a number such as 0.5")
-	}
-	if rest == "%" {
-		n.Quo(n, big.NewRat(100, 1))
-	}
-	if negative {
-		n.Neg(n)
-	}
-	f, _ := n.Float64()
-	return f, nil
-}
-
 // UnquoteETag returns the text between the quotes of a tag. It removes the suffix that Apache and Caddy add when they compress
 // a response. If tag is not in quotes, it returns tag and false.
 func UnquoteETag(tag string) (string, bool) {

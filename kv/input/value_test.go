@@ -54,8 +54,6 @@ func TestNumbersAreDecimal(t *testing.T) {
 		map[string]string{"": "whole", "0x10": "decimal", "0b1": "whole", "1.000": "whole", "1e-1": "whole",
 			"1,000": "digits", "--1": "whole", "1e19": "64 bits"})
 	check(t, Uint, map[string]uint64{"18446744073709551615": math.MaxUint64}, map[string]string{"-1": "negative", strings.Repeat("9", 1000): "whole"})
-	check(t, Float, map[string]float64{"0.5": 0.5, "50%": 0.5, "-010": -10},
-		map[string]string{"Inf": "such as", "0,5": "such as"})
 	if _, err := Uint("-1"); !errors.Is(err, ErrRange) {
 		t.Errorf("got %v, want ErrRange", err)
 	}

@@ -3,7 +3,6 @@ package config
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"net"
@@ -53,37 +52,31 @@ func (l *Loaded) derive(interfaces func() ([]netip.Addr, error)) error {
 		c.ID, l.sources["id"] = id, "default, the host name"
 	}
 	ownHost := sync.OnceValues(func() (string, error) { return reachableHost(interfaces, c.Join) })
-	for i, a := range []struct {
-		bind      string
-		advertise *string
-		name      string
-	}{
-		{c.HTTPAddr, &c.HTTPAdvertise, "http"},
-		{c.RaftAddr, &c.RaftAdvertise, "raft"},
-		{c.GossipAddr, &c.GossipAdvertise, "gossip"},
-		{c.EtcdAddr, &c.EtcdAdvertise, "etcd"},
-	} {
-		if old := c.derived[i]; *a.advertise == old.advertise && a.bind != old.bind {
-			*a.advertise = ""
+	names := [...]string{"http", "raft", "gossip", "etcd"}
+	for i, bind := range [...]string{c.HTTPAddr, c.RaftAddr, c.GossipAddr, c.EtcdAddr} {
+		name, advertise := names[i], c.advertised()[i]
+		if old := c.derived[i]; *advertise == old.advertise && bind != old.bind {
+			*advertise = ""
 		}
-		if *a.advertise != "" || a.bind == "" {
+		if *advertise != "" || bind == "" {
 			continue
 		}
-		host, port, err := net.SplitHostPort(a.bind)
+		host, port, err := net.SplitHostPort(bind)
 		if err != nil {
-			return l.conflict(a.name+"-addr", "must be host:port: %v", err)
+			return l.conflict(name+"-addr", "must be host:port: %v", err)
 		}
-		from := "default, from " + a.name + "-addr"
+		from := "default, from " + name + "-addr"
 		if isWildcard(host) {
 			host, err = ownHost()
 			if err != nil {
-				return fmt.Errorf("%s-addr is a wildcard and this machine's address is not known (%w): set --%s-advertise", a.name, err, a.name)
+				return fmt.Errorf("%s-addr is a wildcard and this machine's address is not known (%w): "+
+					"set --%s-advertise", name, err, name)
 			}
 			from += ", a wildcard"
 		}
-		*a.advertise = net.JoinHostPort(host, port)
-		c.derived[i] = derivedAddr{bind: a.bind, advertise: *a.advertise}
-		l.sources[a.name+"-advertise"] = from
+		*advertise = net.JoinHostPort(host, port)
+		c.derived[i] = derivedAddr{bind: bind, advertise: *advertise}
+		l.sources[name+"-advertise"] = from
 	}
 	return nil
 }
@@ -112,11 +105,7 @@ func reachableHost(interfaces func() ([]netip.Addr, error), join []string) (stri
 		targets, _ := resolveJoin(ctx, join)
 		return cmp.Or(towards(own, targets, routeSource), own[0]).String(), nil
 	}
-	host, err := os.Hostname()
-	if err == nil && host == "" {
-		err = errors.New("no host name")
-	}
-	return host, err
+	return os.Hostname()
 }
 
 // machineAddrs returns the machine's addresses. It converts IPv4-mapped IPv6 addresses to IPv4.

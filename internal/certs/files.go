@@ -85,15 +85,8 @@ func checkOwn(dir, name string) error {
 	if !files.Exists(path) {
 		return nil
 	}
-	text, err := input.ReadText(path)
-	if err != nil {
-		return err
-	}
-	if block, _ := pem.Decode(text); block != nil {
-		c, err := x509.ParseCertificate(block.Bytes)
-		if err == nil && c.NotAfter.Sub(c.NotBefore).Round(time.Minute) == Life+backdating {
-			return nil
-		}
+	if c := Read(dir, name); c != nil && c.NotAfter.Sub(c.NotBefore).Round(time.Minute) == Life+backdating {
+		return nil
 	}
 	return fmt.Errorf("%s exists, and is no certificate of sett cert; move it away, or use another directory", path)
 }

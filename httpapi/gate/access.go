@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"strings"
 
-	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/kv"
 )
@@ -30,17 +29,11 @@ func (c *Call) AuthStatus(ctx context.Context) (enabled bool, revision uint64, e
 	return enabled, revision, err
 }
 
-// withoutToken runs f, which may wait. An open call has no slot, so it counts among those of awaitLogin.
+// withoutToken runs f, which may wait. An open call has no slot, so it counts among those of beforeLogin.
 func (c *Call) withoutToken(ctx context.Context, f func(context.Context) error) error {
-	select {
-	case c.g.logins <- struct{}{}:
-		defer func() { <-c.g.logins }()
-	default:
-		return c.settle(budget.Overloaded())
-	}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout) // the client's deadline may be far away
 	defer cancel()
-	return c.settle(f(ctx))
+	return c.settle(c.beforeLogin(ctx, f))
 }
 
 // UserMay returns an error if the caller is a user who lacks a permission on the cluster.

@@ -160,7 +160,7 @@ func (c *Call) admitCall() error {
 		defer cancel()
 	}
 	if denied != nil {
-		if err := c.awaitLogin(ctx); err != nil {
+		if err := c.beforeLogin(ctx, c.login); err != nil {
 			return err
 		}
 	}
@@ -214,13 +214,13 @@ func (c *Call) login(ctx context.Context) error {
 	return err
 }
 
-// awaitLogin is login for a token that this node doesn't know. Without a leader such calls wait long, so they may take only
-// some of the slots. Otherwise unauthenticated clients could keep everybody else out.
-func (c *Call) awaitLogin(ctx context.Context) error {
+// beforeLogin runs f, which may wait, for a caller whose token this node doesn't know. Without a leader such calls wait
+// long, so they may take only some of the slots. Otherwise unauthenticated clients could keep everybody else out.
+func (c *Call) beforeLogin(ctx context.Context, f func(context.Context) error) error {
 	select {
 	case c.g.logins <- struct{}{}:
 		defer func() { <-c.g.logins }()
-		return c.login(ctx)
+		return f(ctx)
 	default:
 		return budget.Overloaded()
 	}

@@ -77,7 +77,7 @@ type Gate struct {
 	// Drain ends all streams, watches, bulk loads, restores and paged deletes, because the node is shutting down.
 	Drain context.CancelFunc
 
-	logins  chan struct{} // has an element for each awaitLogin
+	logins  chan struct{} // has an element for each beforeLogin
 	clients clients
 	waits   waits
 	stalls  stallList

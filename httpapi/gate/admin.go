@@ -29,13 +29,10 @@ func (s Session) Status() kv.Status {
 	return st
 }
 
-// Health collects the status and the findings of all members. It returns nil if the Store can't do that. Only callers
-// with the permission debug see the activity.
+// Health collects the status and the findings of all members. Only callers with the permission debug see the
+// activity.
 func (s Session) Health(ctx context.Context) *kv.ClusterHealth {
 	h := s.c.g.cfg.Store.Health(ctx)
-	if !h.Quorum && h.Reason == "" && h.Nodes == nil {
-		return nil
-	}
 	h.Findings = health.Redact(health.OfCluster(h), s.has)
 	for i, n := range h.Nodes {
 		if !s.has(kv.PermissionDebug) {

@@ -226,9 +226,6 @@ func newOpForm(op *kv.Op) (*opForm, error) {
 	if op.Previous {
 		return nil, errors.New("previous values are not part of a transaction's response; get the key in an operation before")
 	}
-	if !op.ExpiresAt.IsZero() {
-		return nil, errors.New("a transaction can't send ExpiresAt; give a TTL")
-	}
 	if err := checkOpFields(op); err != nil {
 		return nil, err
 	}

@@ -46,15 +46,11 @@ func (s *shape) check(depth int) error {
 	case kv.CheckParts(max(s.parts, s.messages/3)) != nil: // an operation has two messages
 		return rpctypes.ErrGRPCTooManyOps
 	case depth > maxDepth:
-		return errTooDeep()
+		return kv.Errorf(kv.CodeInvalidArgument, "transactions may be nested %d levels deep at most", kv.MaxTxnDepth)
 	case s.scalars > maxScalars:
 		return status.Errorf(codes.InvalidArgument, "sett: the request has lists of more than %d values; name each filter once", maxScalars)
 	}
 	return nil
-}
-
-func errTooDeep() error {
-	return kv.Errorf(kv.CodeInvalidArgument, "transactions may be nested %d levels deep at most", kv.MaxTxnDepth)
 }
 
 // addProto counts a message of type d in the encoding of protocol buffers. It stops at malformed data, as the decoder does.

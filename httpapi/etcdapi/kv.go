@@ -46,7 +46,7 @@ func (s kvService) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*
 
 func (s kvService) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
 	tr := s.translator()
-	t, err := tr.txn(r, 1)
+	t, err := tr.txn(r)
 	if err != nil {
 		return nil, err
 	}

@@ -14,7 +14,6 @@ import (
 // translator converts one request to a kv.Txn. It uses the forms of feature level 1 where they are enough.
 type translator struct {
 	maxKeyBytes int
-	parts       int
 	// serializable and linearizable report whether a range of the request has that consistency.
 	serializable, linearizable bool
 }
@@ -56,13 +55,7 @@ func (tr *translator) keys(key, end []byte) (r kv.Range, single bool) {
 	return shorten(r), single && len(key) <= tr.maxKeyBytes
 }
 
-func (tr *translator) txn(r *pb.TxnRequest, depth int) (*kv.Txn, error) {
-	if tr.parts += len(r.GetCompare()) + len(r.GetSuccess()) + len(r.GetFailure()); kv.CheckParts(tr.parts) != nil {
-		return nil, rpctypes.ErrGRPCTooManyOps
-	}
-	if depth > kv.MaxTxnDepth {
-		return nil, errTooDeep()
-	}
+func (tr *translator) txn(r *pb.TxnRequest) (*kv.Txn, error) {
 	t := &kv.Txn{}
 	for _, c := range r.GetCompare() {
 		cond, err := tr.cond(c)
@@ -72,12 +65,12 @@ func (tr *translator) txn(r *pb.TxnRequest, depth int) (*kv.Txn, error) {
 		t.If = append(t.If, cond)
 	}
 	var thenErr, elseErr error
-	t.Then, thenErr = tr.ops(r.GetSuccess(), depth)
-	t.Else, elseErr = tr.ops(r.GetFailure(), depth)
+	t.Then, thenErr = tr.ops(r.GetSuccess())
+	t.Else, elseErr = tr.ops(r.GetFailure())
 	return t, cmp.Or(thenErr, elseErr)
 }
 
-func (tr *translator) ops(requests []*pb.RequestOp, depth int) (ops []kv.Op, err error) {
+func (tr *translator) ops(requests []*pb.RequestOp) (ops []kv.Op, err error) {
 	ops = make([]kv.Op, len(requests))
 	for i, r := range requests {
 		switch r := r.GetRequest().(type) {
@@ -89,7 +82,7 @@ func (tr *translator) ops(requests []*pb.RequestOp, depth int) (ops []kv.Op, err
 			ops[i], err = tr.deleteOp(r.RequestDeleteRange)
 		case *pb.RequestOp_RequestTxn:
 			ops[i].Kind = kv.OpTxn
-			ops[i].Txn, err = tr.txn(r.RequestTxn, depth+1)
+			ops[i].Txn, err = tr.txn(r.RequestTxn)
 		default:
 			err = rpctypes.ErrGRPCKeyNotFound // etcd's error for an empty operation
 		}

@@ -10,7 +10,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"github.com/settkv/sett/httpapi/gate"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/snapshot/etcdfile"
 )
@@ -19,35 +18,6 @@ import (
 type authService struct {
 	*Server
 	pb.UnimplementedAuthServer
-}
-
-// describeAuth is describe for a method of Auth.
-func describeAuth(name string) method {
-	of := func(path string, o gate.Operation) method {
-		return method{paths: []string{"auth/" + path}, Operation: o}
-	}
-	open, read, write := gate.Operation{Open: true}, gate.Operation{}, gate.Operation{Write: true, Permission: kv.PermissionAuth}
-	return map[string]method{
-		"Authenticate": of("authenticate", open),
-		"AuthStatus":   of("status", open),
-		"AuthEnable":   of("enable", write),
-		"AuthDisable":  of("disable", write),
-
-		"UserAdd":            of("user/add", write),
-		"UserGet":            of("user/get", read),
-		"UserList":           of("user/list", read),
-		"UserDelete":         of("user/delete", write),
-		"UserChangePassword": of("user/changepw", write),
-		"UserGrantRole":      of("user/grant", write),
-		"UserRevokeRole":     of("user/revoke", write),
-
-		"RoleAdd":              of("role/add", write),
-		"RoleGet":              of("role/get", read),
-		"RoleList":             of("role/list", read),
-		"RoleDelete":           of("role/delete", write),
-		"RoleGrantPermission":  of("role/grant", write),
-		"RoleRevokePermission": of("role/revoke", write),
-	}[name]
 }
 
 // Authenticate exchanges a user's password for a token. A password that is a valid token is returned, whatever the name is.

@@ -62,6 +62,10 @@ func describe(route string) method {
 	change := func(path string) method {
 		return method{paths: []string{path}, Operation: gate.Operation{Reserved: true, Write: true}}
 	}
+	open := func(path string) method { return method{paths: []string{path}, Operation: gate.Operation{Open: true}} }
+	manage := func(path string) method {
+		return method{paths: []string{path}, Operation: gate.Operation{Write: true, Permission: kv.PermissionAuth}}
+	}
 	m := map[string]method{
 		"KV.Range":       read("kv/range"),
 		"KV.RangeStream": read("kv/rangestream"),
@@ -99,12 +103,29 @@ func describe(route string) method {
 		"Maintenance.Hash":       read("maintenance/hash"),
 		"Maintenance.HashKV":     read("maintenance/hashkv"),
 
+		"Auth.Authenticate": open("auth/authenticate"),
+		"Auth.AuthStatus":   open("auth/status"),
+		"Auth.AuthEnable":   manage("auth/enable"),
+		"Auth.AuthDisable":  manage("auth/disable"),
+
+		"Auth.UserAdd":            manage("auth/user/add"),
+		"Auth.UserGet":            read("auth/user/get"),
+		"Auth.UserList":           read("auth/user/list"),
+		"Auth.UserDelete":         manage("auth/user/delete"),
+		"Auth.UserChangePassword": manage("auth/user/changepw"),
+		"Auth.UserGrantRole":      manage("auth/user/grant"),
+		"Auth.UserRevokeRole":     manage("auth/user/revoke"),
+
+		"Auth.RoleAdd":              manage("auth/role/add"),
+		"Auth.RoleGet":              read("auth/role/get"),
+		"Auth.RoleList":             read("auth/role/list"),
+		"Auth.RoleDelete":           manage("auth/role/delete"),
+		"Auth.RoleGrantPermission":  manage("auth/role/grant"),
+		"Auth.RoleRevokePermission": manage("auth/role/revoke"),
+
 		"Health.Check": {Operation: gate.Operation{Probe: true}},
 		"Health.Watch": {Operation: gate.Operation{Probe: true}},
 	}[route]
-	if name, ok := strings.CutPrefix(route, "Auth."); ok {
-		m = describeAuth(name)
-	}
 	m.Route = route
 	return m
 }

@@ -118,8 +118,6 @@ func likenessOf(a, b uint64) likeness {
 // compare compares the data of two members at the newest revision for which both have a checksum.
 func compare(a, b cluster.EtcdData) likeness {
 	switch order := appliedOf(a).compare(appliedOf(b)); {
-	case a.Checksums == nil || b.Checksums == nil: // a node of version 0.1.0
-		return unknown
 	case order == 0:
 		return likenessOf(a.Checksum, b.Checksum)
 	case order > 0:

@@ -40,7 +40,7 @@ func resolve(path string) string {
 
 // HasLog reports whether LogDir has a log.
 func (d *Dir) HasLog() bool {
-	logs, _ := d.logs()
+	logs, _ := Logs(d.LogDir())
 	return len(logs) > 0
 }
 
@@ -54,23 +54,23 @@ func (d *Dir) CheckHandedLog(path string) error {
 		"the member and move that log to the second, in place of any other", d.LogDir(), path)
 }
 
-// logs returns the files of etcd's log.
-func (d *Dir) logs() (paths []string, err error) {
-	entries, err := os.ReadDir(d.LogDir())
+// Logs returns the files of etcd's log in dir, in their order. A missing directory has none.
+func Logs(dir string) (paths []string, err error) {
+	entries, err := os.ReadDir(dir)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
 	}
 	for _, e := range entries {
 		if filepath.Ext(e.Name()) == ".wal" {
-			paths = append(paths, filepath.Join(d.LogDir(), e.Name()))
+			paths = append(paths, filepath.Join(dir, e.Name()))
 		}
 	}
 	return paths, err
 }
 
-// idleLogs is logs, but fails if a running etcd has locked one of the files.
+// idleLogs is Logs for LogDir, but fails if a running etcd has locked one of the files.
 func (d *Dir) idleLogs() ([]string, error) {
-	logs, err := d.logs()
+	logs, err := Logs(d.LogDir())
 	for _, path := range logs {
 		switch locked, err := isLocked(path); {
 		case err != nil:

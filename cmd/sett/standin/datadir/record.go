@@ -91,7 +91,7 @@ func (d *Dir) Rewritten() bool {
 		}
 		return 0
 	}
-	logs, _ := d.logs()
+	logs, _ := Logs(d.LogDir())
 	return len(logs) > 0 && modified(d.Path(RecordName)) == d.Modified &&
 		min(modified(Database(d.root)), modified(logs[0])) > d.Modified
 }

@@ -16,6 +16,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/settkv/sett/cmd/sett/standin/datadir"
 )
 
 // etcd's log is a series of files called SEQUENCE-INDEX.wal. A file has frames, followed by zeros. A frame is a little-endian
@@ -69,29 +71,23 @@ type wal struct {
 
 // walFiles returns the files of the log in dir, in their order.
 func walFiles(dir string) ([]string, error) {
-	entries, err := os.ReadDir(dir)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil, nil
-	}
-	var paths []string
-	for _, e := range entries {
-		if _, ok := firstIndex(e.Name()); ok {
-			paths = append(paths, filepath.Join(dir, e.Name()))
-		}
-	}
-	return paths, err
+	paths, err := datadir.Logs(dir)
+	return slices.DeleteFunc(paths, func(path string) bool {
+		_, ok := firstIndex(path)
+		return !ok
+	}), err
 }
 
-func firstIndex(name string) (index uint64, ok bool) {
+func firstIndex(path string) (index uint64, ok bool) {
 	var sequence uint64
-	_, err := fmt.Sscanf(name, "%016x-%016x.wal", &sequence, &index)
-	return index, err == nil && filepath.Ext(name) == ".wal"
+	_, err := fmt.Sscanf(filepath.Base(path), "%016x-%016x.wal", &sequence, &index)
+	return index, err == nil
 }
 
 // filesFrom returns the files of a log that can have the entries from an index on.
 func filesFrom(paths []string, index uint64) []string {
 	for len(paths) > 1 {
-		if next, _ := firstIndex(filepath.Base(paths[1])); next > index {
+		if next, _ := firstIndex(paths[1]); next > index {
 			break
 		}
 		paths = paths[1:]

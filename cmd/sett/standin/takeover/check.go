@@ -95,11 +95,7 @@ func (r *Findings) checkMembers(t *Takeover, db etcd.Description) error {
 	if len(logs) == 0 {
 		return cmp.Or(err, fmt.Errorf("%s has no log: give etcd's --wal-dir", walDir))
 	}
-	snapshot, err := readRoster(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	w, err := readWAL(filesFrom(logs, snapshot.index), math.MaxInt64) // it keeps no requests
+	snapshot, w, err := readRaft(t.cfg.Dir, logs, math.MaxInt64) // it keeps no requests
 	if err != nil {
 		return err
 	}

@@ -3,7 +3,6 @@ package takeover
 import (
 	"fmt"
 	"math"
-	"path/filepath"
 
 	"github.com/settkv/sett/cmd/sett/standin/datadir"
 )
@@ -28,11 +27,7 @@ func checkOwner(cfg Config) error {
 	if err != nil {
 		return err
 	}
-	snapshot, err := readRoster(filepath.Dir(databaseIn(cfg.Dir)))
-	if err != nil {
-		return err
-	}
-	w, err := readWAL(filesFrom(logs, snapshot.index), math.MaxInt64)
+	_, w, err := readRaft(cfg.Dir, logs, math.MaxInt64)
 	if err != nil {
 		return err
 	}

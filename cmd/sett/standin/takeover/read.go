@@ -26,11 +26,7 @@ func (t *Takeover) read(ctx context.Context, logs []string) error {
 	if err != nil {
 		return err
 	}
-	snapshot, err := readRoster(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	w, err := readWAL(filesFrom(logs, min(snapshot.index, db.ConsistentIndex)), db.ConsistentIndex)
+	snapshot, w, err := readRaft(t.cfg.Dir, logs, db.ConsistentIndex)
 	if err != nil {
 		return err
 	}
@@ -48,6 +44,15 @@ func (t *Takeover) read(ctx context.Context, logs []string) error {
 		return err
 	}
 	return t.replay(ctx, path, db, w)
+}
+
+// readRaft reads the newest snapshot of Raft in a data directory, and the log from there or from the index stored on.
+func readRaft(dir string, logs []string, stored uint64) (snapshot etcdRoster, w wal, err error) {
+	snapshot, err = readRoster(filepath.Dir(databaseIn(dir)))
+	if err == nil {
+		w, err = readWAL(filesFrom(logs, min(snapshot.index, stored)), stored)
+	}
+	return snapshot, w, err
 }
 
 // restored reports whether etcdutl wrote the log, and etcd has not run on it. etcd's first leader has term 2.

@@ -25,10 +25,7 @@ const (
 )
 
 // wasForced reports whether the last start had --force-new-cluster.
-func wasForced(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, forcedName))
-	return err == nil
-}
+func wasForced(dir string) bool { return files.Exists(filepath.Join(dir, forcedName)) }
 
 // noteForced records whether this start has --force-new-cluster.
 func noteForced(dir string, forced bool, log *slog.Logger) {

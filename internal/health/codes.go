@@ -95,11 +95,6 @@ func Advice() (codes []string) {
 	return codes
 }
 
-func gravityOf(code kv.FindingCode) kv.Gravity {
-	for gravity, codes := range gravities {
-		if slices.Contains(codes, code) {
-			return gravity
-		}
-	}
-	return ""
-}
+var gravityByCode = Codes()
+
+func gravityOf(code kv.FindingCode) kv.Gravity { return gravityByCode[code] }

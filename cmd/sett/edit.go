@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/cmd/sett/cli"
 	"github.com/settkv/sett/kv"
 )
 
@@ -98,8 +99,8 @@ func (e *edit) run() error {
 // openEditor returns the value when the editor has ended, also if that has failed.
 func (e *edit) openEditor() ([]byte, error) {
 	a := e.app
-	editor := cmp.Or(a.getenv("EDITOR"), defaultEditor)
-	cmd := shellCommand(e.cmd.Context(), editor+" "+editedFile)
+	editor := cmp.Or(a.getenv("EDITOR"), cli.DefaultEditor)
+	cmd := cli.ShellCommand(e.cmd.Context(), editor+" "+cli.EditedFile)
 	cmd.Env = append(slices.Clone(a.environ), "EDITED_FILE="+e.file)
 	cmd.Stdout, cmd.Stderr = verbatim(a.err), verbatim(a.err) // a pipe gets only the result
 	if isTerminal(a.out) {

@@ -39,7 +39,7 @@ its newest backup.
 
 A cluster of sett dev needs no flag. For Docker Compose give --compose. Elsewhere --replace
 names a command that stops a node, empties its data directory and starts it again. It gets
-the node's id as its last argument. Its syntax, programs and scripts are checked before any
+the node's id as its last argument. Its syntax and its first program are checked before any
 change. If it fails later, its exit code is that of this command.
 
 The cluster needs three voters, and the token the permissions snapshots and members. The

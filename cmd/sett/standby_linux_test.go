@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/settkv/sett/cmd/sett/cli"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/test/check"
 	"github.com/settkv/sett/test/faultnet"
@@ -44,7 +45,7 @@ func TestShellLineIsCheckedButNotRun(t *testing.T) {
 		`sh $D/plain`: true, `sh -c true`: true, `sh absent.sh`: false,
 		`$D/plain`: false, `$D`: false, `X=1 no-such-program a`: false, `'./absent';true`: false, `echo "`: false,
 	} {
-		if err := checkShellLine(t.Context(), line, []string{"D=" + dir}); (err == nil) != ok {
+		if err := cli.CheckShellLine(t.Context(), line, []string{"D=" + dir}); (err == nil) != ok {
 			t.Errorf("%s: %v", line, err)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/cmd/sett/cli"
 	"github.com/settkv/sett/cmd/sett/status"
 	"github.com/settkv/sett/cmd/sett/switchover"
 	"github.com/settkv/sett/config"
@@ -85,7 +86,7 @@ func (s *switching) checkFlags() error {
 	case strings.TrimSpace(s.line) == "":
 		return usagef("--run names no command")
 	}
-	if err := checkShellLine(s.conn.cmd.Context(), s.line, s.conn.app.environ); err != nil {
+	if err := cli.CheckShellLine(s.conn.cmd.Context(), s.line, s.conn.app.environ); err != nil {
 		return usagef("--run: %w; nothing was changed", err)
 	}
 	return nil
@@ -134,7 +135,7 @@ func (s *switching) confirm(ctx context.Context) error {
 
 // runLine runs --run. Its output goes to standard error, because standard output has the result.
 func (s *switching) runLine(ctx context.Context) error {
-	a, cmd := s.conn.app, shellCommand(ctx, s.line)
+	a, cmd := s.conn.app, cli.ShellCommand(ctx, s.line)
 	cmd.Env = a.environ
 	cmd.Stdout, cmd.Stderr = verbatim(a.err), verbatim(a.err)
 	return cmd.Run()

@@ -240,7 +240,7 @@ type execution struct {
 }
 
 func (a *app) execOne(ctx context.Context, command string, e execution) error {
-	cmd := shellCommand(ctx, command)
+	cmd := cli.ShellCommand(ctx, command)
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = execStop
 	cmd.Stdin = bytes.NewReader(e.Item.Value)

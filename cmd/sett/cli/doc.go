@@ -1,5 +1,5 @@
 // Package cli has what all commands share at the terminal: flags, suggestions, the wording of errors, and man pages.
-// It connects to no cluster.
+// It also has the system's shell, for the command lines that flags take. It connects to no cluster.
 //
 // # Command lines
 //

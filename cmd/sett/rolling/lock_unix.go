@@ -3,10 +3,14 @@
 package rolling
 
 import (
+	"context"
 	"errors"
 	"os"
 	"os/exec"
+	"strings"
 	"syscall"
+
+	"github.com/settkv/sett/cmd/sett/cli"
 )
 
 // Lock keeps other rolling restores of a cluster out. The programs that a run has started hold it too: after a kill,
@@ -39,3 +43,8 @@ func (l *Lock) command(args []string) *exec.Cmd {
 
 // shellWords returns the arguments that run a command line. Further arguments are appended to it as text.
 func shellWords(line string) []string { return []string{"/bin/sh", "-c", line + ` "$@"`, "sh"} }
+
+// check returns an error if the command would certainly fail for this node. It erases a disk, so it can't be tried.
+func (c Command) check(ctx context.Context, node string) error {
+	return cli.CheckShellLine(ctx, shellWords(strings.TrimSpace(c.Line))[2], c.Environ, node)
+}

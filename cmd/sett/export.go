@@ -64,16 +64,25 @@ can't hold.`,
 	})
 	conn := a.connectionFlags(cmd)
 	run := func(ctx context.Context, cl *client.Client, args []string) error {
-		var res client.ExportResult
+		var res client.BadgerExport
 		export := func(w io.Writer) (err error) {
+			bar, done := a.progress("export")
+			w = io.MultiWriter(w, bar)
 			switch format {
 			case "etcd":
-				res.Revision, err = a.exportForEtcd(ctx, cl, reading.Consistency, w)
-				return err
+				res.Revision, res.Notes, err = exportForEtcd(ctx, cl, reading.Consistency, w)
 			case "badger":
-				res, err = a.exportForBadger(ctx, cl, w, prefix, reading)
+				res, err = cl.ExportBadger(ctx, w, prefix, reading)
 			default:
-				res, err = a.exportLines(ctx, cl, w, prefix, reading)
+				buf := bufio.NewWriterSize(w, 256<<10)
+				res.ExportResult, err = cl.Export(ctx, buf, prefix, reading)
+				if err == nil {
+					err = buf.Flush()
+				}
+			}
+			done()
+			for _, note := range res.Notes { // they say how the file differs from the cluster
+				a.tell("%s", note)
 			}
 			if err == nil && res.Count == 0 && prefix != "" {
 				err = kv.Errorf(kv.CodeNotFound, "no key has the prefix %q", prefix)
@@ -109,54 +118,21 @@ can't hold.`,
 	return cmd
 }
 
-// describeExport says on standard error how the file differs from the cluster.
-func (a *app) describeExport(notes ...string) {
-	for _, text := range notes {
-		fmt.Fprintln(a.err, "sett: "+text)
-	}
-}
-
-// exportLines writes lines of JSON.
-func (a *app) exportLines(
-	ctx context.Context, cl *client.Client, w io.Writer, prefix string, o kv.ReadOptions,
-) (client.ExportResult, error) {
-	bar, done := a.progress("export")
-	defer done()
-	buf := bufio.NewWriterSize(io.MultiWriter(w, bar), 256<<10)
-	res, err := cl.Export(ctx, buf, prefix, o)
-	if err != nil {
-		return res, err
-	}
-	return res, buf.Flush()
-}
-
-// exportForBadger writes a file in Badger's format.
-func (a *app) exportForBadger(
-	ctx context.Context, cl *client.Client, w io.Writer, prefix string, o kv.ReadOptions,
-) (client.ExportResult, error) {
-	bar, done := a.progress("export")
-	res, err := cl.ExportBadger(ctx, io.MultiWriter(w, bar), prefix, o)
-	done()
-	a.describeExport(res.Notes...)
-	return res.ExportResult, err
-}
-
 // exportForEtcd writes a snapshot in etcd's format.
-func (a *app) exportForEtcd(
+func exportForEtcd(
 	ctx context.Context, cl *client.Client, level kv.Consistency, w io.Writer,
-) (kv.Revision, error) {
+) (_ kv.Revision, notes []string, _ error) {
 	snap, err := cl.EtcdSnapshotAt(ctx, level)
 	if err != nil {
-		return 0, err
+		return 0, nil, err
 	}
 	defer snap.File.Close()
 	defer context.AfterFunc(ctx, func() { _ = snap.File.Close() })() // this ends the reading
-	a.describeExport(snap.Notes...)
+	notes = snap.Notes
 	if level == kv.Stale {
-		a.describeExport(fmt.Sprint("no quorum was asked, so other nodes may have writes after revision ", snap.Revision))
+		const unasked = "no quorum was asked, so other nodes may have writes after revision "
+		notes = append(notes, fmt.Sprint(unasked, snap.Revision))
 	}
-	bar, done := a.progress("export")
-	defer done()
-	_, err = io.Copy(io.MultiWriter(w, bar), snap.File)
-	return snap.Revision, cmp.Or(ctx.Err(), err)
+	_, err = io.Copy(w, snap.File)
+	return snap.Revision, notes, cmp.Or(ctx.Err(), err)
 }

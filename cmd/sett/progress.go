@@ -14,27 +14,17 @@ func (a *app) progress(what string) (w io.Writer, done func()) {
 	if !isTerminal(a.err) {
 		return io.Discard, func() {}
 	}
-	bar := a.bytesBar(what, -1)
+	bar := a.progressBar(what, -1, true)
 	return bar, func() { _ = bar.Finish() } // an error affects only the display
 }
 
-// bytesBar returns a bar that counts bytes. size is -1 if it is unknown.
-func (a *app) bytesBar(what string, size int64) *progressbar.ProgressBar {
-	return a.progressBar(what, size, progressbar.OptionShowBytes(true))
-}
-
-// keysBar returns a bar that counts keys. total is -1 if it is unknown.
-func (a *app) keysBar(total int64) *progressbar.ProgressBar {
-	return a.progressBar("keys", total, progressbar.OptionShowBytes(false))
-}
-
-// progressBar returns a bar on standard error, or an invisible one if that is no terminal. unit says how it shows its number.
-func (a *app) progressBar(what string, size int64, unit progressbar.Option) *progressbar.ProgressBar {
+// progressBar returns a bar on standard error, or an invisible one if that is no terminal. size is -1 if it is unknown.
+func (a *app) progressBar(what string, size int64, inBytes bool) *progressbar.ProgressBar {
 	w := io.Discard
 	if isTerminal(a.err) {
 		w = verbatim(a.err)
 	}
-	return progressbar.NewOptions64(size, unit,
+	return progressbar.NewOptions64(size, progressbar.OptionShowBytes(inBytes),
 		progressbar.OptionSetWriter(w),
 		progressbar.OptionShowCount(),
 		progressbar.OptionShowTotalBytes(size >= 0),

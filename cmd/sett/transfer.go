@@ -38,7 +38,7 @@ func (r *reporter) Progress(step string, total int64) (restore.Counter, func()) 
 	if r.listing || !isTerminal(r.app.err) {
 		return func(int64) {}, func() {}
 	}
-	bar := r.app.bytesBar(step, cmp.Or(total, -1))
+	bar := r.app.progressBar(step, cmp.Or(total, -1), true)
 	r.clearBar.Store(new(bar.Clear))
 	return func(n int64) { _ = bar.Add64(n) }, func() { _ = bar.Finish() } // errors affect only the display
 }

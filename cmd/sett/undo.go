@@ -89,7 +89,7 @@ func (c *connection) undo(q kv.Undo, shown uint64, preview *kv.UndoResult) (res 
 	if preview != nil {
 		total = int64(preview.Changed() + preview.Skipped)
 	}
-	bar := c.app.keysBar(total)
+	bar := c.app.progressBar("keys", total, false)
 	var changing uint64
 	var unprinted error
 	each := func(k kv.UndoKey) {

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"math"
 	"os"
 	"slices"
 
@@ -34,7 +35,7 @@ otherwise it must finish within the history's retention.`,
 		Args: cobra.ExactArgs(1),
 	}
 	conn := a.connectionFlags(cmd)
-	cmd.Flags().IntVar(&keep, "keep", 0, "keep only the newest N backups of each node (default all)")
+	cmd.Flags().Var(between(&keep, 0, math.MaxInt), "keep", "keep only the newest N backups of each node (default all)")
 	config.DeclareDefault(cmd.Flags(), "keep", "all", "unlimited") // --keep none does not mean all
 	compose := cmd.Flags().Bool("compose", false, composeUsage)
 	secrets := addSecretFlags(cmd)
@@ -42,9 +43,6 @@ otherwise it must finish within the history's retention.`,
 		secret, err := secrets.secret()
 		if err != nil {
 			return err
-		}
-		if keep < 0 {
-			return usagef("--keep is the number of backups to keep, 1 or more")
 		}
 		if err := local(args[0]); err != nil {
 			return err

@@ -16,23 +16,16 @@ import (
 )
 
 func (a *app) putCommand() *cobra.Command {
-	var lease string
 	var o client.WriteOptions
 	cmd := &cobra.Command{
 		Use: "put KEY [VALUE]", Aliases: []string{"set"}, Short: "Store a value (default: from standard input)", Args: cobra.RangeArgs(1, 2),
 		Long: "Store a value.\n\n" + valueHelp,
 	}
 	keyTTLFlag(cmd, &o.TTL, "expire the key after this time, such as 30s or 7d (default never)")
-	cmd.Flags().Var((*nonEmpty)(&lease), "lease", "delete the key when the lease with this id ends")
+	cmd.Flags().Var(parsed(&o.Lease, "", kv.ParseLeaseID), "lease", "delete the key when the lease with this id ends")
 	cmd.Flags().StringVar(&o.ContentType, "content-type", "", "media type to store with the value")
 	cmd.Flags().BoolVar(&o.IfAbsent, "if-absent", false, "only if the key does not exist")
 	conditionFlags(cmd, &o)
-	prepare(cmd, func([]string) (err error) {
-		if lease != "" {
-			o.Lease, err = kv.ParseLeaseID(lease)
-		}
-		return err
-	})
 	value := a.valueFlag(cmd)
 	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, args []string) error {
 		r, err := cl.Put(ctx, args[0], *value, o)

@@ -89,9 +89,6 @@ func (c *connection) probe(ctx context.Context, cl *client.Client, live bool) (e
 		all := cl.Endpoints()
 		if i := slices.IndexFunc(all, isThisMachine); i > 0 {
 			cl, err = c.dial(slices.Concat(all[i:], all[:i])...)
-			if err != nil {
-				return err
-			}
 		}
 	}
 	if err != nil {

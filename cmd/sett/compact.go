@@ -92,14 +92,6 @@ func pinRows(pins ...kv.Pin) [][]string {
 	return rows
 }
 
-func parseRevision(name, text string) (kv.Revision, error) {
-	n, err := input.Revision(text)
-	if err != nil || n == 0 {
-		return 0, usagef("bad value %q for %s: want a revision, such as 12", text, name)
-	}
-	return kv.Revision(n), nil
-}
-
 func (a *app) pinsCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "pins", Short: "List pins", Args: cobra.NoArgs}
 	return a.clientCommand(cmd, func(ctx context.Context, conn *connection, cl *client.Client, _ []string) error {

@@ -72,11 +72,6 @@ func (a *app) useContext(name string) error {
 	})
 }
 
-func (a *app) hasCurrentContext() bool {
-	f, err := contexts.Read(contexts.Path(a.getenv))
-	return err == nil && f.Current != ""
-}
-
 func (a *app) printCurrentContext() error {
 	name, _, err := a.chooseContext()
 	if err != nil {

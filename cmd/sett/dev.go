@@ -52,10 +52,9 @@ or --endpoints.`,
 			port := o.HTTPBase + i
 			endpoints = append(endpoints, fmt.Sprint("127.0.0.1:", port), fmt.Sprint("localhost:", port))
 		}
-		switch end, err := contexts.MarkDev(contexts.Path(a.getenv), endpoints); {
-		case err == nil:
+		if end, err := contexts.MarkDev(contexts.Path(a.getenv), endpoints); err == nil {
 			defer end()
-		case a.hasCurrentContext():
+		} else if f, unread := contexts.Read(contexts.Path(a.getenv)); unread == nil && f.Current != "" {
 			return fmt.Errorf("other commands would go to the current context, and not notice sett dev: %w", err)
 		}
 		ctx, cancel := daemon.WhileTerminal(cmd.Context())

@@ -113,7 +113,11 @@ func revisionOrTime(ctx context.Context, cl *client.Client, text string) (kv.Rev
 		if strings.Contains(text, ":") {
 			return 0, usagef("bad value %q for the time: %w", text, err)
 		}
-		return parseRevision("REV", text)
+		rev, err := revision(text)
+		if err != nil {
+			return 0, usagef("bad value %q for REV: want a revision, such as 12", text)
+		}
+		return rev, nil
 	}
 	at, err := clusterTime(ctx, cl, text)
 	if err != nil {

@@ -146,8 +146,7 @@ The recovered cluster has a new id, so it rejects nodes with data of the old one
 		if err != nil {
 			return err
 		}
-		warn := func(message string) { fmt.Fprintln(a.err, "sett: warning:", message) }
-		recovery := node.Recovery{Dir: dir, EncryptionKeys: keys, Warn: warn, ReplaceLog: replaceLog}
+		recovery := node.Recovery{Dir: dir, EncryptionKeys: keys, Warn: a.warnOf, ReplaceLog: replaceLog}
 		if yes {
 			err := recovery.Run(cmd.Context())
 			if err == nil {

@@ -13,12 +13,8 @@ import (
 	"github.com/settkv/sett/snapshot/restore"
 )
 
-const (
-	// ownTokenTTL is the life of the token that a transfer adds for itself.
-	ownTokenTTL = 24 * time.Hour
-	// maxLateChanges bounds the changes for which an upload pauses. A node ends one that stalls.
-	maxLateChanges = 200
-)
+// ownTokenTTL is the life of the token that a transfer adds for itself.
+const ownTokenTTL = 24 * time.Hour
 
 // Replace implements restore.Destination.
 func (c Cluster) Replace(ctx context.Context, r restore.Replacement) (kv.Restored, error) {
@@ -75,19 +71,11 @@ func (u upload) sendWith(
 		}
 		u.client = admin
 	}
-	u.beforeSwitch = func(ctx context.Context) error {
-		if err := users.Apply(ctx, u.client); err != nil {
-			return fmt.Errorf("%w; no key has changed, but some tokens may have", err)
-		}
-		return nil
+	if _, err := restore.ReadAll(ctx, u.source, kv.Range{}); err != nil {
+		return kv.Restored{}, fmt.Errorf("nothing was changed: %w", err)
 	}
-	if u.plan.NoKeys || len(users.Changes) > maxLateChanges {
-		if _, err := restore.ReadAll(ctx, u.source, kv.Range{}); err != nil {
-			return kv.Restored{}, fmt.Errorf("nothing was changed: %w", err)
-		}
-		if err := u.beforeSwitch(ctx); err != nil {
-			return kv.Restored{}, err
-		}
+	if err := users.Apply(ctx, u.client); err != nil {
+		return kv.Restored{}, fmt.Errorf("%w; no key has changed, but some tokens may have", err)
 	}
 	return u.send(ctx)
 }

@@ -29,10 +29,8 @@ type upload struct {
 	source restore.Source
 	plan   *restore.Plan
 	access []kv.AccessChange
-	// check, and then beforeSwitch unless it is nil, are called when all keys are sent. The cluster switches only after
-	// both have returned nil.
-	check        func() error
-	beforeSwitch func(context.Context) error
+	// check is called when all keys are sent. The cluster switches only after it has returned nil.
+	check func() error
 }
 
 func (u upload) send(ctx context.Context) (res kv.Restored, err error) {
@@ -115,8 +113,5 @@ func (u upload) write(ctx context.Context, w io.Writer) (err error) {
 	if _, err := w.Write(nil); err != nil { // on a pipe, this waits until the request has taken all bytes
 		return err
 	}
-	if err := u.check(); err != nil || u.beforeSwitch == nil {
-		return err
-	}
-	return u.beforeSwitch(ctx)
+	return u.check()
 }

@@ -65,14 +65,6 @@ type Plan struct {
 	a     *Archive
 }
 
-// FullRevision returns the revision of the full backup.
-func (p *Plan) FullRevision() kv.Revision {
-	if len(p.parts) == 0 {
-		return p.End.Revision
-	}
-	return p.parts[0].from.Revision
-}
-
 // part is the changes of a journal after from, up to revision to.
 type part struct {
 	File

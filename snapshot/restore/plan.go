@@ -55,9 +55,7 @@ type Users struct {
 // Decide returns the plan of a transfer. With a refusal, only the plan's messages in Before are valid.
 func Decide(from Description, to State, o Options) (*Plan, error) {
 	p := &Plan{Options: o, From: from, To: to}
-	for _, decide := range []func() error{
-		p.decideKeys, p.decideSetup, p.decideDelivery, p.checkLateRevision, p.checkProtection,
-	} {
+	for _, decide := range []func() error{p.decideKeys, p.decideSetup, p.decideDelivery, p.checkProtection} {
 		if err := decide(); err != nil {
 			return p, err
 		}

@@ -25,7 +25,6 @@ func newFacts(preset Options) *facts {
 	settings := kv.ClusterSettings{UndoWindow: time.Hour, MaxValueBytes: 1000}
 	f := &facts{Options: preset}
 	f.from = Description{Format: format.Sett, Header: kv.BackupHeader{ClusterID: "lost", Revision: 50}, Target: &Target{}}
-	f.from.FirstRevision = 5
 	f.from.Setup = SetupOfBackup(&manifest.Setup{
 		Settings: settings, Closed: true,
 		Policies: []kv.Policy{{Name: "all", Cluster: []kv.Permission{kv.PermissionAuth}}},
@@ -57,7 +56,6 @@ var twists = map[string]func(*facts){
 	"overtaken": func(f *facts) { f.from.Target.Successor = "later" },
 	"dated":     func(f *facts) { f.from.Target.Dated = true },
 	"empty":     func(f *facts) { f.from.Header.Revision = newRevision },
-	"one-file":  func(f *facts) { f.from.FirstRevision = 50 },
 	"succeeded": func(f *facts) { f.from.Target.Successor = "new" },
 	"bad-setup": func(f *facts) { f.from.SetupErr = errors.New("unreadable setup") },
 	"etcd":      func(f *facts) { f.from.Format, f.from.Setup.Settings = format.Etcd, nil },
@@ -168,8 +166,6 @@ func TestPlan(t *testing.T) {
 		{Restore(), "with-setup etcd", "keys users", ""},
 		{Restore(), "with-setup prefix", refused, "all keys"},
 		{Restore(), "with-setup keep huge", all, ""},
-		{Restore(), "with-setup keep huge used", refused, "revision 5,"},
-		{Restore(), "with-setup keep huge loaded one-file", refused, "revision 50,"},
 		{Restore(), "with-setup big-role", all, ""},
 		{Restore(), "with-setup big-role huge", refused, `"all" has more than 64 KiB`},
 		{Restore(), "with-setup file", refused, "only keys"},

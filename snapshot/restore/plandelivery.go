@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/settkv/sett/internal/format"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -27,21 +26,6 @@ func (p *Plan) decideDelivery() error {
 		return fmt.Errorf("nothing was changed: the policy or token %q has more than %d KiB, which a running cluster "+
 			"takes only with keys, and only if all tokens and policies fit in %d MiB; "+
 			"sett node restore has no such limit", tooBig, maxChangeBytes>>10, MaxAccessBytes>>20)
-	}
-	return nil
-}
-
-// checkLateRevision refuses revisions that the cluster would reject only after it has taken users one by one.
-func (p *Plan) checkLateRevision() error {
-	if p.Users == nil || !p.Users.OneByOne || !p.KeepRevisions || p.From.Format != format.Sett {
-		return nil
-	}
-	first, current := p.From.FirstRevision, p.To.Status.Revision
-	switch {
-	case first < current:
-		return kv.CheckKeptRevision(first, current)
-	case p.From.Header.Revision == current && !p.To.SameKeys: // the cluster accepts only a repetition
-		return RefusalError{kv.CheckKeptRevision(current, current).Msg, ErrKeysDiffer}
 	}
 	return nil
 }

@@ -27,8 +27,6 @@ type Description struct {
 	Format format.Kind
 	// Header is that of the newest part that was read. Only Sett and etcd have revisions.
 	Header kv.BackupHeader
-	// FirstRevision is that of the full backup in a chain of Sett.
-	FirstRevision kv.Revision
 	// Unread is set while only a Read to the end can tell the other fields.
 	Unread bool
 	// Prefix is not empty if the source is known to have only the keys with that prefix.

@@ -72,7 +72,7 @@ func (c *Chain) read(ctx context.Context, tee io.Writer, use func(*backup.Reader
 	}
 	r.entries = b
 	if c.about.Unread {
-		c.about.Header, c.about.FirstRevision = b.Header(), b.Header().Revision
+		c.about.Header = b.Header()
 	}
 	err = use(b)
 	if b.Err() != nil {

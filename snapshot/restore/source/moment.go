@@ -98,8 +98,7 @@ func (c *Chain) describeMoment(ctx context.Context, chosen *restore.Target) {
 	setup, err := c.archive.Setup(ctx)
 	c.about = restore.Description{
 		Format: format.Sett, Target: chosen, Setup: restore.SetupOfBackup(setup), SetupErr: inArchive(err),
-		Header:        kv.BackupHeader{ClusterID: p.Full.Cluster, Revision: p.End.Revision, CreatedAt: p.ShownEnd().Time},
-		FirstRevision: p.FullRevision(),
+		Header: kv.BackupHeader{ClusterID: p.Full.Cluster, Revision: p.End.Revision, CreatedAt: p.ShownEnd().Time},
 	}
 }
 

@@ -31,6 +31,7 @@ type run struct {
 	base    *base // nil unless both sides may have changed since a common state
 
 	result   restore.Changes
+	matched  bool // the range has a key of the source, which only in a merge may be deleted
 	planned  bool // there is something to write
 	expiring bool // a put of the bulk load has an expiry, so the cluster may have skipped it
 	// The numbers of added jobs, of missing keys that a client created first, and of conflicts for lack of history.
@@ -103,6 +104,7 @@ func (r *run) compare(ctx context.Context) error {
 	missingOnly := r.Options.Mode == restore.AddMissing
 	scan := client.ScanOptions{KeysOnly: missingOnly}
 	return r.join(ctx, scan, func(e *Entry, live *kv.Item) error {
+		r.matched = r.matched || !e.Deleted
 		kind := e.Differ(live, r.now())
 		if live != nil || kind == Added {
 			r.result.Compared++
@@ -132,20 +134,9 @@ func (r *run) countJob(ctx context.Context, key string, kind Kind) error {
 // checkPrefix refuses a prefix that selects no key of the source. Only a forced restore empties such a prefix.
 func (r *run) checkPrefix() error {
 	o := r.Options
-	if o.Prefix == "" {
+	switch {
+	case o.Prefix == "" || r.matched:
 		return nil
-	}
-	matched := errors.New("the source has a key") // it ends the walk
-	switch err := r.index.Each(func(e *Entry) error {
-		if e.Deleted && o.Mode != restore.Merge {
-			return nil
-		}
-		return matched
-	}); {
-	case errors.Is(err, matched):
-		return nil
-	case err != nil:
-		return err
 	case o.Mode != restore.Replace || r.result.Compared == 0:
 		return restore.NoMatch(o.Prefix, "")
 	case !o.Force:

@@ -78,6 +78,7 @@ func (r *run) compareNamed(ctx context.Context) error {
 		if err := delays.note(e); err != nil {
 			return err
 		}
+		r.matched = true
 		r.result.Compared++
 		switch {
 		case r.base.covers(e) && !r.canCompare(e):

@@ -62,7 +62,7 @@ func FindMoment(ctx context.Context, address string, m Moment, secret *backup.Se
 	} else if err != nil {
 		return nil, inArchive(err)
 	}
-	err = c.checkReach(ctx, m, into)
+	err = c.checkReach(ctx, m.At, into)
 	if err != nil && m.Rescue && chosen.Successor == into.id {
 		return nil, errors.New("nothing was restored: --with-setup takes the backups of the cluster that this one " +
 			"has replaced, and they end before that time; to restore this cluster's own, give --keys-only")

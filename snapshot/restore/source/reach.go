@@ -54,29 +54,13 @@ func (d destination) revisionAt(ctx context.Context, at time.Time) (rev kv.Revis
 	return rev, true, err
 }
 
-// checkReach returns an error if the chain lacks changes that the running cluster had made by the time m.At.
-func (c *Chain) checkReach(ctx context.Context, m Moment, into destination) error {
+// checkReach returns an error if the running cluster has changes between the end of the target and the time at.
+func (c *Chain) checkReach(ctx context.Context, at time.Time, into destination) error {
 	_, last := c.archive.Extent()
 	endsEarly := c.Plan.End.Time.Before(c.Plan.At) && last.Before(c.Plan.At)
-	if into.client != nil && (endsEarly || c.lacksCorrection(ctx, m.At, into)) {
-		return c.checkUnsaved(ctx, m.At, into)
+	if into.client == nil || !endsEarly {
+		return nil
 	}
-	return nil
-}
-
-// lacksCorrection reports whether the running cluster reads the time at as a revision beyond the target. The target
-// reads it as an earlier one if the clocks were set back after its last file.
-func (c *Chain) lacksCorrection(ctx context.Context, at time.Time, into destination) bool {
-	runs := c.archive.Runs()
-	if at.IsZero() || into.id != c.archive.Cluster || len(runs) == 0 {
-		return false
-	}
-	had, exact, err := into.revisionAt(ctx, at)
-	return err == nil && exact && had > runs[len(runs)-1].End.Revision
-}
-
-// checkUnsaved returns an error if the cluster has changes between the end of the target and the time at.
-func (c *Chain) checkUnsaved(ctx context.Context, at time.Time, into destination) error {
 	end := c.Plan.ShownEnd()
 	had, exact, err := into.revisionAt(ctx, at)
 	if err != nil || had <= end.Revision {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"slices"
@@ -115,16 +116,20 @@ func ReadHeader(
 		return h, err
 	}
 	defer f.Close()
-	plain, err := backup.Unwrap(f, secret)
-	if err != nil {
-		return h, err
-	}
-	defer plain.Close()
-	b, err := backup.NewPartReader(plain)
+	b, err := openBackup(f, secret)
 	if err != nil {
 		return h, err
 	}
 	return b.Header(), nil
+}
+
+// openBackup reads the first header in r, which may be compressed, encrypted or incremental.
+func openBackup(r io.Reader, secret *backup.Secret) (*backup.Reader, error) {
+	plain, err := backup.Unwrap(r, secret) // it holds nothing that needs a Close
+	if err != nil {
+		return nil, err
+	}
+	return backup.NewPartReader(plain)
 }
 
 // linkBackups sorts the list and links each increment to a restorable backup of its base revision. It prefers a full

@@ -6,7 +6,6 @@ import (
 	"crypto/subtle"
 	"fmt"
 
-	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/kv"
 )
@@ -45,12 +44,7 @@ func sumAt(ctx context.Context, cl *client.Client, rev kv.Revision) (sum [sha256
 		return sum, err
 	}
 	defer file.Close()
-	plain, err := backup.Unwrap(file, nil)
-	if err != nil {
-		return sum, err
-	}
-	defer plain.Close()
-	b, err := backup.NewReader(plain)
+	b, err := openBackup(file, nil)
 	if err != nil {
 		return sum, err
 	}

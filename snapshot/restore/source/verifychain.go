@@ -58,29 +58,19 @@ func (c *Chain) Verify(ctx context.Context, each func(*kv.BackupEntry)) (r Backu
 // Copy copies a compressed backup from in to w, encrypts it unless secret is nil, and verifies it on the way.
 // It calls each with every entry, unless each is nil.
 func Copy(w io.Writer, in io.Reader, secret *backup.Secret, each func(*kv.BackupEntry)) (r BackupReport, err error) {
-	out := w
 	var sealed io.WriteCloser
 	if secret != nil {
 		if sealed, err = secret.Encrypt(w); err != nil {
 			return r, err
 		}
-		out = sealed
+		w = sealed
 	}
-	copied := io.TeeReader(in, out)
-	plain, err := backup.Unwrap(copied, nil)
-	if err != nil {
-		return r, err
+	b, err := openBackup(io.TeeReader(in, w), nil) // it is complete only at the end of in
+	if err == nil {
+		r, err = readBackup(b, each)
 	}
-	defer plain.Close()
-	b, err := backup.NewPartReader(plain)
 	if err != nil {
 		return r, restore.BadData(err)
-	}
-	if r, err = readBackup(b, each); err != nil {
-		return r, restore.BadData(err)
-	}
-	if _, err := io.Copy(io.Discard, copied); err != nil { // bytes that the decompressor did not need
-		return r, err
 	}
 	if sealed != nil {
 		return r, sealed.Close()

@@ -101,7 +101,7 @@ func TestImportRejectsABrokenDirectoryOfBadger(t *testing.T) {
 		{"000001.sst", flip, exitOther, "checksum"},
 		{"000009.sst", write("x"), exitOther, "not in the manifest"},
 		{"LOCK", write("1"), exitOther, "not closed cleanly"},
-		{"MANIFEST", os.Remove, exitUsage, "no MANIFEST"},
+		{"MANIFEST", os.Remove, exitUsage, "directory with Badger's MANIFEST"},
 		{"MANIFEST", write("Bdgr\x00\x00\x00\x04"), exitUsage, "v1.*badger backup"},
 		{"MANIFEST", write("Bdgr\x00\x01\x00\x08"), exitUsage, "v3 or v4.*badger backup"},
 	} {

@@ -15,7 +15,7 @@ import (
 	"github.com/settkv/sett/internal/storage/table"
 )
 
-// ErrNoDatabase means that a directory has none of Badger's files.
+// ErrNoDatabase means that a directory has no MANIFEST of Badger.
 var ErrNoDatabase = errors.New("the directory has no database of Badger")
 
 var errUnclean = errors.New("the database was not closed cleanly, or was copied while it was open; " +
@@ -30,12 +30,7 @@ func (d badgerDatabase) CheckKind() error {
 	}
 	f, err := os.Open(filepath.Join(dir, badger.ManifestFilename))
 	if errors.Is(err, os.ErrNotExist) {
-		tables, logs, _ := dbdir.TableFiles(dir) // they only choose the message
-		if len(tables)+logs == 0 {
-			return ErrNoDatabase
-		}
-		return errors.New("it has files of Badger, but no MANIFEST; name the database's Dir, " +
-			"and give a separate ValueDir with --badger-value-dir")
+		return ErrNoDatabase
 	}
 	if err != nil {
 		return err

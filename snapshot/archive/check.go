@@ -11,7 +11,6 @@ import (
 
 	"github.com/settkv/sett/internal/manifest"
 	"github.com/settkv/sett/kv"
-	"github.com/settkv/sett/snapshot/target"
 )
 
 // checkParallel is the number of files that a check reads at a time. Each needs the memory of its biggest value.
@@ -117,8 +116,8 @@ func (c *Checker) visit(ctx context.Context, a Access, f File) error {
 	defer a.Progress()
 	k, ok := c.known(f)
 	if ok && int64(c.round-k.read)*c.budget.Bytes < max(c.chainBytes, k.bytes) {
-		size, err := target.Size(ctx, a.Target, f.Name())
-		if k.err != nil || err == nil && size == k.bytes || errors.Is(err, errors.ErrUnsupported) {
+		size, err := a.Target.Size(ctx, f.Name())
+		if k.err != nil || err == nil && size == k.bytes {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			k.visited = c.round

@@ -98,6 +98,12 @@ func (f *flaky) Open(ctx context.Context, name string) (r io.ReadCloser, err err
 	})
 }
 
+func (f *flaky) Size(_ context.Context, name string) (int64, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return int64(len(f.files[name])), nil
+}
+
 func (f *flaky) Delete(ctx context.Context, name string) error {
 	return f.do(ctx, "delete", func() error { delete(f.files, name); return nil })
 }

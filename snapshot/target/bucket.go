@@ -163,7 +163,7 @@ func (t *bucket) List(ctx context.Context, prefix string) (names []string, err e
 	return names, nil
 }
 
-func (t *bucket) size(ctx context.Context, name string) (int64, error) {
+func (t *bucket) Size(ctx context.Context, name string) (int64, error) {
 	var info minio.ObjectInfo
 	err := t.do(ctx, func(c *minio.Core) (err error) {
 		info, err = c.StatObject(ctx, t.name, t.prefix+name, minio.StatObjectOptions{})

@@ -128,7 +128,7 @@ func TestBucketInAnotherRegion(t *testing.T) {
 		t.Fatal(err)
 	}
 	mustList(t, s.open(t, "s3://backups"), "", "x")
-	if size, err := Size(t.Context(), s.open(t, "s3://backups"), "x"); size != 1 || err != nil {
+	if size, err := s.open(t, "s3://backups").Size(t.Context(), "x"); size != 1 || err != nil {
 		t.Errorf("size %d, %v", size, err)
 	}
 }

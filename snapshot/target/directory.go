@@ -88,7 +88,7 @@ func (t directory) Open(_ context.Context, name string) (io.ReadCloser, error) {
 	return os.Open(t.path(name))
 }
 
-func (t directory) size(name string) (int64, error) {
+func (t directory) Size(_ context.Context, name string) (int64, error) {
 	info, err := os.Stat(t.path(name))
 	if err != nil {
 		return 0, err

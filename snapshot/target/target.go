@@ -16,6 +16,9 @@ type Target interface {
 	// List returns the names that begin with prefix, sorted. It does not enter the directories below that of prefix.
 	List(ctx context.Context, prefix string) ([]string, error)
 	Open(ctx context.Context, name string) (io.ReadCloser, error)
+	// Size returns the length of a file in bytes, without opening it. If the file is a directory, a pipe or a device,
+	// the error matches [ErrNotRegular].
+	Size(ctx context.Context, name string) (int64, error)
 	Delete(ctx context.Context, name string) error
 }
 
@@ -54,18 +57,6 @@ func Locate(address string, getenv func(string) string) (t Target, name string, 
 // Remote reports whether address is in a bucket rather than a local path.
 func Remote(address string) bool {
 	return len(address) >= len(scheme) && strings.EqualFold(address[:len(scheme)], scheme)
-}
-
-// Size returns the length of a file in bytes, without opening it. t must come from Open or Locate. If the file is a
-// directory, a pipe or a device, the error matches [ErrNotRegular].
-func Size(ctx context.Context, t Target, name string) (int64, error) {
-	switch t := t.(type) {
-	case *bucket:
-		return t.size(ctx, name)
-	case directory:
-		return t.size(name)
-	}
-	return 0, errors.ErrUnsupported
 }
 
 // ErrNotRegular means that a name does not refer to a regular file.

@@ -63,7 +63,7 @@ func findObject(ctx context.Context, address string, buckets map[string]target.T
 		buckets[prefix] = t
 	}
 	t := buckets[prefix]
-	_, err := target.Size(ctx, t, name)
+	_, err := t.Size(ctx, name)
 	open := func(ctx context.Context) (io.ReadCloser, error) { return t.Open(ctx, name) }
 	return restore.File{Name: input.Printable(address), Open: open}, err
 }

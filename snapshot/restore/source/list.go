@@ -88,7 +88,7 @@ func describeBackup(ctx context.Context, t target.Target, name string, secret *b
 	b := &Listed{Name: name, Kind: KindFull}
 	var h kv.BackupHeader
 	var err error
-	if b.FileBytes, err = target.Size(ctx, t, name); err == nil {
+	if b.FileBytes, err = t.Size(ctx, name); err == nil {
 		h, err = ReadHeader(ctx, t, name, secret)
 	}
 	switch {

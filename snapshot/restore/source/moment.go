@@ -135,7 +135,7 @@ func inArchive(err error) error {
 func openTarget(ctx context.Context, address string) target.Target {
 	if target.Remote(address) {
 		if t, name, err := target.Locate(address, os.Getenv); err == nil {
-			if _, err := target.Size(ctx, t, name); err == nil || strings.Contains(name, Suffix) {
+			if _, err := t.Size(ctx, name); err == nil || strings.Contains(name, Suffix) {
 				return nil
 			}
 		}

@@ -2,24 +2,18 @@ package target
 
 import (
 	"context"
-	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
 	"strings"
 	"sync/atomic"
-	"time"
 
-	"github.com/cenkalti/backoff/v5"
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/encrypt"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
-
-const maxRegionLookups = 6
 
 // bucket is a Target under a key prefix in an S3 bucket.
 type bucket struct {
@@ -33,7 +27,7 @@ type bucket struct {
 	client       atomic.Pointer[regionClient]
 }
 
-// regionClient is a client that signs for one region. region is "" until it is known.
+// regionClient is a client that signs for one region. If region is "", the client asks the server for it.
 type regionClient struct {
 	*minio.Core
 	region string
@@ -95,51 +89,20 @@ func (t *bucket) useRegion(region string) error {
 	return nil
 }
 
-// findRegion asks the server for the bucket's region, unless it is known. The S3 client would ask too, but gives up at the
-// first broken connection.
-func (t *bucket) findRegion(ctx context.Context) error {
-	c := t.client.Load()
-	if c.region != "" {
-		return nil
-	}
-	pause := backoff.NewExponentialBackOff()
-	pause.InitialInterval = 100 * time.Millisecond
-	region, err := backoff.Retry(ctx, func() (string, error) {
-		region, err := c.GetBucketLocation(ctx, t.name)
-		_, broken := err.(*url.Error) //nolint:errorlint // a wrapped one is from a source of credentials, which has retried
-		broken = broken && !errors.As(err, new(*tls.CertificateVerificationError))
-		if status := minio.ToErrorResponse(err).StatusCode; err != nil && !broken && status < 500 && status != http.StatusTooManyRequests {
-			err = backoff.Permanent(err)
-		}
-		return region, err
-	}, backoff.WithBackOff(pause), backoff.WithMaxTries(maxRegionLookups))
-	if err != nil {
-		return err
-	}
-	return t.useRegion(region)
-}
-
 // do calls request. It calls it once more if the server names another region, or rejects credentials that may have been
 // replaced. The configured region is often the user's default rather than the bucket's, and a key may lack the permission
 // to ask for the region.
 func (t *bucket) do(ctx context.Context, request func(*minio.Core) error) error {
-	try := func() (region string, err error) {
-		if err := t.findRegion(ctx); err != nil {
-			return "", err
-		}
-		c := t.client.Load()
-		return c.region, request(c.Core)
-	}
-	region, err := try()
-	switch e := minio.ToErrorResponse(err); {
-	case e.Region != "" && e.Region != region && t.useRegion(e.Region) == nil:
-	case rejectsKey(e.Code):
+	c := t.client.Load()
+	err := request(c.Core)
+	e := minio.ToErrorResponse(err)
+	moved := e.Region != "" && e.Region != c.region && t.useRegion(e.Region) == nil
+	if rejectsKey(e.Code) {
 		t.creds.Expire()
-	default:
+	} else if !moved {
 		return err
 	}
-	_, err = try()
-	return err
+	return request(t.client.Load().Core)
 }
 
 func rejectsKey(code string) bool {

@@ -133,11 +133,10 @@ func TestBucketInAnotherRegion(t *testing.T) {
 	}
 }
 
-// The server breaks the first lookup of the region, is busy at the second, and then denies it.
+// The server denies the lookup of the region.
 func TestBucketOfUnknownRegion(t *testing.T) {
 	t.Parallel()
 	s := startServer(t)
-	var lookups atomic.Int32
 	s.fail(func(w http.ResponseWriter, r *http.Request) bool {
 		switch {
 		case strings.Contains(r.Header.Get("Authorization"), "/eu-west-3/"):
@@ -145,10 +144,6 @@ func TestBucketOfUnknownRegion(t *testing.T) {
 		case !r.URL.Query().Has("location"):
 			w.Header().Set("X-Amz-Bucket-Region", "eu-west-3")
 			w.WriteHeader(http.StatusMovedPermanently)
-		case lookups.Add(1) == 1:
-			panic(http.ErrAbortHandler)
-		case lookups.Load() == 2:
-			w.WriteHeader(http.StatusServiceUnavailable)
 		default:
 			w.WriteHeader(http.StatusForbidden)
 		}

@@ -37,16 +37,16 @@ type backupMonitor struct {
 	unshared atomic.Pointer[string] // why this node does not see the leader's files, or nil
 }
 
-// openBackups opens the scheduled backups, if this node has a target, and creates their monitor. The schedule is idle
-// until the replica is open, because until then the node is neither on duty nor a ready leader.
-func (n *Node) openBackups(c schedule.Config) {
-	m := &backupMonitor{n: n, store: backupStore{n, c.Secret}, target: c.Target}
-	if c.Target != nil {
-		c.Store, c.History = m.store, m.store
-		c.Keys = m.store.Secret
-		n.backups = schedule.Open(c)
+// openBackups opens the scheduled backups, if this node has a target. The schedule is idle until the replica is open,
+// because until then the node is neither on duty nor a ready leader.
+func (n *Node) openBackups() {
+	if m, c := n.monitor, &n.cfg; m.target != nil {
+		n.backups = schedule.Open(schedule.Config{
+			Target: m.target, Metered: target.Remote(c.BackupTarget), Store: m.store, History: m.store, Keys: m.store.Secret,
+			Interval: c.BackupInterval, Keep: c.BackupKeep, KeepFor: c.BackupKeepFor, ChangesInterval: c.BackupChangesInterval,
+			Logger: n.log.With("component", "backup", "target", c.BackupTarget),
+		})
 	}
-	n.monitor = m
 }
 
 // start starts the monitor's loops. The replica must be open.

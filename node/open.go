@@ -45,8 +45,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 	if err := n.openAudit(); err != nil {
 		return err
 	}
-	backups, err := n.backupConfig()
-	if err != nil {
+	if err := n.loadBackups(); err != nil {
 		return err
 	}
 	conns, err := n.maxConns()
@@ -75,7 +74,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 	// No step below may fail, because abort does not stop these parts.
 	n.exposed = n.exposedPort(ports)
 	memory := budget.New(n.cfg.MaxInflightBytes)
-	n.openBackups(backups)
+	n.openBackups()
 	n.openReplica(memory)
 	close(n.assembled)
 	n.monitor.start()

@@ -148,7 +148,7 @@ func (j *journalist) step(ctx context.Context, evenIdle bool) (next time.Time, e
 		j.note(err)
 	}
 	after, _ := j.chain.current()
-	keys := j.secret().Fingerprint()
+	keys := j.cfg.Keys().Fingerprint()
 	changed := cause != nil || before.saveErr != nil || keys != j.keys
 	if err == nil && (changed || !after.sound && after.checkErr == nil) {
 		j.keys = keys

@@ -63,7 +63,8 @@ func inWorlds(t *testing.T, test func(*testing.T, *world)) {
 				cfg := config(w.target, io.Discard)
 				cfg.ChangesInterval, cfg.Keep = 5*time.Second, 2
 				if encrypted {
-					cfg.Secret, w.secret = keysOf(t, testPublicKey), keysOf(t, testPrivateKey)
+					public := keysOf(t, testPublicKey)
+					cfg.Keys, w.secret = func() *backup.Secret { return public }, keysOf(t, testPrivateKey)
 				}
 				w.leading[0].Store(true)
 				for i := range w.nodes {

@@ -56,7 +56,7 @@ func (j *journalist) report(cause error) {
 	}
 	j.renewal.reported = true
 	if errors.Is(cause, archive.ErrOtherKeys) || errors.Is(cause, archive.ErrNoReceipt) || errors.Is(cause, errOverdue) {
-		j.cfg.Logger.Warn("the chain of backups ends; making a full backup", "cause", cause, "encrypted", j.secret() != nil)
+		j.cfg.Logger.Warn("the chain of backups ends; making a full backup", "cause", cause, "encrypted", j.cfg.Keys() != nil)
 	} else {
 		j.gaps.Add(1)
 		j.cfg.Logger.Warn("the saved changes have a gap; making a full backup",

@@ -38,17 +38,15 @@ type Config struct {
 	Store   Store
 	History History
 	Logger  *slog.Logger
+	// Keys returns the keys for the next file, or nil to leave that plain.
+	Keys func() *backup.Secret
 	// Interval is the time between two backups. Intervals are aligned: daily ones begin at midnight UTC.
 	Interval time.Duration
 	// A backup is deleted if there are Keep newer ones and it is older than KeepFor.
 	Keep    int
 	KeepFor time.Duration
-	// Secret, if not nil, encrypts all files.
-	Secret *backup.Secret
 	// ChangesInterval, if not 0, is how often the leader saves the changes in History.
 	ChangesInterval time.Duration
-	// Keys, if not nil, takes the place of Secret. It returns the keys for the next file, or nil to leave that plain.
-	Keys func() *backup.Secret
 	// Metered is set if the target charges for requests and downloads. Checks then read known files again more slowly.
 	Metered bool
 }

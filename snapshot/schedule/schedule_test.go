@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/internal/manifest"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/snapshot/archive"
@@ -120,7 +121,7 @@ func (f *flaky) names(t *testing.T) []string {
 
 func config(t target.Target, log io.Writer) Config {
 	return Config{
-		Target: t, Store: node{}, History: follower{},
+		Target: t, Store: node{}, History: follower{}, Keys: func() *backup.Secret { return nil },
 		Logger: slog.New(slog.NewTextHandler(log, nil)), Interval: time.Hour, Keep: 3,
 	}
 }

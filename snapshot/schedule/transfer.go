@@ -27,7 +27,7 @@ func (s *Schedule) begin(ctx context.Context, stall time.Duration) (_ context.Co
 		cancel(fmt.Errorf("the backup target made no progress for %v; check the target and the network", stall))
 	})
 	series := archive.Series{Target: s.cfg.Target, Cluster: s.cfg.Store.ClusterID()}
-	secret := s.secret()
+	secret := s.cfg.Keys()
 	access := archive.Access{Series: series, Keys: secret.Fingerprint(), Progress: func() { timer.Reset(stall) }}
 	return ctx, &transfer{access, secret}, func() {
 		timer.Stop()
@@ -44,13 +44,6 @@ func (s *Schedule) beginLong(ctx context.Context) (_ context.Context, t *transfe
 		s.chain.update(func(c *chain) { c.heard = time.Now() })
 	}
 	return ctx, t, end
-}
-
-func (s *Schedule) secret() *backup.Secret {
-	if s.cfg.Keys != nil {
-		return s.cfg.Keys()
-	}
-	return s.cfg.Secret
 }
 
 // save writes b as the file f, and returns f with its Cluster and Encrypted.

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"fmt"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -61,11 +60,6 @@ func (n *Node) openProbes() error {
 	if n.cfg.ProbeAddr == "" {
 		return nil
 	}
-	for _, other := range n.servedAddrs() {
-		if samePort(n.cfg.ProbeAddr, other.addr) { // the later Listen would blame another process
-			return fmt.Errorf("probe-addr %s and %s %s use the same port: give probe-addr a port of its own", n.cfg.ProbeAddr, other.setting, other.addr)
-		}
-	}
 	l, err := n.listenOn("probe-addr", n.cfg.ProbeAddr)
 	if err != nil {
 		return err
@@ -85,14 +79,6 @@ func (n *Node) openProbes() error {
 	})
 	log.Info("serving probes and metrics", "addr", l.Addr().String())
 	return nil
-}
-
-// samePort reports whether two addresses to listen on certainly exclude each other.
-func samePort(a, b string) bool {
-	hostA, portA, _ := net.SplitHostPort(a) // Listen reports a bad address
-	hostB, portB, _ := net.SplitHostPort(b)
-	all := func(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
-	return portA == portB && portA != "0" && (hostA == hostB || all(hostA) || all(hostB))
 }
 
 // showNotReady shows the node as alive, but with a failed check.

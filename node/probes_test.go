@@ -110,12 +110,3 @@ func TestProbeAddrServesFromStartToShutdown(t *testing.T) {
 		t.Errorf("probe-addr is open after the shutdown: %v", err)
 	}
 }
-
-func TestProbeAddrNamesTheSettingWithItsPort(t *testing.T) {
-	t.Parallel()
-	n := new(Node)
-	n.cfg.ProbeAddr, n.cfg.HTTPAddr, n.cfg.RaftAddr = "127.0.0.1:7000", "127.0.0.2:7000", "0.0.0.0:7000"
-	if err := n.openProbes(); err == nil || !strings.Contains(err.Error(), "raft-addr 0.0.0.0:7000 use the same port") {
-		t.Errorf("got %v", err)
-	}
-}

@@ -51,14 +51,8 @@ func (n *Node) adviseSpace(needBytes uint64) (advice string) {
 	if slices.ContainsFunc(entries, func(e os.DirEntry) bool { return strings.HasPrefix(e.Name(), lostPrefix) }) {
 		advice = ", or move the directories " + lostPrefix + "TIME to another disk"
 	}
-	switch missing := n.keptBecause.Load(); {
-	case needBytes == 0:
-	case !n.needsOwnSpace():
+	if needBytes > 0 {
 		advice += fmt.Sprintf(". It needs %d MiB, including the space of this node's old data", needBytes>>20+1)
-	case missing != nil && *missing != nil:
-		advice += fmt.Sprint(". It fits in place of this node's old data, which stays until a quorum is healthy: ", *missing)
-	default:
-		advice += ". It fits in place of this node's old data, so the node restarts and deletes that"
 	}
 	return advice
 }

@@ -160,8 +160,6 @@ type Node struct {
 	restart    chan struct{}
 	restarting atomic.Bool // restart is closed
 
-	keptBecause atomic.Pointer[error] // the result of the last check that a quorum can replace outdated data
-
 	tokenEnds atomic.Pointer[tokenEnds]
 
 	stopOnce sync.Once

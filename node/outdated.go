@@ -60,7 +60,6 @@ func (n *Node) mayDeleteOutdated(ctx context.Context) (clusterID string, ok bool
 	ctx, cancel := context.WithTimeout(ctx, quorumTimeout)
 	defer cancel()
 	clusterID, missing := n.confirmQuorum(ctx, n.recordedSeeds()...)
-	n.keptBecause.Store(&missing)
 	return clusterID, missing == nil
 }
 

@@ -55,18 +55,10 @@ func (n *Node) rejectOtherMachine(token string) error {
 
 // ownNames returns the host names that the operator has given to this node and to its cluster's members.
 func (n *Node) ownNames() []string {
-	c := &n.cfg
 	machine, _ := os.Hostname() // without it, the other names remain
-	names := append([]string{"localhost", machine, c.ID}, c.TLSNames...)
-	for _, addr := range []string{
-		c.HTTPAddr, c.HTTPAdvertise, c.EtcdAddr, c.EtcdAdvertise, c.RaftAdvertise, c.GossipAdvertise,
-	} {
-		names = append(names, gate.Host(addr))
-	}
-	for _, addr := range append([]string{n.opts.ClientURL}, c.Join...) { // sett init stores these names
-		if a, err := network.ParseAddress(addr); err == nil {
-			names = append(names, a.Host)
-		}
+	names := append(configuredHosts(&n.cfg), machine)
+	if a, err := network.ParseAddress(n.opts.ClientURL); err == nil {
+		names = append(names, a.Host)
 	}
 	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
 }

@@ -4,14 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"os"
+	"io"
 
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/cluster/consensus"
 	"github.com/settkv/sett/fsm"
-	"github.com/settkv/sett/internal/files"
-	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/raftstore"
 	"github.com/settkv/sett/snapshot"
@@ -90,31 +87,15 @@ func (n *Node) peekFSM(log fsm.RaftLog) (err error) {
 	return err
 }
 
-// lastEntry opens the Raft store as a start does, and returns its last entry. That changes files, so it uses a copy.
+// lastEntry returns the last entry of the Raft log or of the snapshot, or the fault of the Raft store.
 func (f *dataDir) lastEntry(keys [][]byte) (term, index uint64, err error) {
-	if _, err := os.ReadDir(f.path(raftName)); err != nil {
-		return 0, 0, err
-	}
-	tmp, err := files.OpenTempDir("", "sett-recover-")
-	if err == nil {
-		defer tmp.Close()
-		err = files.CopyTree(f.path(raftName), tmp.Path)
-		if errors.Is(err, os.ErrPermission) || dbdir.Unreadable(err) { // of the original
-			return 0, 0, err
-		}
-	}
-	if err != nil {
-		return 0, 0, fmt.Errorf("copy the Raft log: %w; %w", err, dbdir.ErrScratch)
-	}
-	logs, err := raftstore.Open(raftstore.Config{
-		Dir: tmp.Path, EncryptionKeys: keys, MinFreeBytes: 1, OnFatal: func(error) {},
-	})
-	if err != nil {
-		return 0, 0, err
-	}
 	label, _, err := snapshot.PeekLabel(f.path(stateName))
-	if err == nil {
-		term, index, err = (&consensus.Survivor{Logs: logs.Logs(), Index: label.Index, Term: label.Term}).Last()
+	if err := cmp.Or(raftstore.Inspect(io.Discard, f.path(raftName), keys, nil), err); err != nil {
+		return 0, 0, err
 	}
-	return term, index, errors.Join(err, logs.Close())
+	err = raftstore.PeekLog(f.path(raftName), keys, func(log raftstore.PeekedLog) (err error) {
+		term, index, err = (&consensus.Survivor{Logs: log.Logs(), Index: label.Index, Term: label.Term}).Last()
+		return err
+	})
+	return term, index, err
 }

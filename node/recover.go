@@ -68,9 +68,6 @@ func (r Recovery) Preview() error {
 		return unusable(err)
 	}
 	_, _, fault := f.lastEntry(r.EncryptionKeys)
-	if errors.Is(fault, dbdir.ErrScratch) { // after a clean stop, peek needs no copy
-		fault = nil
-	}
 	return unusable(f.peek(r.EncryptionKeys, fault, func(_ *snapshot.Store, s *salvage) error {
 		if s != nil {
 			r.warn(s.warning())

@@ -13,7 +13,8 @@ import (
 	"github.com/settkv/sett/snapshot/target"
 )
 
-// targetPatience is how long a start waits for the directory of the backup target.
+// targetPatience is how long a start waits for the directory of the backup target. One that hangs is not on the
+// disk of the data.
 const targetPatience = 2 * time.Second
 
 // volumeFacts describes the file systems of this node, and whether its backup target lies in the data directory.
@@ -26,23 +27,23 @@ func (n *Node) volumeFacts() (v health.Volumes, targetInData bool) {
 		}
 	}
 	if at := n.cfg.BackupTarget; at != "" && !target.Remote(at) {
-		v.HoldBackups = unlessHanging(func() bool {
+		v.HoldBackups = unlessHanging(targetPatience, func() bool {
 			return slices.ContainsFunc(places, func(dir string) bool { return sameVolume(dir, at) })
 		})
-		targetInData = unlessHanging(func() bool { return files.Contains(n.cfg.DataDir, at) })
+		targetInData = unlessHanging(targetPatience, func() bool { return files.Contains(n.cfg.DataDir, at) })
 	}
 	return v, targetInData
 }
 
-// unlessHanging returns the result of look, or false after targetPatience. A network directory without its server
-// blocks every call, and the node must serve all the same. Such a directory is not on the disk of the data.
-func unlessHanging(look func() bool) bool {
+// unlessHanging returns the result of look, or false after patience. A network directory without its server blocks
+// every call, and the node must start and stop all the same.
+func unlessHanging(patience time.Duration, look func() bool) bool {
 	result := make(chan bool, 1)
 	go func() { result <- look() }()
 	select {
 	case found := <-result:
 		return found
-	case <-time.After(targetPatience):
+	case <-time.After(patience):
 		return false
 	}
 }

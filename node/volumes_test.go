@@ -28,7 +28,8 @@ func TestStartDoesNotWaitForAHangingTarget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // it fails if all goroutines are blocked
 		server := make(chan bool)
 		defer close(server)
-		if unlessHanging(func() bool { return <-server }) || !unlessHanging(func() bool { return true }) {
+		if unlessHanging(targetPatience, func() bool { return <-server }) ||
+			!unlessHanging(targetPatience, func() bool { return true }) {
 			t.Error("wrong result")
 		}
 	})

@@ -40,10 +40,10 @@ type identity struct {
 	Checksum uint32 `json:"checksum"`
 }
 
-func (id identity) sum() (uint32, error) {
+func (id identity) sum() uint32 {
 	id.Checksum, id.Deleting = 0, false
-	b, err := json.Marshal(id)
-	return crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)), err
+	b, _ := json.Marshal(id) // it has only plain fields
+	return crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli))
 }
 
 // identify reads the identity, or creates one for a new directory. It replaces an identity without any data: either the
@@ -116,8 +116,7 @@ func (f *dataDir) readIdentity() (id identity, err error) {
 	// version number, that number is corrupt.
 	version := id.Version
 	id.Version = identityVersion
-	sum, err := id.sum()
-	switch matches := err == nil && sum == id.Checksum; {
+	switch matches := id.sum() == id.Checksum; {
 	case matches && version == identityVersion:
 		return id, nil
 	case !matches && version > identityVersion:
@@ -131,12 +130,9 @@ func newIdentity(name, rejoin string) identity {
 }
 
 func (f *dataDir) writeIdentity(id identity) (identity, error) {
-	id.Checksum, _ = id.sum() // MarshalIndent returns the same error
-	b, err := json.MarshalIndent(id, "", "  ")
-	if err == nil {
-		err = files.Replace(f.path(identityName), append(b, '\n'))
-	}
-	if err != nil {
+	id.Checksum = id.sum()
+	b, _ := json.MarshalIndent(id, "", "  ") // it has only plain fields
+	if err := files.Replace(f.path(identityName), append(b, '\n')); err != nil {
 		return identity{}, fmt.Errorf("write identity: %w", err)
 	}
 	return id, nil

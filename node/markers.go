@@ -73,11 +73,8 @@ func (f *dataDir) lastRun() (crashed, machineCrashed bool, err error) {
 }
 
 func (f *dataDir) markRunning() error {
-	b, err := json.Marshal(running{BootID: bootID()})
-	if err == nil {
-		err = files.Replace(f.path(runningName), b)
-	}
-	if err != nil {
+	b, _ := json.Marshal(running{BootID: bootID()}) // it has only plain fields
+	if err := files.Replace(f.path(runningName), b); err != nil {
 		return fmt.Errorf("write running marker: %w", err)
 	}
 	return nil

@@ -83,12 +83,6 @@ type Quota struct {
 	kv.Quota
 }
 
-// FirstAfter returns the first revision that was made after t. ok is false if the ticks have none.
-func (m *Manifest) FirstAfter(t time.Time) (rev kv.Revision, ok bool) {
-	tick, ok := TickAfter(m.Ticks, t)
-	return tick.From, ok
-}
-
 // TickAfter returns the first of the ticks after t, if there is one.
 func TickAfter(ticks []Tick, t time.Time) (tick Tick, ok bool) {
 	i := sort.Search(len(ticks), func(i int) bool { return int64(ticks[i].Millis) > t.UnixMilli() })
@@ -119,8 +113,8 @@ func decodeTicks(d *framing.Decoder) (ticks []Tick) {
 // Continues reports whether the backup can continue another one, in which rev was the newest revision at the time t. It can't if
 // its own revision rev was made later: a node that starts from a copy of its data directory uses revisions a second time.
 func (m *Manifest) Continues(rev kv.Revision, t time.Time) bool {
-	later, ok := m.FirstAfter(t)
-	return !ok || later > rev
+	later, ok := TickAfter(m.Ticks, t)
+	return !ok || later.From > rev
 }
 
 // Write writes the manifest's frame to w. docs/reference/backup-format.md describes the format.

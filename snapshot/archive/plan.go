@@ -166,8 +166,8 @@ func (p *Plan) cut(ctx context.Context, at time.Time) error {
 		p.End, p.parts = last.from, p.parts[:len(p.parts)-1]
 		return nil
 	}
-	if later, ok := m.FirstAfter(at); ok {
-		last.to = later - 1
+	if later, ok := manifest.TickAfter(m.Ticks, at); ok {
+		last.to = later.From - 1
 	}
 	p.End = Point{last.to, at}
 	return nil

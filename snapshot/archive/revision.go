@@ -56,12 +56,7 @@ func (p *Plan) endAt(ctx context.Context, rev kv.Revision) error {
 	if err != nil {
 		return err
 	}
-	p.End = Point{Revision: rev, Time: last.Time}
-	for _, tick := range m.Ticks {
-		if tick.From <= rev {
-			p.End.Time = time.UnixMilli(int64(tick.Millis))
-		}
-	}
+	p.End = Point{Revision: rev, Time: madeAt(m, rev)}
 	return nil
 }
 

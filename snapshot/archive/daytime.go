@@ -14,26 +14,15 @@ import (
 // ErrFuture matches the error for a time that has not come yet.
 var ErrFuture = errors.New("in the future; check the date and the time zone")
 
-const (
-	// futureSlack is how far a time may be ahead of this machine's clock, and still mean the present.
-	futureSlack = time.Minute
-	// correctionTries is the number of journals that ReadCorrections tries.
-	correctionTries = 8
-)
+// futureSlack is how far a time may be ahead of this machine's clock, and still mean the present.
+const futureSlack = time.Minute
 
-// ReadCorrections reads the corrections of the time of day from the newest readable file. All times of an Archive are
+// ReadCorrections reads the corrections of the time of day from the newest files. All times of an Archive are
 // cluster times, and it converts them only after this call. An unreadable file is reported by the plan that needs it.
 func (a *Archive) ReadCorrections(ctx context.Context) {
-	for _, files := range [][]File{a.fulls[len(a.fulls)-1:], a.journals[max(0, len(a.journals)-correctionTries):]} {
-		for _, f := range slices.Backward(files) {
-			_, m, err := a.head(ctx, f)
-			if err != nil {
-				continue
-			}
-			if m.Corrections.Newest().From > a.corrections.Newest().From {
-				a.corrections = m.Corrections
-			}
-			break
+	for _, f := range slices.Concat(a.fulls[len(a.fulls)-1:], a.journals[max(0, len(a.journals)-1):]) {
+		if _, m, err := a.head(ctx, f); err == nil && m.Corrections.Newest().From > a.corrections.Newest().From {
+			a.corrections = m.Corrections
 		}
 	}
 }

@@ -68,9 +68,6 @@ func (j *journalist) report(cause error) {
 	j.chain.update(func(c *chain) {
 		c.sound, c.checkErr = false, cause
 		c.notice, c.noticed = "the backup target needed a new chain: "+cause.Error(), time.Now()
-		if errors.Is(cause, archive.ErrNoReceipt) {
-			c.notice = "a new chain began, because a file has no receipt, as after an upgrade; restores need none"
-		}
 	})
 }
 

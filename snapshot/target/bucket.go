@@ -159,7 +159,8 @@ func (t *bucket) explain(ctx context.Context, err error) error {
 	}
 	switch e, _ := errors.AsType[minio.ErrorResponse](err); {
 	case e.Code == minio.AccessDenied || rejectsKey(e.Code):
-		return fmt.Errorf("bucket %q rejected the credentials: %w: check %s, and that the key may list, read, write and delete", t.name, err, t.provider.Source())
+		return fmt.Errorf("bucket %q rejected the credentials: %w: check %s, "+
+			"and that the key may list, read, write and delete", t.name, err, t.provider.source)
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return fmt.Errorf("%w: name the file of the server's certificate authority in AWS_CA_BUNDLE", err)
 	case e.Code == minio.NoSuchBucket:

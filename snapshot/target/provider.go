@@ -24,10 +24,10 @@ type provider struct {
 	getenv    func(string) string
 	transport *http.Transport
 	now       func() time.Time
+	source    string // of the credentials when the target was opened, for messages
 
 	mu        sync.Mutex
 	value     credentials.Value
-	source    string
 	refreshAt time.Time
 }
 
@@ -38,13 +38,6 @@ func newProvider(s *settings) (*provider, error) {
 		return nil, err
 	}
 	return &provider{getenv: s.getenv, transport: s.transport, now: time.Now, source: from.name}, nil
-}
-
-// Source names the origin of the current credentials, for messages.
-func (p *provider) Source() string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.source
 }
 
 // IsExpired reports whether the credentials are due for a refresh.
@@ -64,14 +57,14 @@ func (p *provider) RetrieveWithCredContext(cc *credentials.CredContext) (credent
 	if cc != nil {
 		ctx = cmp.Or(cc.Context, ctx)
 	}
-	v, name, err := p.fetch(ctx)
+	v, err := p.fetch(ctx)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch now := p.now(); {
 	case err == nil && v.Expiration.IsZero():
-		p.value, p.source, p.refreshAt = v, name, now.Add(rereadAfter)
+		p.value, p.refreshAt = v, now.Add(rereadAfter)
 	case err == nil:
-		p.value, p.source, p.refreshAt = v, name, now.Add(v.Expiration.Sub(now)/5*4)
+		p.value, p.refreshAt = v, now.Add(v.Expiration.Sub(now)/5*4)
 	case now.Before(p.value.Expiration):
 		p.refreshAt = now.Add(min(retryAfter, p.value.Expiration.Sub(now)))
 	default:
@@ -80,14 +73,14 @@ func (p *provider) RetrieveWithCredContext(cc *credentials.CredContext) (credent
 	return p.value, nil
 }
 
-func (p *provider) fetch(ctx context.Context) (v credentials.Value, name string, err error) {
+func (p *provider) fetch(ctx context.Context) (v credentials.Value, err error) {
 	s, err := loadSettings(p.getenv, p.transport)
 	if err != nil {
-		return v, "", err
+		return v, err
 	}
 	from, err := s.source()
 	if err != nil {
-		return v, "", err
+		return v, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
@@ -99,5 +92,5 @@ func (p *provider) fetch(ctx context.Context) (v credentials.Value, name string,
 	return credentials.Value{
 		AccessKeyID: key.AccessKeyID, SecretAccessKey: key.SecretAccessKey, SessionToken: key.SessionToken,
 		Expiration: key.Expires, SignerType: credentials.SignatureV4,
-	}, from.name, err
+	}, err
 }

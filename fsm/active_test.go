@@ -18,7 +18,7 @@ func (l *leader) restoreKeys(marks ...[]byte) {
 	for _, mark := range marks {
 		l.must(mark)
 	}
-	l.must(EncodeRestoreSwitch(7, 0, 9, [32]byte{1}))
+	l.must(encodeSwitch(7, 0, 9, [32]byte{1}))
 }
 
 func (l *leader) forceSwitch() { l.must(l.stepOf(command.StandbyForce, []byte{0})) }

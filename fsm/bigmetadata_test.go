@@ -57,7 +57,7 @@ func TestAnyMetadataMayExceedOneValue(t *testing.T) {
 	for id := range uint64(maxReplaced) {
 		m.mustTxn(put("k", "v"))
 		m.mustApply(EncodeRestoreBegin(id+1, 0))
-		m.mustApply(append(command.AppendAuthor(nil, by), EncodeRestoreSwitch(id+1, 0, 0, [32]byte{byte(id)})...))
+		m.mustApply(append(command.AppendAuthor(nil, by), encodeSwitch(id+1, 0, 0, [32]byte{byte(id)})...))
 	}
 	m.restart()
 	if r, _ := m.BackupRecord(); r.Keys != keys || !strings.Contains(m.dump(), pieceName(metaReplaced, 1)) {

@@ -61,7 +61,7 @@ func (m *machine) restoreFrom(entries []kv.BackupEntry) {
 		m.apply(load.Command())
 		seq++
 	}
-	if r := m.apply(EncodeRestoreSwitch(id, seq, 1, [32]byte{byte(id)}))[0]; r.Err != nil {
+	if r := m.apply(encodeSwitch(id, seq, 1, [32]byte{byte(id)}))[0]; r.Err != nil {
 		m.t.Fatal(r.Err)
 	}
 }

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"crypto/sha256"
 	"time"
 
 	"github.com/settkv/sett/fsm/command"
@@ -90,24 +89,6 @@ func EncodeRestoreAbort(id uint64) []byte {
 // EncodeRestoreKeep encodes a command that keeps a restore from being ended as idle.
 func EncodeRestoreKeep(id uint64) []byte {
 	return command.Restore{Step: command.RestoreKeep, ID: id}.Encode()
-}
-
-// EncodeRestoreSwitch encodes the last command of a restore, which replaces the data of the cluster. seq is the number
-// of RestoreLoads. rev is the revision of the backup, and sum identifies its files.
-func EncodeRestoreSwitch(id, seq uint64, rev kv.Revision, sum [sha256.Size]byte) []byte {
-	return command.Restore{Step: command.RestoreSwitch, ID: id, Seq: seq, Rev: rev, SHA256: sum}.Encode()
-}
-
-// EncodeRestoreExact is like EncodeRestoreSwitch, but the cluster continues at revision rev. The command is rejected
-// unless that is above the cluster's revision. No entry may have a later one.
-func EncodeRestoreExact(id, seq uint64, rev kv.Revision, sum [sha256.Size]byte) []byte {
-	return command.Restore{Step: command.RestoreExact, ID: id, Seq: seq, Rev: rev, SHA256: sum}.Encode()
-}
-
-// EncodeRestoreAbove is like EncodeRestoreSwitch, but the cluster continues at revision rev, or at its next one if that
-// is higher. It needs the fourth feature level.
-func EncodeRestoreAbove(id, seq uint64, rev kv.Revision, sum [sha256.Size]byte) []byte {
-	return command.Restore{Step: command.RestoreAbove, ID: id, Seq: seq, Rev: rev, SHA256: sum}.Encode()
 }
 
 // EncodeForgetReplaced encodes a command that discards the data before revision rev that restores have replaced. It

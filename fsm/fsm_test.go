@@ -475,3 +475,13 @@ type raftLog struct{ first, last, term uint64 }
 
 func (l raftLog) Bounds() (first, last uint64) { return l.first, l.last }
 func (l raftLog) Term(uint64) (uint64, error)  { return l.term, nil }
+
+// encodeSwitch encodes the last command of a restore that has seq loads.
+func encodeSwitch(id, seq uint64, rev kv.Revision, sum [32]byte) []byte {
+	return command.Restore{Step: command.RestoreSwitch, ID: id, Seq: seq, Rev: rev, SHA256: sum}.Encode()
+}
+
+// encodeExact is like encodeSwitch, but the cluster continues at revision rev.
+func encodeExact(id, seq uint64, rev kv.Revision, sum [32]byte) []byte {
+	return command.Restore{Step: command.RestoreExact, ID: id, Seq: seq, Rev: rev, SHA256: sum}.Encode()
+}

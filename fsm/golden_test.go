@@ -114,7 +114,8 @@ func TestAdditionsOfTheThirdLevelAreGolden(t *testing.T) {
 func TestAdditionsOfTheFourthLevelAreGolden(t *testing.T) {
 	var out []byte
 	for _, cmd := range [][]byte{
-		EncodeRestoreAbove(1, 2, 300, [32]byte{4}), EncodeForgetReplaced(300),
+		command.Restore{Step: command.RestoreAbove, ID: 1, Seq: 2, Rev: 300, SHA256: [32]byte{4}}.Encode(),
+		EncodeForgetReplaced(300),
 		EncodeErase(), command.EncodeNamedPin("undo", 3, time.Hour),
 		EncodeCorrection(time.UnixMilli(1000), time.UnixMilli(2000)), EncodeRestart(time.UnixMilli(3), time.UnixMilli(4)),
 		EncodeBackupRecord(BackupRecord{Target: "/backups"}),
@@ -189,7 +190,7 @@ func TestFormatsAreGolden(t *testing.T) {
 		{"quota", command.EncodeQuota(kv.DirectoryQuota{Directory: "a/", Quota: kv.Quota{Keys: 300, Bytes: 7}})},
 		{"restore begin", EncodeRestoreBegin(7, 1000)},
 		{"restore load", load.Command()},
-		{"restore switch", EncodeRestoreSwitch(7, 1, 9, sha256.Sum256([]byte("file")))},
+		{"restore switch", encodeSwitch(7, 1, 9, sha256.Sum256([]byte("file")))},
 		{"restore abort", EncodeRestoreAbort(7)},
 		{"restore keep", EncodeRestoreKeep(7)},
 		{"restore, sha256", restoreSum[:]},

@@ -158,7 +158,7 @@ func TestRestoredLeaseRunsOutFromTheSwitch(t *testing.T) {
 	l.must(EncodeRestoreBegin(1, 0), load.Command())
 	l.pass(10 * time.Second)
 	old := l.decide()
-	l.must(EncodeRestoreSwitch(1, 1, 0, [32]byte{1}), old)
+	l.must(encodeSwitch(1, 1, 0, [32]byte{1}), old)
 	for _, err := range []error{l.renew(7).Err, l.renew(8).Err, l.propose(EncodeRenew(7))[0].Err} {
 		if kv.AsError(err).Reason != kv.ReasonNoLease {
 			t.Errorf("renewal: %v", err)

@@ -513,9 +513,9 @@ func (r *modelRun) restore() ([]byte, Result) {
 		if r.rng.IntN(2) == 0 {
 			return EncodeRestoreBegin(last.id, 0), ok(last.res)
 		}
-		return EncodeRestoreSwitch(last.id, last.next, 3, [32]byte{}), ok(last.res)
+		return encodeSwitch(last.id, last.next, 3, [32]byte{}), ok(last.res)
 	case p == nil && r.rng.IntN(8) == 0:
-		return EncodeRestoreSwitch(r.rng.Uint64()|1, 0, 1, [32]byte{}), rejection
+		return encodeSwitch(r.rng.Uint64()|1, 0, 1, [32]byte{}), rejection
 	case p == nil:
 		p = &modelRestore{id: r.rng.Uint64() | 1, touched: o.clock, keys: map[string]kv.Item{}}
 		o.restore = p
@@ -534,7 +534,7 @@ func (r *modelRun) restore() ([]byte, Result) {
 		return NewRestoreLoad(p.id, p.next-1, 0).Command(), ok(kv.Restored{})
 	case r.rng.IntN(5) == 0:
 		rev, sum := o.rev-min(o.rev, 5)+kv.Revision(r.rng.IntN(10)), [32]byte{byte(r.rng.IntN(2))}
-		cmd := EncodeBy(r.author(), EncodeRestoreSwitch(p.id, p.next, rev, sum))
+		cmd := EncodeBy(r.author(), encodeSwitch(p.id, p.next, rev, sum))
 		return cmd, ok(o.switchTo(rev, sum))
 	default:
 		l := NewRestoreLoad(p.id, p.next, 100)

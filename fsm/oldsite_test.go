@@ -50,7 +50,7 @@ func TestSwitchOfARestoreMarksTheBackupOfAStandby(t *testing.T) {
 		t.Error(err)
 	}
 	l.must(EncodeRestoreBegin(7, 0), mark)
-	l.rejects(kv.CodeConflict, EncodeRestoreExact(7, 0, 1, [32]byte{}))
+	l.rejects(kv.CodeConflict, encodeExact(7, 0, 1, [32]byte{}))
 	if marked() {
 		t.Error("a failed restore has marked the cluster")
 	}
@@ -59,7 +59,7 @@ func TestSwitchOfARestoreMarksTheBackupOfAStandby(t *testing.T) {
 	out := fmt.Appendf(nil, "command: %q\nstored, its end: %q\n", mark, stored[len(stored)-8:])
 	checkGolden(t, "restoredstandby.golden", out)
 	l.restart()
-	l.must(EncodeRestoreSwitch(7, 0, 9, [32]byte{1}))
+	l.must(encodeSwitch(7, 0, 9, [32]byte{1}))
 	l.restart()
 	if !marked() {
 		t.Error("the restore has left no mark")

@@ -90,7 +90,7 @@ func TestTakeFindsJobsThatReplacedDataHasFreed(t *testing.T) {
 	first := m.takeJobs(t, 3)[0]
 	load := NewRestoreLoad(1, 0, 100)
 	check.Must(t, load.Add(&kv.BackupEntry{Item: kv.Item{Key: first.Key(), Version: 1}}))
-	m.apply(EncodeRestoreBegin(1, 0), load.Command(), EncodeRestoreSwitch(1, 1, 2, [32]byte{}))
+	m.apply(EncodeRestoreBegin(1, 0), load.Command(), encodeSwitch(1, 1, 2, [32]byte{}))
 	if got := m.takeJobs(t, 1)[0]; got.ID != first.ID {
 		t.Errorf("after a restore the job is %s, want %s", got.ID, first.ID)
 	}

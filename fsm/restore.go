@@ -226,7 +226,8 @@ func (b *batch) remember(r restored) kv.Restored {
 
 // RestoreLoad is a command that adds entries of a backup to a restore.
 type RestoreLoad struct {
-	// Exact makes the entries keep their revisions, and their leases renewable. The restore must end with EncodeRestoreExact.
+	// Exact makes the entries keep their revisions, and their leases renewable. The restore must end with
+	// command.RestoreExact.
 	Exact bool
 
 	cmd     []byte

@@ -23,7 +23,7 @@ func (m *machine) restore(id uint64, items ...kv.Item) kv.Restored {
 			m.t.Fatal(err)
 		}
 	}
-	res := m.apply(EncodeRestoreBegin(id, 0), l.Command(), EncodeRestoreSwitch(id, 1, 0, [32]byte{byte(id)}))
+	res := m.apply(EncodeRestoreBegin(id, 0), l.Command(), encodeSwitch(id, 1, 0, [32]byte{byte(id)}))
 	for _, r := range res {
 		if r.Err != nil {
 			m.t.Fatal(r.Err)
@@ -91,7 +91,7 @@ func TestRestoreSkipsLostRevisions(t *testing.T) {
 	m := newMachine(t)
 	const saved, lost = 40, 1_000_000
 	m.apply(EncodeRestoreBegin(1, 0))
-	res := m.apply(EncodeRestoreSwitch(1, 0, saved, [32]byte{}))[0].Restored
+	res := m.apply(encodeSwitch(1, 0, saved, [32]byte{}))[0].Restored
 	if res.Revision < saved+lost {
 		t.Errorf("revision %d is one that the lost cluster may have used", res.Revision)
 	}
@@ -103,7 +103,7 @@ func TestRestoreSkipsLostRevisions(t *testing.T) {
 	}
 	// The data of a running cluster is newer than its backups.
 	m.apply(EncodeRestoreBegin(2, 0))
-	if next := m.apply(EncodeRestoreSwitch(2, 0, saved, [32]byte{}))[0].Restored; next.Revision != res.Revision+6 {
+	if next := m.apply(encodeSwitch(2, 0, saved, [32]byte{}))[0].Restored; next.Revision != res.Revision+6 {
 		t.Errorf("revision %d after %d", next.Revision, res.Revision+5)
 	}
 }
@@ -194,7 +194,7 @@ func TestTrimKeepsARestoreInProgress(t *testing.T) {
 		if _, _, err := m.Get("old", 0); err != nil {
 			t.Errorf("data set %d: %v", m.state.Set, err)
 		}
-		m.apply(EncodeRestoreSwitch(10, 1, 0, [32]byte{}))
+		m.apply(encodeSwitch(10, 1, 0, [32]byte{}))
 		if _, _, err := m.Get("new", 0); err != nil {
 			t.Errorf("data set %d: %v", m.state.Set, err)
 		}
@@ -210,7 +210,7 @@ func TestResultOfAnEarlierRestore(t *testing.T) {
 		m.restore(id+2, kv.Item{Key: "b", Version: 1})
 	}
 	m.restart()
-	for _, cmd := range [][]byte{EncodeRestoreSwitch(1, 1, 0, [32]byte{1}), EncodeRestoreAbort(1)} {
+	for _, cmd := range [][]byte{encodeSwitch(1, 1, 0, [32]byte{1}), EncodeRestoreAbort(1)} {
 		if res := m.apply(cmd)[0]; res.Err != nil || res.Restored != first {
 			t.Errorf("%+v, want %+v", res, first)
 		}
@@ -229,7 +229,7 @@ func TestRestoreOfAbsurdNumbers(t *testing.T) {
 	if err := l.Add(&kv.BackupEntry{Item: kv.Item{Key: "k", Value: []byte("v"), Version: math.MaxUint64}}); err != nil {
 		t.Fatal(err)
 	}
-	for _, r := range m.apply(EncodeRestoreBegin(1, 0), l.Command(), EncodeRestoreSwitch(1, 1, math.MaxUint64, [32]byte{1})) {
+	for _, r := range m.apply(EncodeRestoreBegin(1, 0), l.Command(), encodeSwitch(1, 1, math.MaxUint64, [32]byte{1})) {
 		if r.Err != nil {
 			t.Fatal(r.Err)
 		}

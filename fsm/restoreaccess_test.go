@@ -19,7 +19,7 @@ func (m *machine) loadForSwitch(t *testing.T, rev kv.Revision, changes ...kv.Acc
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := append(EncodeRestoreExact(id, 1, rev, [32]byte{1}), access...)
+	cmd := append(encodeExact(id, 1, rev, [32]byte{1}), access...)
 	if _, err := command.Check(cmd); err != nil {
 		t.Fatal(err)
 	}

@@ -28,7 +28,7 @@ func TestRollingRecordIsConditionalAndSurvivesARestoreAndARestart(t *testing.T) 
 	}
 	sum := [32]byte{7}
 	m.mustApply(EncodeRestoreBegin(1, 0))
-	m.mustApply(EncodeRestoreSwitch(1, 0, 0, sum))
+	m.mustApply(encodeSwitch(1, 0, 0, sum))
 	m.restart()
 	want := kv.Restores{Last: kv.LastRestore{Revision: 2, SHA256: fmt.Sprintf("%x", sum)}, RollingRecord: record("first")}
 	if got := m.Restores(); !reflect.DeepEqual(got, want) {

@@ -70,7 +70,7 @@ func (l *leader) copyOf(rev kv.Revision, entries ...kv.BackupEntry) (cmds [][]by
 	for _, e := range entries {
 		check.Must(l.t, load.Add(&e))
 	}
-	for _, cmd := range [][]byte{EncodeRestoreBegin(id, 0), load.Command(), EncodeRestoreExact(id, 1, rev, [32]byte{})} {
+	for _, cmd := range [][]byte{EncodeRestoreBegin(id, 0), load.Command(), encodeExact(id, 1, rev, [32]byte{})} {
 		cmds = append(cmds, l.stepOf(command.StandbyCopy, command.BodyOf(cmd)))
 	}
 	return cmds
@@ -140,7 +140,7 @@ func TestFenceKeepsOutcomesHonest(t *testing.T) {
 	if r := l.must(once("before"))[0]; !r.Txn.Replayed {
 		t.Errorf("the retry of an applied write: %+v", r)
 	}
-	finish := EncodeRestoreSwitch(1, 0, 1, [32]byte{})
+	finish := encodeSwitch(1, 0, 1, [32]byte{})
 	l.rejects(kv.CodeStandby, once("during"), finish, EncodeAccess(kv.AccessChange{DropToken: "t"}))
 	l.enterPhases(kv.StandbyNone)
 	l.must(once("during"))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/fsm/command"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/test/check"
 	"github.com/settkv/sett/test/testfsm"
@@ -55,7 +56,8 @@ func TestOnlyTheNewestReplacedDataIsExempt(t *testing.T) {
 			m.MustApply(1, fsm.EncodeLevel(fsm.Level))
 			for id := uint64(1); id <= 4; id++ {
 				m.Write(put)
-				m.MustApply(1, fsm.EncodeRestoreBegin(id, 0), fsm.EncodeRestoreSwitch(id, 0, 0, [32]byte{byte(id)}))
+				last := command.Restore{Step: command.RestoreSwitch, ID: id, SHA256: [32]byte{byte(id)}}
+				m.MustApply(1, fsm.EncodeRestoreBegin(id, 0), last.Encode())
 			}
 			for range c.puts {
 				m.Write(put)

@@ -80,9 +80,9 @@ func (s *Session) restore(ctx context.Context, b kv.BackupFiles, exact bool, w *
 	defer end()
 	entries := s.r.storedBackup(b)
 	loads, err := s.restoreEntries(ctx, id, entries, exact)
-	rev, encodeSwitch := b.Header().Revision, fsm.EncodeRestoreExact
+	rev, step := b.Header().Revision, byte(format.RestoreExact)
 	if err == nil && !exact {
-		rev, encodeSwitch, err = s.restoreRevision(ctx, id, b.Header())
+		rev, step, err = s.restoreRevision(ctx, id, b.Header())
 	}
 	if err != nil {
 		_, _ = s.restoreAbort(id) // the state machine ends the restore after a while
@@ -91,7 +91,7 @@ func (s *Session) restore(ctx context.Context, b kv.BackupFiles, exact bool, w *
 	s.r.saveChanges(ctx)
 	defer s.r.saveChanges(ctx)
 	by := s.author(CallOf(ctx))
-	last := fsm.EncodeBy(by, encodeSwitch(id, loads, rev, b.SHA256()))
+	last := fsm.EncodeBy(by, format.Restore{Step: step, ID: id, Seq: loads, Rev: rev, SHA256: b.SHA256()}.Encode())
 	res, err := s.restoreStep(ctx, append(last, s.switchAccess...), w)
 	if err != nil {
 		// After the abort, the restore is either complete or will never be.

@@ -2,32 +2,29 @@ package replica
 
 import (
 	"context"
-	"crypto/sha256"
 	"time"
 
 	"github.com/settkv/sett/fsm"
+	format "github.com/settkv/sett/fsm/command"
 	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/kv"
 )
 
-// switchEncoder encodes the last command of a restore.
-type switchEncoder = func(id, seq uint64, rev kv.Revision, sum [sha256.Size]byte) []byte
-
-// restoreRevision returns the revision for the last command of a restore, and the kind of that command. The proposer
+// restoreRevision returns the revision for the last command of a restore, and the step of that command. The proposer
 // computes the revision, so that all nodes apply the command alike.
 func (s *Session) restoreRevision(
 	ctx context.Context, id uint64, h kv.BackupHeader,
-) (kv.Revision, switchEncoder, error) {
+) (rev kv.Revision, step byte, err error) {
 	res, err := s.restoreStep(ctx, fsm.EncodeRestoreKeep(id), &request.Trace{}) // this node's own revision may be behind
 	current := res.Txn.Revision
 	if h.ClusterID == s.r.ClusterID() && h.Revision <= current {
-		return h.Revision, fsm.EncodeRestoreSwitch, err
+		return h.Revision, format.RestoreSwitch, err
 	}
 	now, ok := s.r.fsm.TimeOfDay() // this node's own clock may be wrong
 	if !ok {
 		now = time.Now()
 	}
-	return foreignRevision(h, now), fsm.EncodeRestoreAbove, err
+	return foreignRevision(h, now), format.RestoreAbove, err
 }
 
 // foreignRevision returns the revision at which a cluster continues a backup of another one.

@@ -15,6 +15,7 @@ import (
 // node removes the old data set at its own pace: after a RestoreForget, or at once below the fourth feature level.
 //
 // The commands have a restore's id and a sequence number, so that they can be retried after a lost response.
+// RestoreExact is rejected unless its revision is above the cluster's. RestoreAbove needs the fourth feature level.
 // Changes of tokens and policies may follow the body of each kind of switch; see EncodeSwitchAccess.
 const (
 	RestoreBegin  = 1 // the command's second byte; body: id, expected size

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/fsm/command"
 	"github.com/settkv/sett/fsm/mvcc"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/test/check"
@@ -65,7 +66,8 @@ func TestIndexOfChangesAgreesWithTheDisk(t *testing.T) {
 		if round == 30 {
 			load := fsm.NewRestoreLoad(1, 0, 0)
 			check.Must(t, load.Add(&kv.BackupEntry{Item: kv.Item{Key: name(), Value: []byte("v"), Version: 1}}))
-			m.MustApply(0, fsm.EncodeRestoreBegin(1, 0), load.Command(), fsm.EncodeRestoreSwitch(1, 1, 0, [32]byte{1}))
+			last := command.Restore{Step: command.RestoreSwitch, ID: 1, Seq: 1, SHA256: [32]byte{1}}
+			m.MustApply(0, fsm.EncodeRestoreBegin(1, 0), load.Command(), last.Encode())
 		}
 		ops := make([]kv.Op, []int{1, 1, 1, 5, 5, 30, 30, 400}[rng.IntN(8)])
 		for i := range ops {

@@ -21,6 +21,7 @@ import (
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/raftstore"
@@ -49,7 +50,7 @@ func TestIsCorruption(t *testing.T) {
 	}{
 		{nil, false},
 		{errors.New("anything"), false},
-		{raftstore.ErrDiskFull, false},
+		{dbdir.ErrNoSpace, false},
 		{syscall.EIO, false},
 		{corrupt(&fs.PathError{Op: "read", Path: "x", Err: syscall.EIO}), false},
 		{corrupt(syscall.ENOSPC), false},

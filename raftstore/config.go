@@ -68,7 +68,7 @@ type Config struct {
 	StallTimeout time.Duration
 
 	// MinFreeBytes is the free disk space below which Full returns true, so that the caller rejects growth. Below a third
-	// of it, the store fails, and Open returns ErrDiskFull. Default 512 MiB.
+	// of it, the store fails, and Open returns dbdir.ErrNoSpace. Default 512 MiB.
 	MinFreeBytes uint64
 
 	// GCInterval is the interval of value-log collection. Default 30 s.

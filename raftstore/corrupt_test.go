@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/settkv/sett/internal/storage/supervisor"
 	"github.com/settkv/sett/test/long"
 )
 
@@ -250,7 +251,7 @@ func TestCorruptEntryLatchesAsCorrupt(t *testing.T) {
 		var log raft.Log
 		err = s.Logs().GetLog(i, &log)
 	}
-	if !errors.Is(err, ErrCorrupt) || !errors.Is(err, ErrFailed) {
+	if !errors.Is(err, ErrCorrupt) || !errors.Is(err, supervisor.ErrFailed) {
 		t.Fatalf("GetLog: %v", err)
 	}
 	wantLatched(t, s, f, ErrCorrupt)

@@ -11,10 +11,6 @@ var (
 	// ErrClosed is returned by calls after Close. raft makes such calls during its own shutdown.
 	ErrClosed = supervisor.ErrClosed
 
-	// ErrFailed matches every error that is returned after the store has failed. The error also matches the cause.
-	// Nothing was acknowledged since the failure, and the process must end.
-	ErrFailed = supervisor.ErrFailed
-
 	// ErrHole means that the log on disk lacks an entry between its first and its last. Acknowledged entries are lost, so
 	// the node must not vote under its identity again and must come back as a new server.
 	ErrHole = errors.New("raft log has a hole")
@@ -31,12 +27,6 @@ var (
 
 	// ErrEntryTooBig means that an append was rejected because an entry is over MaxEntryBytes. Nothing was written.
 	ErrEntryTooBig = errors.New("raft log entry too big")
-
-	// ErrDiskFull means that free disk space is below the minimum. Open returns it, and it can be the cause of a failure.
-	ErrDiskFull = dbdir.ErrNoSpace
-
-	// ErrStalled is the cause of a failure if one write took longer than Config.StallTimeout.
-	ErrStalled = supervisor.ErrStalled
 
 	// ErrVotesFormat means that the file votes is intact, and of a format that this version does not know.
 	ErrVotesFormat = errors.New("unknown format")

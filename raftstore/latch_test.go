@@ -13,6 +13,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/settkv/sett/internal/storage/dbdir"
+	"github.com/settkv/sett/internal/storage/supervisor"
 	"github.com/settkv/sett/test/crash"
 	"github.com/settkv/sett/test/long"
 )
@@ -58,14 +60,14 @@ func wantLatched(t *testing.T, s *Store, f *fatals, cause error) {
 		"Set":         s.Stable().Set([]byte("k"), []byte("v")),
 		"SetUint64":   s.Stable().SetUint64([]byte("k"), 1),
 		"Reset":       s.Reset(),
-		"Err":         s.Err(),
+		"Err":         s.supervisor.Err(),
 	}
 	_, calls["FirstIndex"] = s.Logs().FirstIndex()
 	_, calls["LastIndex"] = s.Logs().LastIndex()
 	_, calls["Get"] = s.Stable().Get([]byte("k"))
 	_, calls["GetUint64"] = s.Stable().GetUint64([]byte("k"))
 	for call, err := range calls {
-		if !errors.Is(err, ErrFailed) || !errors.Is(err, cause) {
+		if !errors.Is(err, supervisor.ErrFailed) || !errors.Is(err, cause) {
 			t.Errorf("%s after the failure: %v, want ErrFailed with %v", call, err, cause)
 		}
 	}
@@ -156,7 +158,7 @@ func testRealENOSPC(t *testing.T, dir string) {
 			acked += 8
 		}
 	}
-	if !errors.Is(failure, ErrFailed) || acked == 0 {
+	if !errors.Is(failure, supervisor.ErrFailed) || acked == 0 {
 		t.Fatalf("after %d entries: %v, want a failure of the disk", acked, failure)
 	}
 	t.Logf("%d entries were acknowledged, then: %v", acked, failure)
@@ -247,14 +249,14 @@ func TestStalledWriteLatches(t *testing.T) {
 	go func() { result <- s.Logs().StoreLogs(entries(6, 6, 1, 10)) }()
 	<-hung
 	eventually(t, time.Minute, "the watchdog notices", func() bool { return len(f.all()) == 1 })
-	if err := s.Close(); !errors.Is(err, ErrStalled) {
+	if err := s.Close(); !errors.Is(err, supervisor.ErrStalled) {
 		t.Errorf("Close with a hung write: %v", err) // Close must not wait for the write
 	}
 	close(hang)
-	if err := <-result; !errors.Is(err, ErrStalled) {
+	if err := <-result; !errors.Is(err, supervisor.ErrStalled) {
 		t.Errorf("the hung write returned %v after it went through", err)
 	}
-	if err := s.Err(); !errors.Is(err, ErrStalled) {
+	if err := s.supervisor.Err(); !errors.Is(err, supervisor.ErrStalled) {
 		t.Errorf("Err: %v", err)
 	}
 }
@@ -274,12 +276,12 @@ func TestCloseNoticesStall(t *testing.T) {
 	})
 	var writer sync.WaitGroup
 	writer.Go(func() {
-		if err := s.Stable().Set([]byte("k"), []byte("v")); !errors.Is(err, ErrStalled) {
+		if err := s.Stable().Set([]byte("k"), []byte("v")); !errors.Is(err, supervisor.ErrStalled) {
 			t.Errorf("Set: %v", err)
 		}
 	})
 	<-hung
-	if err := s.Close(); !errors.Is(err, ErrStalled) {
+	if err := s.Close(); !errors.Is(err, supervisor.ErrStalled) {
 		t.Errorf("Close: %v", err)
 	}
 	if n := len(f.all()); n != 1 {
@@ -319,16 +321,16 @@ func TestFreeSpaceFloors(t *testing.T) {
 
 	free.Store(100<<20/3 + 1000)
 	err := s.Logs().StoreLogs(entries(21, 40, 1, 100)) // would leave less than the minimum
-	if !errors.Is(err, ErrDiskFull) {
+	if !errors.Is(err, dbdir.ErrNoSpace) {
 		t.Fatalf("append below the minimum: %v", err)
 	}
-	wantLatched(t, s, f, ErrDiskFull)
+	wantLatched(t, s, f, dbdir.ErrNoSpace)
 
 	cfg.Dir = t.TempDir()
 	mustClose(t, mustOpen(t, cfg))
 	free.Store(100<<20/3 - 1)
 	cfg.Dir = t.TempDir()
-	if _, err := Open(cfg); !errors.Is(err, ErrDiskFull) {
+	if _, err := Open(cfg); !errors.Is(err, dbdir.ErrNoSpace) {
 		t.Fatalf("open below the minimum: %v", err)
 	}
 }

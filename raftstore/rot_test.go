@@ -78,8 +78,8 @@ func TestFlippedBitsInARunningLog(t *testing.T) {
 			if err == nil {
 				err = sameEntry(&got, entry(i, 1, 100))
 			}
-			if err != nil && (!errors.Is(err, ErrCorrupt) || s.Err() == nil) {
-				t.Fatalf("%v; the store reports %v", err, s.Err())
+			if err != nil && (!errors.Is(err, ErrCorrupt) || s.supervisor.Err() == nil) {
+				t.Fatalf("%v; the store reports %v", err, s.supervisor.Err())
 			}
 		}
 	}

@@ -29,8 +29,8 @@ type Store struct {
 // replays both databases (well below a second) and reads the keys of the log (about four million a second).
 //
 // An error that matches ErrHole or ErrCorrupt means that acknowledged entries or votes are lost, or may be lost because
-// files are corrupt. The node must then come back as a new server. I/O errors never match them. ErrDiskFull means that
-// disk space must be freed first.
+// files are corrupt. The node must then come back as a new server. I/O errors never match them. dbdir.ErrNoSpace means
+// that disk space must be freed first.
 func Open(cfg Config) (*Store, error) {
 	s, err := open(cfg.withDefaults())
 	if err != nil {
@@ -128,9 +128,6 @@ func (s *Store) Full() bool { return s.supervisor.Full() }
 
 // FreeBytes returns the free disk space when last measured, at most a second ago.
 func (s *Store) FreeBytes() uint64 { return s.supervisor.FreeBytes() }
-
-// Err returns the error that made the store fail, or nil.
-func (s *Store) Err() error { return s.supervisor.Err() }
 
 // Stats has the counters of the log's database since it was opened, and the sizes of its files.
 type Stats struct {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/settkv/sett/internal/files"
 	"github.com/settkv/sett/internal/framing"
+	"github.com/settkv/sett/internal/storage/supervisor"
 )
 
 var update = flag.Bool("update", false, "write the golden files anew")
@@ -353,7 +354,7 @@ func TestEitherCopyFailingLatches(t *testing.T) {
 			}
 			cause := c.cause
 			if cause == nil {
-				cause = ErrFailed
+				cause = supervisor.ErrFailed
 			}
 			wantLatched(t, s, f, cause)
 		})

@@ -60,14 +60,7 @@ func (j *joinResults) last(addr, ip string) joinResult {
 
 // reached reports whether one of the IP addresses of addr has led to a node.
 func (j *joinResults) reached(addr string) bool {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	for _, r := range j.byAddr[addr] {
-		if r.gossipAddr != "" {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(j.ofOneFamily(addr), func(r joinResult) bool { return r.gossipAddr != "" })
 }
 
 // ofOneFamily returns the results for the IPv4 addresses of addr, or those for IPv6 if more of them have led to nodes.

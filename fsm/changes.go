@@ -45,7 +45,7 @@ func (t *timeline) RevisionAt(ms uint64) (kv.Revision, error) {
 
 // resolve returns the filter of a selection, which may reach back beyond restores, and the data sets of im's commit.
 func (rd *Reader) resolve(im *mvcc.Image, q *kv.Selection, visible func(string) bool) (mvcc.Filter, dataSets, error) {
-	sets, err := historyOf(im)
+	sets, err := dataSetsOf(im, true)
 	if err != nil {
 		return mvcc.Filter{}, nil, err
 	}

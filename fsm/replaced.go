@@ -148,23 +148,17 @@ func (r *replaced) image(newest *mvcc.Image) *mvcc.Image {
 // dataSets are the last revisions of the current data set and of the replaced ones, the newest first.
 type dataSets []*mvcc.Image
 
-// dataSetsOf returns the data sets of a commit. They share the reader of newest.
-func dataSetsOf(newest *mvcc.Image) (dataSets, error) {
+// dataSetsOf returns the data sets of a commit. They share the reader of newest. With untilCopy they end with a
+// standby's newest copy. That stands for all changes that the source made meanwhile, so an undo of it would revert
+// writes of any age.
+func dataSetsOf(newest *mvcc.Image, untilCopy bool) (dataSets, error) {
 	list, err := replacedIn(newest)
 	sets := dataSets{newest}
 	for _, r := range slices.Backward(list) {
+		if untilCopy && r.ByCopy {
+			break
+		}
 		sets = append(sets, r.image(newest))
-	}
-	return sets, err
-}
-
-// historyOf is like dataSetsOf, and ends with a standby's newest copy. That stands for all changes that the source made
-// meanwhile, so an undo of it would revert writes of any age.
-func historyOf(newest *mvcc.Image) (dataSets, error) {
-	list, err := replacedIn(newest)
-	sets := dataSets{newest}
-	for i := len(list) - 1; i >= 0 && !list[i].ByCopy; i-- {
-		sets = append(sets, list[i].image(newest))
 	}
 	return sets, err
 }

@@ -147,7 +147,7 @@ func (t *trimmer) step() (more bool, err error) {
 // removeUnused removes some keys of the data sets that are no longer kept, or whose restore has ended without an
 // effect.
 func (t *trimmer) removeUnused(im *mvcc.Image) (more bool, err error) {
-	sets, err := dataSetsOf(im)
+	sets, err := dataSetsOf(im, false)
 	if err != nil {
 		return false, err
 	}

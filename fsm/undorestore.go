@@ -45,7 +45,7 @@ func (u restoreUndo) open() (v mvcc.Versions, err error) {
 	if err != nil {
 		return nil, err
 	}
-	sets, err := dataSetsOf(newest)
+	sets, err := dataSetsOf(newest, false)
 	before := sets.at(u.planner.From - 1)
 	switch {
 	case err != nil:

@@ -1,12 +1,12 @@
 package formation
 
 import (
-	"encoding/binary"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/settkv/sett/cluster/gossip"
+	"github.com/settkv/sett/internal/codec"
 )
 
 // The members of etcd that nodes take over may disagree: one has missed a removal, or was restored from a snapshot. So
@@ -43,27 +43,23 @@ func (o Origin) encode() string {
 	if !o.Known() {
 		return ""
 	}
-	var b []byte
-	for _, n := range append([]uint64{o.Cluster, o.Member, o.Snapshot, o.Applied}, o.Voters...) {
-		b = binary.AppendUvarint(b, n)
-	}
-	return string(b)
+	var e codec.Encoder
+	e.Uvarint(o.Cluster, o.Member, o.Snapshot, o.Applied)
+	e.Uvarint(o.Voters...)
+	return string(e.Buf)
 }
 
 // OriginOf decodes m.Origin. A malformed one is unknown.
 func OriginOf(m gossip.Meta) Origin {
-	var all []uint64
-	for b := []byte(m.Origin); len(b) > 0; {
-		n, size := binary.Uvarint(b)
-		if size <= 0 {
-			return Origin{}
-		}
-		all, b = append(all, n), b[size:]
+	d := codec.Decoder{Buf: []byte(m.Origin)}
+	o := Origin{Cluster: d.Uvarint(), Member: d.Uvarint(), Snapshot: d.Uvarint(), Applied: d.Uvarint()}
+	for len(d.Buf) > 0 {
+		o.Voters = append(o.Voters, d.Uvarint())
 	}
-	if len(all) < 4 {
+	if d.Err != nil {
 		return Origin{}
 	}
-	return Origin{Cluster: all[0], Member: all[1], Snapshot: all[2], Applied: all[3], Voters: all[4:]}
+	return o
 }
 
 // restore returns a hash that is equal on all members that were restored together, or "" if the files are not restored.

@@ -89,11 +89,8 @@ func (c *Cluster) ReachesQuorum(ctx context.Context) bool {
 	return len(ids)-len(c.unreached(ctx, ids).Unreached) >= quorum(len(ids))
 }
 
-func idsOf(servers []roster.Server) (ids []string) {
-	for _, s := range servers {
-		ids = append(ids, s.ID)
-	}
-	return ids
+func idsOf(servers []roster.Server) []string {
+	return converted(servers, func(s roster.Server) string { return s.ID })
 }
 
 // unreachedBy is unreached on the server from.

@@ -43,7 +43,7 @@ func TestChunksMayEndAnywhereInACommand(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		cmd = EncodePermitted(PermitAlways, cmd)
+		cmd = command.EncodePermitted(PermitAlways, cmd)
 		for seq, part := range [][]byte{cmd[:cut], cmd[cut:]} {
 			m.index++
 			m.ApplyBatch([]Log{{Index: m.index, Term: 1, Data: m.Chunk(1, seq, seq == 1, part)}})

@@ -97,8 +97,5 @@ func EncodeForgetReplaced(rev kv.Revision) []byte {
 	return command.Restore{Step: command.RestoreForget, Rev: rev}.Encode()
 }
 
-// EncodePermitted encodes a command that applies cmd only if p still holds.
-func EncodePermitted(p Permit, cmd []byte) []byte { return command.EncodePermitted(p, cmd) }
-
 // Result is the state machine's response to one command. If Err is set, the command was rejected and changed nothing.
 type Result = command.Result

@@ -55,7 +55,7 @@ func TestCheckRejectsNodeCommands(t *testing.T) {
 		EncodeExpire(MaxExpire), EncodeLead(time.Now()), EncodeLevel(9), EncodeMember(roster.MemberRecord{}),
 		EncodeInit("c", "n", kv.ClusterSettings{}), EncodeRecover("c"),
 		command.EncodeOnce(kv.Idempotency{Key: "k"}, 0, EncodeExpire(1)), {0xff}, {},
-		EncodePermitted(PermitAlways, EncodeCompact(1)),
+		command.EncodePermitted(PermitAlways, EncodeCompact(1)),
 		command.EncodeOnce(kv.Idempotency{Key: "k"}, 0, EncodeRestoreAbort(1)),
 		command.EncodeQuota(kv.DirectoryQuota{Directory: "a"}),
 	} {
@@ -69,7 +69,7 @@ func TestDescribeCommand(t *testing.T) {
 	t.Parallel()
 	for want, cmd := range map[string][]byte{
 		`txn put "a" "1" delete "b"`: mustTxnCommand(t, put("a", "1"), del("b")),
-		"permit(2a) pin 3 1000": EncodePermitted(PermitAlways,
+		"permit(2a) pin 3 1000": command.EncodePermitted(PermitAlways,
 			command.EncodePin(3, time.Second)),
 		"unpin pin-7-1": EncodeUnpin("pin-7-1"),
 		`quota of "a/": 1 keys, 2 bytes`: command.EncodeQuota(kv.DirectoryQuota{Directory: "a/",

@@ -185,7 +185,7 @@ func TestFormatsAreGolden(t *testing.T) {
 		{"lead", EncodeLead(time.UnixMilli(1_700_000_000_000))},
 		{"settings", EncodeSettings(kv.SettingsChange{MaxValueBytes: new(uint64)})},
 		{"member", EncodeMember(roster.MemberRecord{ServerID: "s-1", ID: "n1", Removed: true})},
-		{"permit", EncodePermitted(PermitAlways, EncodeCompact(5))},
+		{"permit", command.EncodePermitted(PermitAlways, EncodeCompact(5))},
 		{"access", EncodeAccess(kv.AccessChange{DropToken: "t"})},
 		{"quota", command.EncodeQuota(kv.DirectoryQuota{Directory: "a/", Quota: kv.Quota{Keys: 300, Bytes: 7}})},
 		{"restore begin", EncodeRestoreBegin(7, 1000)},
@@ -373,7 +373,7 @@ func TestSequencesAndSharesAreGolden(t *testing.T) {
 	big := numberedIncr("a", 9, 7)
 	big.Then = slices.Repeat(big.Then, 100)
 	for _, tx := range []kv.Txn{numberedIncr("a", 6, 6), big, numberedIncr("a", 7, 7)} {
-		m.ApplyBatch([]Log{m.entry(2_000_000_000_000, EncodePermitted(permits["a"], mustEncode(t, tx)))})
+		m.ApplyBatch([]Log{m.entry(2_000_000_000_000, command.EncodePermitted(permits["a"], mustEncode(t, tx)))})
 	}
 	im, err := m.read()
 	if err != nil {

@@ -17,7 +17,7 @@ func TestUsersShareTheLeasesOfDeletedOwnersFromTheFourthLevel(t *testing.T) {
 	root, user := kv.NewUser(kv.Root, "").WithPolicies(kv.Root), kv.NewUser("u", "")
 	m.apply(EncodeAccess(kv.AccessChange{SetPolicy: new(kv.RootPolicy()), SetToken: &root, Enable: true}))
 	m.apply(EncodeAccess(kv.AccessChange{SetToken: &user}), command.EncodeGrant(7, 0, time.Hour, "deleted"))
-	renew := EncodePermitted(m.Access().Permit(user), EncodeRenew(7))
+	renew := command.EncodePermitted(m.Access().Permit(user), EncodeRenew(7))
 	if err := m.apply(renew)[0].Err; err == nil || err.Code != kv.CodeForbidden {
 		t.Errorf("at the third level: %v", err)
 	}

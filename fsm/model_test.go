@@ -407,10 +407,10 @@ func (r *modelRun) entry() {
 		}
 		cmds, want, o.author = append(cmds, cmd), append(want, res), ""
 		if r.rng.IntN(2) == 0 {
-			cmds[len(cmds)-1] = EncodePermitted(PermitAlways, cmd)
+			cmds[len(cmds)-1] = command.EncodePermitted(PermitAlways, cmd)
 		}
 		if o.policies["admin"] && r.rng.IntN(8) == 0 { // requests need a token, so this one is skipped
-			cmds, want = append(cmds, EncodePermitted(PermitOpen, cmd)), append(want, Result{Err: &kv.Error{Code: kv.CodeNotReady}})
+			cmds, want = append(cmds, command.EncodePermitted(PermitOpen, cmd)), append(want, Result{Err: &kv.Error{Code: kv.CodeNotReady}})
 		}
 	}
 	r.log(command.EncodeBatch(o.clock, testOrigin, cmds), want)

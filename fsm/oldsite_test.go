@@ -18,7 +18,7 @@ func TestOnlyTheSecretMakesTokensAtAFencedSource(t *testing.T) {
 	t.Parallel()
 	token := func(p Permit, name string) []byte {
 		made := kv.Token{Name: name, Policy: "admin", Hash: kv.HashToken(name)}
-		return EncodePermitted(p, EncodeAccess(kv.AccessChange{SetToken: &made}))
+		return command.EncodePermitted(p, EncodeAccess(kv.AccessChange{SetToken: &made}))
 	}
 	l := newPaired(t)
 	admin := kv.Token{Name: "admin", Policy: "admin", Hash: kv.HashToken("first")}

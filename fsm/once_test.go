@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/settkv/sett/fsm/command"
 	"github.com/settkv/sett/fsm/results"
 	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/kv"
@@ -250,7 +251,7 @@ func TestSequenceBelongsToItsToken(t *testing.T) {
 	t.Parallel()
 	m, permits := machineWithTokens(t, "a", "b")
 	as := func(name string, number uint32) Result {
-		return m.apply(EncodePermitted(permits[name], mustEncode(t, numberedIncr("s", number, number))))[0]
+		return m.apply(command.EncodePermitted(permits[name], mustEncode(t, numberedIncr("s", number, number))))[0]
 	}
 	as("a", 0)
 	for number := range uint32(2) {
@@ -273,7 +274,7 @@ func TestNoTokenFillsTheTable(t *testing.T) {
 				n++
 				m.results.Limits = limits
 				tx := kv.Txn{Then: slices.Repeat([]kv.Op{put("k", "v")}, ops), Once: kv.Idempotency{Key: key(n)}}
-				return m.apply(EncodePermitted(permits[token], mustEncode(t, tx)))[0].Err
+				return m.apply(command.EncodePermitted(permits[token], mustEncode(t, tx)))[0].Err
 			}
 			for _, ops := range []int{50, 10} {
 				for write("greedy", ops) == nil {

@@ -161,7 +161,7 @@ func (r *Replica) enter(ctx context.Context, c command) (body []byte, leave func
 			release(err)
 			return nil, nil, err
 		}
-		c.body = fsm.EncodePermitted(*c.permit, c.body)
+		c.body = format.EncodePermitted(*c.permit, c.body)
 	}
 	// After a fatal error this node must acknowledge nothing, although raft may still run.
 	if r.serve.Err() != nil || !r.proposals.TryAcquire(1) {

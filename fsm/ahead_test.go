@@ -32,7 +32,7 @@ func contendedCommand(t *testing.T, rng *rand.Rand) []byte {
 	case n < 150:
 		tx.If, tx.Else = []kv.Cond{{Key: key, Target: kv.CondVersion, Op: kv.CmpLess, Number: 3}}, []kv.Op{{Kind: kv.OpGet, Key: key}}
 	}
-	cmd, err := EncodeTxn(tx, 0)
+	cmd, err := encodeTxn(tx, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ func TestTransactionsDecodeAlikeInParts(t *testing.T) {
 	t.Parallel()
 	tx := goldenTxn()
 	tx.Once, tx.Else = kv.Idempotency{}, append(tx.Else, kv.Op{Kind: kv.OpIncr, Key: "n", By: math.MinInt64}, kv.Op{Kind: kv.OpIncr, Key: "n", By: math.MaxInt64})
-	cmd, err := EncodeTxn(tx, 0)
+	cmd, err := encodeTxn(tx, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +39,7 @@ func TestChunksMayEndAnywhereInACommand(t *testing.T) {
 	m := newMachine(t)
 	for cut := range 70 {
 		value := fmt.Sprint("value ", cut)
-		cmd, err := EncodeTxn(kv.Txn{Then: []kv.Op{put("a key of some length", value)}, Once: kv.Idempotency{Key: value}}, 0)
+		cmd, err := encodeTxn(kv.Txn{Then: []kv.Op{put("a key of some length", value)}, Once: kv.Idempotency{Key: value}}, 0)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -14,7 +14,7 @@ import (
 func TestCommitFreesTheKeysThatItHasWritten(t *testing.T) {
 	m := newMachine(t)
 	m.applyPuts(stepKeys, churn(stepKeys), nil)
-	cmd, err := EncodeTxn(kv.Txn{Then: []kv.Op{{Kind: kv.OpDeleteRange}}}, 0)
+	cmd, err := encodeTxn(kv.Txn{Then: []kv.Op{{Kind: kv.OpDeleteRange}}}, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

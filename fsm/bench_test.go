@@ -39,7 +39,7 @@ func (m *machine) applyPuts(n int, key func() string, value []byte) {
 	cmds := make([][]byte, n)
 	for i := range cmds {
 		var err error
-		if cmds[i], err = EncodeTxn(kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: key(), Value: value}}}, 0); err != nil {
+		if cmds[i], err = encodeTxn(kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: key(), Value: value}}}, 0); err != nil {
 			m.t.Fatal(err)
 		}
 	}

@@ -62,7 +62,7 @@ func TestResultsAreBuiltForTheProposer(t *testing.T) {
 		if i%2 == 1 {
 			tx.Once = kv.Idempotency{Key: fmt.Sprint(i)}
 		}
-		cmd, err := EncodeTxn(tx, 0)
+		cmd, err := encodeTxn(tx, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -138,7 +138,7 @@ func TestLongestKeys(t *testing.T) {
 		if r := m.mustTxn(kv.Op{Kind: kv.OpDeleteRange, Range: kv.Range{Start: key, End: key + "\x00"}}); r.Ops[0].Deleted != 1 {
 			t.Errorf("%+v", r)
 		}
-		if _, err := EncodeTxn(kv.Txn{Then: []kv.Op{put(key+b, "")}}, 0); !errors.Is(err, kv.ErrTooLarge) {
+		if _, err := encodeTxn(kv.Txn{Then: []kv.Op{put(key+b, "")}}, 0); !errors.Is(err, kv.ErrTooLarge) {
 			t.Errorf("a longer key: %v", err)
 		}
 	}
@@ -154,7 +154,7 @@ func TestEncodedTransactionsApply(t *testing.T) {
 	m.mustTxn(put("k", ""))
 	for _, ttl := range []time.Duration{1, time.Millisecond - 1, time.Millisecond, time.Millisecond + 1, command.MaxTTL, command.MaxTTL + 1} {
 		for _, kind := range []kv.OpKind{kv.OpPut, kv.OpTouch} {
-			cmd, err := EncodeTxn(kv.Txn{Then: []kv.Op{{Kind: kind, Key: "k", TTL: ttl}}}, 0)
+			cmd, err := encodeTxn(kv.Txn{Then: []kv.Op{{Kind: kind, Key: "k", TTL: ttl}}}, 0)
 			if err == nil {
 				m.apply(cmd)
 			}
@@ -251,7 +251,7 @@ func TestDeliveryIsBounded(t *testing.T) {
 		if i >= 500 {
 			ops = []kv.Op{{Kind: kv.OpAppend, Key: "big", Value: []byte("x")}}
 		}
-		cmd, err := EncodeTxn(kv.Txn{Then: ops, Once: kv.Idempotency{Key: fmt.Sprint(i)}}, 0)
+		cmd, err := encodeTxn(kv.Txn{Then: ops, Once: kv.Idempotency{Key: fmt.Sprint(i)}}, 0)
 		if err != nil {
 			t.Fatal(err)
 		}

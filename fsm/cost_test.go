@@ -34,7 +34,7 @@ func liveHeap() int64 {
 // heldByApply evaluates tx without writing anything. It returns the memory that the evaluation holds beside the command.
 func heldByApply(t *testing.T, m *machine, tx kv.Txn) (held, commandBytes int64) {
 	t.Helper()
-	cmd, err := EncodeTxn(tx, 0)
+	cmd, err := encodeTxn(tx, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -85,7 +85,7 @@ func TestCrashAtAnyCommand(t *testing.T) {
 					if rng.IntN(2) == 0 {
 						tx.Once.Key = strconv.Itoa(rng.IntN(9))
 					}
-					cmd, err := EncodeTxn(tx, stamp)
+					cmd, err := encodeTxn(tx, stamp)
 					if err != nil {
 						t.Fatal(err)
 					}

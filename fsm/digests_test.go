@@ -19,7 +19,7 @@ func TestMilestonesDontDependOnDelivery(t *testing.T) {
 		m := newMachine(t)
 		var logs []Log
 		for rev := 2; rev <= last+bundle; rev++ {
-			cmd, err := EncodeTxn(kv.Txn{Then: []kv.Op{put(fmt.Sprint("k", rev%50), fmt.Sprint(rev))}}, 0)
+			cmd, err := encodeTxn(kv.Txn{Then: []kv.Op{put(fmt.Sprint("k", rev%50), fmt.Sprint(rev))}}, 0)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -12,11 +12,6 @@ import (
 
 // These commands have bodies of a general form. fsm/command has the formats, and encodes the other commands.
 
-// EncodeTxn encodes the command of a transaction without an author, or rejects one that could never be applied.
-func EncodeTxn(t kv.Txn, receivedAt uint64) ([]byte, error) {
-	return command.EncodeTxn(t, receivedAt, request.Author{})
-}
-
 // EncodeBy adds an author to a command that has no idempotency key yet.
 func EncodeBy(by request.Author, cmd []byte) []byte {
 	return append(command.AppendAuthor(nil, by), cmd...)

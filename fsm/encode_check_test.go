@@ -16,7 +16,7 @@ import (
 func TestCheckAcceptsClientCommands(t *testing.T) {
 	t.Parallel()
 	tx := goldenTxn()
-	txn, err := EncodeTxn(tx, 7)
+	txn, err := encodeTxn(tx, 7)
 	if err != nil {
 		t.Fatal(err)
 	}

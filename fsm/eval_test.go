@@ -188,7 +188,7 @@ func TestTransactionLimit(t *testing.T) {
 	for i := range ops {
 		ops[i] = put(fmt.Sprintf("key-%06d", i), "v")
 	}
-	if _, err := EncodeTxn(kv.Txn{Then: ops}, 0); !errors.Is(err, kv.ErrTooLarge) {
+	if _, err := encodeTxn(kv.Txn{Then: ops}, 0); !errors.Is(err, kv.ErrTooLarge) {
 		t.Fatalf("%v", err)
 	}
 	// At the limit it is one revision, in several parts on disk.

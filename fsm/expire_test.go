@@ -15,7 +15,7 @@ func TestExpiry(t *testing.T) {
 	m := newMachine(t)
 	const t0 = 1_000_000
 	cmd := func(op kv.Op) []byte {
-		b, err := EncodeTxn(kv.Txn{Then: []kv.Op{op}}, 0)
+		b, err := encodeTxn(kv.Txn{Then: []kv.Op{op}}, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -83,7 +83,7 @@ func TestExpiryIsNeverEarly(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	at := func(stamp uint64, cmd []byte) Result { return m.ApplyBatch([]Log{m.entry(stamp, cmd)})[0][0] }
-	cmd, err := EncodeTxn(kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: "k", Value: []byte("v"), TTL: 100 * time.Millisecond}}}, 0)
+	cmd, err := encodeTxn(kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: "k", Value: []byte("v"), TTL: 100 * time.Millisecond}}}, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -155,7 +155,7 @@ func (m *machine) apply(cmds ...[]byte) []Result {
 
 func (m *machine) txn(t kv.Txn) (kv.TxnResult, error) {
 	m.t.Helper()
-	cmd, err := EncodeTxn(t, 0)
+	cmd, err := encodeTxn(t, 0)
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -212,7 +212,7 @@ func TestBigCommandInChunks(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	value := bytes.Repeat([]byte("x"), 3<<20)
-	cmd, err := EncodeTxn(kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: "big", Value: value}}}, 0)
+	cmd, err := encodeTxn(kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: "big", Value: value}}}, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -339,7 +339,7 @@ func TestDeliveryDoesNotMatter(t *testing.T) {
 	rng := rand.New(rand.NewPCG(seed, 3))
 	var cmds [][]byte
 	add := func(ops ...kv.Op) {
-		cmd, err := EncodeTxn(kv.Txn{Then: ops}, 0)
+		cmd, err := encodeTxn(kv.Txn{Then: ops}, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -382,7 +382,7 @@ func TestDeliveryDoesNotMatter(t *testing.T) {
 
 func mustTxnCommand(t *testing.T, ops ...kv.Op) []byte {
 	t.Helper()
-	cmd, err := EncodeTxn(kv.Txn{Then: ops}, 0)
+	cmd, err := encodeTxn(kv.Txn{Then: ops}, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -484,4 +484,9 @@ func encodeSwitch(id, seq uint64, rev kv.Revision, sum [32]byte) []byte {
 // encodeExact is like encodeSwitch, but the cluster continues at revision rev.
 func encodeExact(id, seq uint64, rev kv.Revision, sum [32]byte) []byte {
 	return command.Restore{Step: command.RestoreExact, ID: id, Seq: seq, Rev: rev, SHA256: sum}.Encode()
+}
+
+// encodeTxn encodes the command of a transaction without an author.
+func encodeTxn(t kv.Txn, receivedAt uint64) ([]byte, error) {
+	return command.EncodeTxn(t, receivedAt, request.Author{})
 }

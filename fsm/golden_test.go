@@ -127,7 +127,7 @@ func TestAdditionsOfTheFourthLevelAreGolden(t *testing.T) {
 
 // Every later version must read the data of this one. A change of these bytes requires a new format version.
 func TestFormatsAreGolden(t *testing.T) {
-	cmd, err := EncodeTxn(goldenTxn(), 0)
+	cmd, err := encodeTxn(goldenTxn(), 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -145,11 +145,11 @@ func TestFormatsAreGolden(t *testing.T) {
 	o := &results.Record{Request: command.Hash{1, 2, 3}, Decided: 1234, Size: 4, Body: []byte("body")}
 	withKey := goldenTxn()
 	withKey.Once = kv.Idempotency{Key: "key", Request: sha256.Sum256([]byte("request"))}
-	once, err := EncodeTxn(withKey, 1_700_000_000_000)
+	once, err := encodeTxn(withKey, 1_700_000_000_000)
 	if err != nil {
 		t.Fatal(err)
 	}
-	until, err := EncodeTxn(kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: "a", ExpiresAt: codec.TimeOf(1_700_000_000_000)}}}, 0)
+	until, err := encodeTxn(kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: "a", ExpiresAt: codec.TimeOf(1_700_000_000_000)}}}, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -296,7 +296,7 @@ func goldenBlock(t *testing.T, s *mvcc.State) []byte {
 // FuzzDecodeEntry decodes arbitrary entries. Apply must never panic, nor allocate more memory than the size of the
 // input justifies.
 func FuzzDecodeEntry(f *testing.F) {
-	cmd, err := EncodeTxn(goldenTxn(), 0)
+	cmd, err := encodeTxn(goldenTxn(), 0)
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -317,7 +317,7 @@ func FuzzDecodeEntry(f *testing.F) {
 			}
 			if len(c) > 0 && (c[0] == command.KindTxn || c[0] == command.KindPastTxn) {
 				if tx, err := command.DecodeTxn(&codec.Decoder{Buf: c[1:]}); err == nil {
-					again, err := EncodeTxn(tx, 0)
+					again, err := encodeTxn(tx, 0)
 					if err != nil {
 						t.Fatalf("a decoded transaction does not encode: %v", err)
 					}

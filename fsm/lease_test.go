@@ -56,7 +56,7 @@ func (l *leader) must(cmds ...[]byte) []Result {
 
 func (l *leader) ops(ops ...kv.Op) []byte {
 	l.t.Helper()
-	cmd, err := EncodeTxn(kv.Txn{Then: ops}, 0)
+	cmd, err := encodeTxn(kv.Txn{Then: ops}, 0)
 	if err != nil {
 		l.t.Fatal(err)
 	}

@@ -71,7 +71,7 @@ var limits = []limit{
 	{"stored result", true, func(m *machine) []byte {
 		m.fillWith(kv.Op{Kind: kv.OpPut, Value: make([]byte, kv.MaxValueBytesBound)}, 2, longestKey)
 		ops := []kv.Op{{Kind: kv.OpDeleteRange, Previous: true}}
-		cmd, err := EncodeTxn(kv.Txn{Then: ops, Once: kv.Idempotency{Key: strings.Repeat("i", kv.MaxOnceKeyBytes)}}, 0)
+		cmd, err := encodeTxn(kv.Txn{Then: ops, Once: kv.Idempotency{Key: strings.Repeat("i", kv.MaxOnceKeyBytes)}}, 0)
 		check.Must(m.t, err)
 		return cmd
 	}, 0},
@@ -188,7 +188,7 @@ func (m *machine) fillWith(op kv.Op, keys, keyBytes int) {
 
 func (m *machine) encode(ops ...kv.Op) []byte {
 	m.t.Helper()
-	cmd, err := EncodeTxn(kv.Txn{Then: ops}, 0)
+	cmd, err := encodeTxn(kv.Txn{Then: ops}, 0)
 	check.Must(m.t, err)
 	return cmd
 }

@@ -433,7 +433,7 @@ func (r *modelRun) part() {
 	if len(r.big) == 0 || r.rng.IntN(3) == 0 {
 		b := &bigTxn{txn: randomTxn(r.rng, r.o, nil), id: r.rng.Uint64()}
 		b.txn.Once = kv.Idempotency{} // the model does not cover the window of a key here
-		cmd, err := EncodeTxn(b.txn, r.o.clock)
+		cmd, err := encodeTxn(b.txn, r.o.clock)
 		if err != nil {
 			r.t.Fatal(err)
 		}

@@ -23,7 +23,7 @@ func TestDelayedRetryIsNotApplied(t *testing.T) {
 		for _, delay := range []uint64{0, results.Window - 1000, results.Window, results.Window + 1, 2 * results.Window} {
 			m := newMachine(t)
 			at := func(receivedAt, clock uint64) Result {
-				cmd, err := EncodeTxn(kv.Txn{Then: []kv.Op{{Kind: kv.OpIncr, Key: "n", By: 1}}, Once: kv.Idempotency{Key: "k"}}, receivedAt)
+				cmd, err := encodeTxn(kv.Txn{Then: []kv.Op{{Kind: kv.OpIncr, Key: "n", By: 1}}, Once: kv.Idempotency{Key: "k"}}, receivedAt)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -46,7 +46,7 @@ func TestBigResultsLeaveSpaceForSmallOnes(t *testing.T) {
 	n := 0
 	once := func(ops ...kv.Op) *kv.Error {
 		n++
-		cmd, err := EncodeTxn(kv.Txn{Then: ops, Once: kv.Idempotency{Key: fmt.Sprint(n)}}, 0)
+		cmd, err := encodeTxn(kv.Txn{Then: ops, Once: kv.Idempotency{Key: fmt.Sprint(n)}}, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -84,7 +84,7 @@ func TestSmallResultsLeaveSpaceForBigOnes(t *testing.T) {
 		if i == 100 {
 			ops = slices.Repeat(ops, 100)
 		}
-		cmd, err := EncodeTxn(kv.Txn{Then: ops, Once: kv.Idempotency{Key: fmt.Sprint(i)}}, 0)
+		cmd, err := encodeTxn(kv.Txn{Then: ops, Once: kv.Idempotency{Key: fmt.Sprint(i)}}, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -101,7 +101,7 @@ func TestOnceIsBounded(t *testing.T) {
 	m.results.Limits = results.Usage{Records: 3, Bytes: 1 << 20}
 	clock := uint64(1_000_000)
 	once := func(key string, op kv.Op) Result {
-		cmd, err := EncodeTxn(kv.Txn{Then: []kv.Op{op}, Once: kv.Idempotency{Key: key}}, clock)
+		cmd, err := encodeTxn(kv.Txn{Then: []kv.Op{op}, Once: kv.Idempotency{Key: key}}, clock)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -148,7 +148,7 @@ func TestOnceIsBounded(t *testing.T) {
 	}
 	clock = next + 1
 	// A command that took too long to reach the log is rejected.
-	cmd, err := EncodeTxn(kv.Txn{Then: []kv.Op{put("k", "v")}, Once: kv.Idempotency{Key: "late"}}, clock-results.Window-1)
+	cmd, err := encodeTxn(kv.Txn{Then: []kv.Op{put("k", "v")}, Once: kv.Idempotency{Key: "late"}}, clock-results.Window-1)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -22,7 +22,7 @@ func query(limit int, q kv.Query) kv.Op { return kv.Op{Kind: kv.OpRange, Limit: 
 
 func mustEncode(t testing.TB, tx kv.Txn) []byte {
 	t.Helper()
-	cmd, err := EncodeTxn(tx, 0)
+	cmd, err := encodeTxn(tx, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +40,7 @@ func TestNestingIsBounded(t *testing.T) {
 		t.Fatalf("%+v: %v", r, err)
 	}
 	tx = kv.Txn{Else: []kv.Op{nested(tx)}}
-	if _, err := EncodeTxn(tx, 0); !errors.Is(err, kv.ErrInvalidArgument) {
+	if _, err := encodeTxn(tx, 0); !errors.Is(err, kv.ErrInvalidArgument) {
 		t.Errorf("one level too many: %v", err)
 	}
 	var e codec.Encoder
@@ -65,7 +65,7 @@ func TestContradictoryOptionsAreRejected(t *testing.T) {
 		"operation of its own":  {{Kind: kv.OpTxn}, {Kind: kv.OpGet, Key: "a", Txn: &kv.Txn{}}},
 	} {
 		for _, op := range ops {
-			_, err := EncodeTxn(kv.Txn{Then: []kv.Op{nested(kv.Txn{Else: []kv.Op{op}})}}, 0)
+			_, err := encodeTxn(kv.Txn{Then: []kv.Op{nested(kv.Txn{Else: []kv.Op{op}})}}, 0)
 			if !errors.Is(err, kv.ErrInvalidArgument) || !strings.Contains(err.Error(), want) {
 				t.Errorf("%+v: %v, want %q", op, err, want)
 			}

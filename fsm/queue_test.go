@@ -78,7 +78,7 @@ func TestTakeMustBeAlone(t *testing.T) {
 	for _, tx := range []kv.Txn{
 		{Then: []kv.Op{del("a"), take("q")}}, {Else: alone}, {Then: []kv.Op{{Kind: kv.OpTxn, Txn: &kv.Txn{Then: alone}}}},
 	} {
-		if _, err := EncodeTxn(tx, 0); err == nil {
+		if _, err := encodeTxn(tx, 0); err == nil {
 			t.Errorf("%+v is accepted", tx)
 		}
 	}

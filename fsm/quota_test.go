@@ -31,7 +31,7 @@ func TestQuotaOfANamespace(t *testing.T) {
 		m.mustTxn(put("/r/p/b/1", "v"))
 		m.checkSpace()
 	}
-	uncommitted, _ := EncodeTxn(next(), 0)
+	uncommitted, _ := encodeTxn(next(), 0)
 	m.apply(EncodeLevel(feature.Level3))
 	m.apply(uncommitted, quota(3))
 	admits(2)

@@ -54,7 +54,7 @@ func TestRecoverSkipsLostRevisions(t *testing.T) {
 	m.apply(command.EncodePin(last, 0))
 	// One delivery has the recovery and changes around it.
 	txn := func(ops ...kv.Op) []byte {
-		cmd, err := EncodeTxn(kv.Txn{Then: ops}, 0)
+		cmd, err := encodeTxn(kv.Txn{Then: ops}, 0)
 		if err != nil {
 			t.Fatal(err)
 		}

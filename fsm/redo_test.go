@@ -11,7 +11,7 @@ import (
 
 func putCommand(t *testing.T, key string) []byte {
 	t.Helper()
-	cmd, err := EncodeTxn(kv.Txn{Then: []kv.Op{put(key, "v")}}, 0)
+	cmd, err := encodeTxn(kv.Txn{Then: []kv.Op{put(key, "v")}}, 0)
 	check.Must(t, err)
 	return cmd
 }

@@ -14,7 +14,7 @@ import (
 func TestSnapshotIsSentBeforeRaftDeliversAgain(t *testing.T) {
 	t.Parallel()
 	incr := func(key string) []byte {
-		cmd, err := EncodeTxn(kv.Txn{Then: []kv.Op{{Kind: kv.OpIncr, Key: key, By: 1}}}, 0)
+		cmd, err := encodeTxn(kv.Txn{Then: []kv.Op{{Kind: kv.OpIncr, Key: key, By: 1}}}, 0)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -17,7 +17,7 @@ func TestRetained(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	for i := range 20 {
-		cmd, err := EncodeTxn(kv.Txn{Then: []kv.Op{put("k", strings.Repeat("v", 99))}}, 0)
+		cmd, err := encodeTxn(kv.Txn{Then: []kv.Op{put("k", strings.Repeat("v", 99))}}, 0)
 		if err != nil {
 			t.Fatal(err)
 		}

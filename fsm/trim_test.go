@@ -339,7 +339,7 @@ func TestScrubWithinATrim(t *testing.T) {
 	m := newMachine(t)
 	var logs []Log
 	for i := range 4 { // one delivery, so that one block contains all changes
-		cmd, err := EncodeTxn(kv.Txn{Then: []kv.Op{put("k", strings.Repeat("v", i))}}, 0)
+		cmd, err := encodeTxn(kv.Txn{Then: []kv.Op{put("k", strings.Repeat("v", i))}}, 0)
 		if err != nil {
 			t.Fatal(err)
 		}

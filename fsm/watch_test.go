@@ -161,7 +161,7 @@ func TestWatch(t *testing.T) {
 				var logs []Log
 				for range 1 + rng.IntN(5) {
 					tx := kv.Txn{Then: randomOps(rng)}
-					cmd, err := EncodeTxn(tx, 0)
+					cmd, err := encodeTxn(tx, 0)
 					if err != nil {
 						t.Fatal(err)
 					}
@@ -283,7 +283,7 @@ func TestWatchThroughInstall(t *testing.T) {
 	t.Cleanup(func() { lagging.FSM.Close() })
 	step := func(both bool) {
 		tx := kv.Txn{Then: randomOps(rng)}
-		cmd, err := EncodeTxn(tx, 0)
+		cmd, err := encodeTxn(tx, 0)
 		if err != nil {
 			t.Fatal(err)
 		}

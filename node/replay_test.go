@@ -4,7 +4,8 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/kv"
 )
 
@@ -19,7 +20,7 @@ func TestReplayCompletesAChunkedCommand(t *testing.T) {
 
 	n, err := openSurvivor(t.Context(), cfg.DataDir, nil)
 	failOn(t, err)
-	cmd, err := fsm.EncodeTxn(kv.Txn{Then: []kv.Op{{Kind: kv.OpIncr, Key: "count", By: 1}}}, 0)
+	cmd, err := command.EncodeTxn(kv.Txn{Then: []kv.Op{{Kind: kv.OpIncr, Key: "count", By: 1}}}, 0, request.Author{})
 	failOn(t, err)
 	for _, payload := range [][]byte{
 		n.fsm.Chunk(1, 0, false, cmd[:2]), n.fsm.Batch([][]byte{cmd}), n.fsm.Chunk(1, 1, true, cmd[2:]),

@@ -15,6 +15,8 @@ import (
 
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/test/crash"
 	"github.com/settkv/sett/test/long"
@@ -46,7 +48,7 @@ func newLaggingNode(t *testing.T, keyFile string) laggingNode {
 	failOn(t, err)
 	put := func(value string) []byte {
 		op := kv.Op{Kind: kv.OpPut, Key: "k", Value: []byte(value + strings.Repeat(".", 3000))}
-		cmd, err := fsm.EncodeTxn(kv.Txn{Then: []kv.Op{op}}, 0)
+		cmd, err := command.EncodeTxn(kv.Txn{Then: []kv.Op{op}}, 0, request.Author{})
 		failOn(t, err)
 		return cmd
 	}

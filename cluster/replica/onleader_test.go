@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/settkv/sett/fsm"
+	format "github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/internal/roster"
 	"github.com/settkv/sett/kv"
 )
@@ -97,7 +99,8 @@ func TestDeletesWaitForSpace(t *testing.T) {
 // accepting one would panic.
 func TestRequestsOfNodesAreChecked(t *testing.T) {
 	r, _, _ := newAsker("n1")
-	put, err := fsm.EncodeTxn(kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: "a", Value: []byte("v")}}}, 0)
+	tx := kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: "a", Value: []byte("v")}}}
+	put, err := format.EncodeTxn(tx, 0, request.Author{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/fsm/command"
 	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/test/long"
 	"github.com/settkv/sett/test/testfsm"
@@ -101,7 +102,7 @@ func TestCostBoundsWhatTransactionsWrite(t *testing.T) {
 		}
 		tx.Once.Key = fmt.Sprint(i)
 		exact, rough := mustCost(t, m, tx, 0), mustCost(t, m, tx, math.MaxInt64)
-		cmd, err := fsm.EncodeTxn(tx, 0)
+		cmd, err := command.EncodeTxn(tx, 0, request.Author{})
 		if err != nil {
 			t.Fatal(err)
 		}

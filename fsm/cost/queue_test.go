@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/fsm/command"
 	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/kv/jobkey"
 	"github.com/settkv/sett/test/check"
@@ -26,7 +26,7 @@ func TestCostBoundsWhatQueuesWrite(t *testing.T) {
 	take := kv.Op{Kind: kv.OpTake, Key: queue, Value: make([]byte, jobkey.MaxWorkerBytes), TTL: time.Hour}
 	for i, op := range []kv.Op{take, {Kind: kv.OpEnqueue, Key: queue, Value: make([]byte, 2*mvcc.PieceBytes)}, take} {
 		tx := kv.Txn{Then: []kv.Op{op}, Once: kv.Idempotency{Key: fmt.Sprint(i)}}
-		cmd, err := fsm.EncodeTxn(tx, 0)
+		cmd, err := command.EncodeTxn(tx, 0, request.Author{})
 		check.Must(t, err)
 		estimate := mustCost(t, m, tx, 0).DiskBytes
 		_, before := m.Store.Engine().Sizes()

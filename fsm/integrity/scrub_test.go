@@ -13,8 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/fsm/command"
 	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/test/check"
@@ -119,7 +120,7 @@ func TestScrubReadsAll(t *testing.T) {
 		"\x01k\x01\x07outcome":    {Then: []kv.Op{put("k", "outcome"), {Kind: kv.OpGet, Key: "k"}}, Once: kv.Idempotency{Key: "o"}},
 	} {
 		m := testfsm.New(t)
-		cmd, err := fsm.EncodeTxn(tx, 0)
+		cmd, err := command.EncodeTxn(tx, 0, request.Author{})
 		check.Must(t, err)
 		m.MustApply(0, cmd)
 		m.Write(put("k", ""))

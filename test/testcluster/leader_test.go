@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/cluster/peer"
-	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/fsm/command"
 	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/test/long"
@@ -43,7 +43,8 @@ func TestForwardedRequestsAreNotForwardedAgain(t *testing.T) {
 		_, err := asker.Do(ctx, peer.Request{To: to, Body: body})
 		return err
 	}
-	put, err := fsm.EncodeTxn(kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: "a", Value: []byte("v")}}}, 0)
+	tx := kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: "a", Value: []byte("v")}}}
+	put, err := command.EncodeTxn(tx, 0, request.Author{})
 	must(t, err)
 	requests := []struct {
 		name string

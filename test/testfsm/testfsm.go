@@ -13,6 +13,7 @@ import (
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/fsm/command"
 	"github.com/settkv/sett/fsm/mvcc"
+	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/snapshot"
@@ -99,7 +100,7 @@ func (m *Machine) MustApply(stamp uint64, cmds ...[]byte) []fsm.Result {
 // Command encodes a transaction of the operations.
 func (m *Machine) Command(ops ...kv.Op) []byte {
 	m.T.Helper()
-	cmd, err := fsm.EncodeTxn(kv.Txn{Then: ops}, 0)
+	cmd, err := command.EncodeTxn(kv.Txn{Then: ops}, 0, request.Author{})
 	check.Must(m.T, err)
 	return cmd
 }

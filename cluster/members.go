@@ -5,11 +5,11 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/settkv/sett/internal/feature"
 	"github.com/settkv/sett/internal/roster"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 )
 
@@ -35,13 +35,7 @@ func forEachServer[T any](ctx context.Context, c *Cluster, fn func(context.Conte
 
 // forEach is forEachServer for some servers.
 func forEach[T any](ctx context.Context, servers []roster.Server, fn func(context.Context, roster.Server) T) []T {
-	out := make([]T, len(servers))
-	var wg sync.WaitGroup
-	for i, s := range servers {
-		wg.Go(func() { out[i] = fn(ctx, s) })
-	}
-	wg.Wait()
-	return out
+	return wait.Each(servers, func(_ int, s roster.Server) T { return fn(ctx, s) })
 }
 
 // ServerStatus is a server of the Raft configuration with its own report.

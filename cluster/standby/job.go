@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -78,16 +77,11 @@ func (f *Follower) work(ctx context.Context, rec role.Record) *verdictError {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	all := j.tasks()
-	verdicts := make([]*verdictError, len(all))
-	var running sync.WaitGroup
-	for i, run := range all {
-		running.Go(func() {
-			defer cancel()
-			verdicts[i], _ = errors.AsType[*verdictError](run(ctx))
-		})
-	}
-	running.Wait()
+	verdicts := wait.Each(j.tasks(), func(_ int, run action) *verdictError {
+		defer cancel()
+		v, _ := errors.AsType[*verdictError](run(ctx))
+		return v
+	})
 	var verdict *verdictError
 	for _, v := range verdicts {
 		if v != nil && (verdict == nil || !verdict.bad) {

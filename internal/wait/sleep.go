@@ -2,6 +2,7 @@ package wait
 
 import (
 	"context"
+	"sync"
 	"time"
 )
 
@@ -31,4 +32,15 @@ func Signal(ch chan<- struct{}) {
 	case ch <- struct{}{}:
 	default:
 	}
+}
+
+// Each calls do for all items at the same time, and returns the results in their order.
+func Each[Item, Result any](items []Item, do func(i int, item Item) Result) []Result {
+	results := make([]Result, len(items))
+	var calls sync.WaitGroup
+	for i, item := range items {
+		calls.Go(func() { results[i] = do(i, item) })
+	}
+	calls.Wait()
+	return results
 }

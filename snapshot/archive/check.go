@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/manifest"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 )
 
@@ -253,12 +254,7 @@ func (c *Checker) visitSome(ctx context.Context, a Access, journals []File) erro
 	}
 	slices.SortFunc(others, func(a, b File) int { return cmp.Compare(visited[a], visited[b]) })
 	for files := range slices.Chunk(slices.Concat(unread, others[:min(len(others), c.budget.Files)]), checkParallel) {
-		errs := make([]error, len(files))
-		var readers sync.WaitGroup
-		for i, f := range files {
-			readers.Go(func() { errs[i] = c.visit(ctx, a, f) })
-		}
-		readers.Wait()
+		errs := wait.Each(files, func(_ int, f File) error { return c.visit(ctx, a, f) })
 		if err := cmp.Or(errs...); err != nil {
 			return err
 		}

@@ -11,13 +11,13 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/settkv/sett/fsm/role"
 	"github.com/settkv/sett/internal/certs"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/snapshot/restore/etcd"
 )
@@ -36,15 +36,7 @@ type member struct {
 }
 
 // each calls do for all items at once, and returns the error of the first one that has any.
-func each[T any](items []T, do func(int, T) error) error {
-	errs := make([]error, len(items))
-	var calls sync.WaitGroup
-	for i, item := range items {
-		calls.Go(func() { errs[i] = do(i, item) })
-	}
-	calls.Wait()
-	return cmp.Or(errs...)
-}
+func each[T any](items []T, do func(int, T) error) error { return cmp.Or(wait.Each(items, do)...) }
 
 // listMembers returns the members and the revision. Both are linearizable.
 func (s *Source) listMembers(ctx context.Context) (listed []*pb.Member, rev kv.Revision, err error) {

@@ -6,12 +6,12 @@ import (
 	"net/http/httptrace"
 	"net/url"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/settkv/sett/fsm/role"
 	"github.com/settkv/sett/internal/certs"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -55,18 +55,14 @@ func (s *Source) Members(ctx context.Context, known []string) ([]string, error) 
 	if err != nil {
 		return nil, err
 	}
-	found := make([]string, len(listed))
-	var contacts sync.WaitGroup
-	for i, m := range listed {
+	found := wait.Each(listed, func(_ int, m kv.Member) string {
 		endpoint := certs.AddressLike(s.link.endpoints, m.HTTPAddr)
-		contacts.Go(func() {
-			isNew := endpoint != "" && !slices.Contains(s.link.endpoints, endpoint)
-			if slices.Contains(known, endpoint) || isNew && s.link.reaches(ctx, endpoint, m) {
-				found[i] = endpoint
-			}
-		})
-	}
-	contacts.Wait()
+		isNew := endpoint != "" && !slices.Contains(s.link.endpoints, endpoint)
+		if slices.Contains(known, endpoint) || isNew && s.link.reaches(ctx, endpoint, m) {
+			return endpoint
+		}
+		return ""
+	})
 	return slices.DeleteFunc(found, func(e string) bool { return e == "" }), nil
 }
 

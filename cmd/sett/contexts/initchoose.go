@@ -9,6 +9,7 @@ import (
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/certs"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/kv/input"
 )
@@ -66,8 +67,8 @@ func (s *store) leadsHere(ctx context.Context, p Profile) bool {
 			others = append(others, e)
 		}
 	}
-	foreign := func(e string) bool { return s.isForeign(ctx, e) }
-	return len(others) < len(urls) && !slices.Contains(forEach(others, foreign), true)
+	foreign := func(_ int, e string) bool { return s.isForeign(ctx, e) }
+	return len(others) < len(urls) && !slices.Contains(wait.Each(others, foreign), true)
 }
 
 // isForeign reports whether something responds at endpoint that may be another cluster.

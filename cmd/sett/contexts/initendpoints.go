@@ -8,11 +8,11 @@ import (
 	"net"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/settkv/sett/client"
 	"github.com/settkv/sett/internal/certs"
 	"github.com/settkv/sett/internal/network"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/kv/input"
 )
@@ -128,19 +128,8 @@ func (t *InitTarget) usable(endpoints []string, errs []error) (list []string) {
 }
 
 func (t *InitTarget) probeAll(ctx context.Context, endpoints []string, roots *x509.CertPool) []error {
-	return forEach(endpoints, func(e string) error {
+	return wait.Each(endpoints, func(_ int, e string) error {
 		trust := &tls.Config{RootCAs: roots, Certificates: t.Trust.Certificates, MinVersion: tls.VersionTLS12}
 		return probe(ctx, client.Config{Endpoints: []string{e}, TLS: trust})
 	})
-}
-
-// forEach calls fn for all endpoints at the same time.
-func forEach[T any](endpoints []string, fn func(string) T) []T {
-	results := make([]T, len(endpoints))
-	var wg sync.WaitGroup
-	for i, e := range endpoints {
-		wg.Go(func() { results[i] = fn(e) })
-	}
-	wg.Wait()
-	return results
 }

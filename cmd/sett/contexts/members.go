@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv/input"
 )
 
@@ -24,12 +25,12 @@ func (r Request) strangers(p Profile, record string, endpoints []string) []strin
 	if len(unlisted) == 0 || p.CACert == "" || r.OwnCA && r.Name+r.EnvironName == "" {
 		return unlisted
 	}
-	ask := func(e string) string { return r.fingerprint(p, e) }
-	theirs := forEach(unlisted, ask)
+	ask := func(_ int, e string) string { return r.fingerprint(p, e) }
+	theirs := wait.Each(unlisted, ask)
 	if slices.Max(theirs) == "" {
 		return unlisted
 	}
-	ours := forEach(p.Endpoints, ask)
+	ours := wait.Each(p.Endpoints, ask)
 	text, _ := os.ReadFile(record) // without it, an endpoint of p must respond
 	if lines := strings.Split(string(text), "\n"); slices.Equal(lines[1:], p.Endpoints) {
 		ours = append(ours, lines[0])

@@ -21,7 +21,7 @@ const maxProblemBytes = 512
 
 // httpConn sends one request after another over one connection of HTTP/1.1. It does not retry.
 type httpConn struct {
-	keys      string      // the URL before a key
+	base      string      // the URL before a key, or before a method of the gateway
 	header    http.Header // of every request
 	transport interface {
 		http.RoundTripper
@@ -29,8 +29,8 @@ type httpConn struct {
 	}
 }
 
-func newHTTP(t Target) *httpConn {
-	c := &httpConn{keys: t.Endpoints[0] + "/v1/kv/", header: http.Header{}}
+func newHTTP(t Target, path string) *httpConn {
+	c := &httpConn{base: t.Endpoints[0] + path, header: http.Header{}}
 	if t.Token != "" {
 		c.header.Set("Authorization", "Bearer "+t.Token)
 	}
@@ -45,7 +45,7 @@ func newHTTP(t Target) *httpConn {
 }
 
 func (c *httpConn) put(ctx context.Context, key string, value []byte) error {
-	return c.do(ctx, http.MethodPut, key, "", bytes.NewReader(value))
+	return c.do(ctx, http.MethodPut, key, "", bytes.NewReader(value), io.Discard)
 }
 
 func (c *httpConn) get(ctx context.Context, key string, level kv.Consistency) error {
@@ -53,12 +53,12 @@ func (c *httpConn) get(ctx context.Context, key string, level kv.Consistency) er
 	if level != kv.Linearizable {
 		query = "?consistency=" + level.String()
 	}
-	return c.do(ctx, http.MethodGet, key, query, nil)
+	return c.do(ctx, http.MethodGet, key, query, nil, io.Discard)
 }
 
-func (c *httpConn) do(ctx context.Context, method, key, query string, body io.Reader) error {
+func (c *httpConn) do(ctx context.Context, method, key, query string, body io.Reader, response io.Writer) error {
 	path := url.URL{Path: key}
-	req, err := http.NewRequestWithContext(ctx, method, c.keys+path.EscapedPath()+query, body)
+	req, err := http.NewRequestWithContext(ctx, method, c.base+path.EscapedPath()+query, body)
 	if err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func (c *httpConn) do(ctx context.Context, method, key, query string, body io.Re
 	if resp.StatusCode/100 != 2 {
 		problem, _ = io.ReadAll(io.LimitReader(resp.Body, maxProblemBytes)) // the status is reported in any case
 	}
-	if _, err = io.Copy(io.Discard, resp.Body); err != nil || resp.Close {
+	if _, err = io.Copy(response, resp.Body); err != nil || resp.Close {
 		c.close()
 	}
 	switch {

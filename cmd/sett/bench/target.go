@@ -72,10 +72,10 @@ type conn interface {
 
 func (t Target) openConn() (conn, error) {
 	if t.API == HTTP || t.API == BareHTTP {
-		return newHTTP(t), nil
+		return newHTTP(t, "/v1/kv/"), nil
 	}
 	if t.API == EtcdGateway {
-		return gatewayConn{newHTTP(t), t.Endpoints[0] + "/v3/kv/"}, nil
+		return gatewayConn{newHTTP(t, "/v3/kv/")}, nil
 	}
 	return t.openStore()
 }

@@ -21,15 +21,15 @@ const (
 
 // period has the figures of a part of the run, or of all of it.
 type period struct {
-	began        time.Time
-	writes, lags Histogram
-	errors       atomic.Int64
+	began  time.Time
+	writes tally // its errors include those of compactions
+	lags   Histogram
 }
 
 // report reports the figures. until is the time since the start of the run, or 0 for the whole run.
 func (p *period) report(t *trial, until time.Duration) {
-	writes, events := latencies(&p.writes, time.Since(p.began)), latencies(&p.lags, time.Since(p.began))
-	writes.Errors, writes.Until, events.Until = p.errors.Load(), until.Seconds(), until.Seconds()
+	writes, events := latencies(&p.writes.latencies, time.Since(p.began)), latencies(&p.lags, time.Since(p.began))
+	writes.Errors, writes.Until, events.Until = p.writes.errors.Load(), until.Seconds(), until.Seconds()
 	t.report("write", writes)
 	t.report("event", events)
 }
@@ -56,14 +56,9 @@ func bigCluster(t *trial) {
 		whole.lags.Add(lag)
 		current.Load().lags.Add(lag)
 	})
-	var firstError atomic.Pointer[error]
-	failed := func(err error) bool {
-		if err != nil {
-			firstError.CompareAndSwap(nil, &err)
-			whole.errors.Add(1)
-			current.Load().errors.Add(1)
-		}
-		return err != nil
+	count := func(latency time.Duration, err error) {
+		whole.writes.add(latency, err)
+		current.Load().writes.add(latency, err)
 	}
 	whole.began = time.Now()
 	current.Store(&period{began: whole.began})
@@ -74,10 +69,7 @@ func bigCluster(t *trial) {
 		if time.Since(due) < t.Target.Timeout {
 			err = pods.update(writers[i%bigWriters], rand.N(n)) // a fixed order would make merges and caches too cheap
 		}
-		if !failed(err) {
-			whole.writes.Add(time.Since(due))
-			current.Load().writes.Add(time.Since(due))
-		}
+		count(time.Since(due), err)
 	}
 	t.each(2, 2, func(c etcdClient, role int) {
 		if role == 0 {
@@ -88,14 +80,16 @@ func bigCluster(t *trial) {
 		for until := step; until < length; until += step {
 			t.sleep(time.Until(whole.began.Add(until)))
 			current.Swap(&period{began: time.Now()}).report(t, until)
-			failed(pods.compact(c))
+			if err := pods.compact(c); err != nil {
+				count(0, err)
+			}
 		}
 	})
 	pods.awaitEvents()
 	current.Load().report(t, length)
 	whole.report(t, 0)
-	if err := firstError.Load(); err != nil {
-		t.must(fmt.Errorf("%d requests failed; the first: %w", whole.errors.Load(), *err))
+	if err := whole.writes.firstError.Load(); err != nil {
+		t.must(fmt.Errorf("%d requests failed; the first: %w", whole.writes.errors.Load(), *err))
 	}
 }
 

@@ -46,12 +46,14 @@ func Run(ctx context.Context, t Target, l Load) (Result, error) {
 const errorPause = 10 * time.Millisecond
 
 type tally struct {
-	latencies Histogram
-	errors    atomic.Int64
+	latencies  Histogram
+	errors     atomic.Int64
+	firstError atomic.Pointer[error]
 }
 
 func (t *tally) add(latency time.Duration, err error) {
 	if err != nil {
+		t.firstError.CompareAndSwap(nil, new(err))
 		t.errors.Add(1)
 	} else {
 		t.latencies.Add(latency)
@@ -75,9 +77,8 @@ type run struct {
 	planned int64
 	claimed atomic.Int64
 
-	all        tally
-	byOp       [opCount]tally
-	firstError atomic.Pointer[error]
+	all  tally
+	byOp [opCount]tally
 }
 
 func measure(ctx context.Context, conns []conn, l Load, timeout time.Duration) Result {
@@ -108,7 +109,7 @@ func measure(ctx context.Context, conns []conn, l Load, timeout time.Duration) R
 	for op := range res.ByOp {
 		res.ByOp[op] = r.byOp[op].stats(res.Took)
 	}
-	if err := r.firstError.Load(); err != nil {
+	if err := r.all.firstError.Load(); err != nil {
 		res.FirstError = *err
 	}
 	return res
@@ -152,11 +153,8 @@ func (r *run) client(ctx context.Context, c conn) {
 		latency := time.Since(due)
 		r.all.add(latency, err)
 		r.byOp[op].add(latency, err)
-		if err != nil {
-			r.firstError.CompareAndSwap(nil, new(err))
-			if r.Rate == 0 {
-				wait.For(ctx, errorPause)
-			}
+		if err != nil && r.Rate == 0 {
+			wait.For(ctx, errorPause)
 		}
 	}
 }

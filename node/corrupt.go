@@ -14,7 +14,7 @@ import (
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/cluster/peer"
 	"github.com/settkv/sett/internal/health"
-	"github.com/settkv/sett/internal/storage/engine"
+	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/raftstore"
 	"github.com/settkv/sett/snapshot"
@@ -55,7 +55,7 @@ func (n *Node) recoverCorruptData(ctx context.Context, found error, l net.Listen
 			return ctx.Err()
 		}
 		for _, dir := range n.dir.places() {
-			engine.DropCached(dir)
+			dbdir.DropCached(dir)
 		}
 		err := n.reopen(ctx)
 		if !isCorruption(err) {

@@ -6,7 +6,7 @@ import (
 	"github.com/settkv/sett/cluster"
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/files"
-	"github.com/settkv/sett/internal/storage/engine"
+	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/snapshot/etcdfile"
 )
@@ -30,7 +30,7 @@ func (d disk) scratch() etcdfile.Disk {
 // freeBytes returns the free space of the disk that has less.
 func (d disk) freeBytes() uint64 {
 	free := d.n.logs.FreeBytes()
-	if data, err := engine.FreeBytes(d.n.dir.path(stateName)); err == nil {
+	if data, err := dbdir.FreeBytes(d.n.dir.path(stateName)); err == nil {
 		free = min(free, data)
 	}
 	return free

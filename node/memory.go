@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/files"
-	"github.com/settkv/sett/internal/storage/engine"
+	"github.com/settkv/sett/internal/storage/dbdir"
 )
 
 // In memory mode, the directories raft and state in the data directory are links to directories in Linux' file system in memory. So
@@ -66,7 +66,7 @@ func (f *dataDir) placeStores(memory bool) error {
 		case !errors.Is(err, os.ErrNotExist):
 			return err
 		}
-		free, err := engine.FreeBytes(memoryRoot)
+		free, err := dbdir.FreeBytes(memoryRoot)
 		if err != nil {
 			return fmt.Errorf("badger.memory_mode needs %s: %w", memoryRoot, err)
 		}

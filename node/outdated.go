@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/files"
-	"github.com/settkv/sett/internal/storage/engine"
+	"github.com/settkv/sett/internal/storage/dbdir"
 )
 
 // An install keeps the old data until the new data is complete. A follower with 6 GB of outdated data on a disk of
@@ -34,7 +34,7 @@ func (n *Node) needsOwnSpace() bool {
 
 // fitsOnlyAlone reports whether the disk of the data store has needBytes free without the stores, but not with them.
 func (f *dataDir) fitsOnlyAlone(needBytes uint64) bool {
-	free, err := engine.FreeBytes(f.path(stateName))
+	free, err := dbdir.FreeBytes(f.path(stateName))
 	data, statErr := os.Stat(f.path(stateName))
 	if err != nil || statErr != nil || free >= needBytes {
 		return false

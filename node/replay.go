@@ -11,7 +11,7 @@ import (
 	"github.com/settkv/sett/fsm"
 	"github.com/settkv/sett/internal/files"
 	"github.com/settkv/sett/internal/roster"
-	"github.com/settkv/sett/internal/storage/engine"
+	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/kv"
 )
 
@@ -60,7 +60,7 @@ func OpenReplay(ctx context.Context, dir, scratch string, keys [][]byte) (*Repla
 func (f *dataDir) copyTo(to string) error {
 	logBytes, logErr := files.DirBytes(f.path(raftName))
 	stateBytes, stateErr := files.DirBytes(f.path(stateName))
-	free, err := engine.FreeBytes(to)
+	free, err := dbdir.FreeBytes(to)
 	if err := errors.Join(logErr, stateErr, err); err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/files"
+	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/kv"
 )
@@ -122,7 +123,7 @@ func OpenStore(cfg StoreConfig) (*Store, error) {
 		cfg.step = func(string) {}
 	}
 	if cfg.freeBytes == nil {
-		cfg.freeBytes = engine.FreeBytes
+		cfg.freeBytes = dbdir.FreeBytes
 	}
 	s := &Store{cfg: cfg, log: cfg.Logger, streams: map[*liveStream]struct{}{}, installs: map[*install]struct{}{}}
 	err := os.Mkdir(cfg.Dir, dirMode)

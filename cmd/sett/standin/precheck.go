@@ -12,7 +12,7 @@ import (
 	"github.com/settkv/sett/cmd/sett/standin/etcdflags"
 	"github.com/settkv/sett/cmd/sett/standin/takeover"
 	"github.com/settkv/sett/config"
-	"github.com/settkv/sett/internal/storage/engine"
+	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/node"
 )
@@ -40,7 +40,7 @@ func Precheck(ctx context.Context, snapshot string, start etcdflags.Invocation) 
 	}
 	r.Check(ctx, snapshot, member, settings)
 	if member.Dir != "" && takeover.HasFiles(member.Dir) {
-		r.FreeBytes, err = engine.FreeBytes(member.Dir)
+		r.FreeBytes, err = dbdir.FreeBytes(member.Dir)
 		if !r.Stop(err) && r.FreeBytes < r.NeededBytes {
 			r.Stop(fmt.Errorf("the disk of %s lacks about %d MiB of free space", member.Dir, (r.NeededBytes-r.FreeBytes)>>20+1))
 		}

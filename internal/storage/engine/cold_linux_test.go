@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/test/long"
 )
 
@@ -78,7 +79,7 @@ func coldReader(t *testing.T, keys int) (*Reader, string) {
 	}
 	must(t, e.Close())
 	r := read(t, open(t, dir))
-	DropCached(dir)
+	dbdir.DropCached(dir)
 	return r, value
 }
 

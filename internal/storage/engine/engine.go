@@ -280,10 +280,3 @@ func (e *Engine) closeDB() error {
 	}
 	return e.db.Close()
 }
-
-// DropCached drops the files below dir from the system's page cache, so that the next reads go to the disk. It does
-// nothing on systems that can't do this.
-func DropCached(dir string) { dbdir.DropCached(dir) }
-
-// FreeBytes returns how many bytes can still be written to the file system of dir.
-func FreeBytes(dir string) (uint64, error) { return dbdir.FreeBytes(dir) }

@@ -25,6 +25,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/settkv/sett/fsm"
+	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
@@ -160,7 +161,7 @@ func (d dataSet) runInCgroup(b *testing.B) {
 	defer parent.Remove()
 	cgroup, err := parent.Child("half", 512<<20)
 	check.Must(b, err)
-	engine.DropCached(string(d))
+	dbdir.DropCached(string(d))
 	cmd := procs.Command("sh", "-c", `echo $$ >"$0/cgroup.procs" && exec "$@"`, string(cgroup), os.Args[0],
 		"-test.run=^$", "-test.bench="+b.Name()+"$", "-test.benchtime=1x", "-snapshot.child", "-snapshot.dir="+string(d))
 	cmd.Env = append(cmd.Env, "GOMEMLIMIT=384MiB", "TMPDIR="+b.TempDir())

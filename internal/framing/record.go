@@ -60,12 +60,13 @@ func appendTail(dst []byte, r *Record) []byte {
 	return dst
 }
 
-func appendRecord(dst []byte, r *Record) []byte {
+// AppendRecord appends r to the list of a frame.
+func AppendRecord(dst []byte, r *Record) []byte {
 	return appendTail(append(appendHead(dst, r), r.Value...), r)
 }
 
 // takeRecord removes the first record from list, which must not be empty. Key and value are slices of list. takeRecord
-// accepts only the encoding that appendRecord writes, so that equal records have equal bytes.
+// accepts only the encoding that AppendRecord writes, so that equal records have equal bytes.
 func takeRecord(list []byte) (r Record, rest []byte, err error) {
 	b, rest, ok := takeField(list, tagListKV)
 	if !ok {

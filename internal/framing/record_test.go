@@ -36,7 +36,7 @@ func takeAll(list []byte) (records []Record, err error) {
 
 func appendAll(list []byte, records ...Record) []byte {
 	for i := range records {
-		list = appendRecord(list, &records[i])
+		list = AppendRecord(list, &records[i])
 	}
 	return list
 }

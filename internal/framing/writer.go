@@ -71,7 +71,7 @@ func (s *Writer) Add(r *Record) error {
 		}
 	}
 	if n <= frameTargetBytes {
-		s.frame = appendRecord(s.frame, r)
+		s.frame = AppendRecord(s.frame, r)
 		return nil
 	}
 	// A big record is a frame of its own, and its value is not copied.

@@ -8,11 +8,9 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 
 	badger "github.com/dgraph-io/badger/v2"
-	"github.com/dgraph-io/badger/v2/pb"
 
 	"github.com/settkv/sett/internal/files"
 	"github.com/settkv/sett/internal/framing"
@@ -108,13 +106,7 @@ func (w *RestoreWriter) add(r *Record) error {
 	}
 	w.key = append(w.key[:0], r.Key...)
 	w.stored = framing.AppendStored(w.stored[:0], r.Key, r.Value)
-	// Encoded lists that follow each other are one list.
-	list := pb.KVList{Kv: []*pb.KV{{Key: r.Key, Value: w.stored, Version: restoredSeq}}}
-	start, size := len(w.frame), list.Size()
-	w.frame = slices.Grow(w.frame, size)[:start+size]
-	if _, err := list.MarshalTo(w.frame[start:]); err != nil {
-		return err
-	}
+	w.frame = framing.AppendRecord(w.frame, &framing.Record{Key: r.Key, Value: w.stored, Version: restoredSeq})
 	if len(w.frame) >= restoreFrameBytes {
 		return w.send()
 	}

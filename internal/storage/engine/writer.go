@@ -461,13 +461,11 @@ func (e *Engine) rollBack() error {
 
 // restore writes the values that the keys in list had at commit last.
 func (w *Writer) restore(near *tree.Recent, last *commit, list []byte) error {
-	for len(list) > 0 {
-		n, used := binary.Uvarint(list)
-		if used <= 0 || n > uint64(len(list)-used) {
+	for d := (framing.Decoder{Rest: list}); len(d.Rest) > 0; {
+		key := d.Bytes()
+		if d.Bad {
 			return fmt.Errorf("%w: a key list of an incomplete commit has an invalid length", ErrCorrupt)
 		}
-		key := list[used : used+int(n)]
-		list = list[used+int(n):]
 		value, _, found, err := w.e.getAt(near, key, last.seq)
 		if err != nil {
 			return err

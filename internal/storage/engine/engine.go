@@ -31,8 +31,6 @@ var (
 	// ErrCorrupt: files of the database are corrupt or missing, or a stored value does not match its checksum. An I/O
 	// error never matches ErrCorrupt.
 	ErrCorrupt = dbdir.ErrCorrupt
-	// ErrFatal: the engine has failed; the process must exit.
-	ErrFatal = supervisor.ErrFailed
 )
 
 // Engine is one open data store. It is safe for concurrent use.
@@ -244,7 +242,7 @@ func (e *Engine) ScrubTables() (next func(size int) (read int, err error)) {
 	return table.NewScrub(e.cfg.options()).Next
 }
 
-// Err returns the fatal error, which matches ErrFatal, or nil if the engine has not failed.
+// Err returns the fatal error, which matches supervisor.ErrFailed, or nil if the engine has not failed.
 func (e *Engine) Err() error { return e.supervisor.Err() }
 
 // Close stops the background tasks, waits for the open writer, and waits up to Config.CloseGrace for open readers. It

@@ -21,6 +21,7 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 
 	"github.com/settkv/sett/internal/storage/dbdir"
+	"github.com/settkv/sett/internal/storage/supervisor"
 	"github.com/settkv/sett/internal/storage/tree"
 	"github.com/settkv/sett/test/long"
 )
@@ -48,7 +49,8 @@ func TestFirstErrorIsFinal(t *testing.T) {
 	commitAll(t, e, "1", put("da", "1"))
 	r := read(t, e)
 	fault.Store(true)
-	if err := tryCommit(e, 2, []entry{put("da", "2")}); !errors.Is(err, broken) || !errors.Is(err, ErrFatal) {
+	if err := tryCommit(e, 2, []entry{put("da", "2")}); !errors.Is(err, broken) ||
+		!errors.Is(err, supervisor.ErrFailed) {
 		t.Fatalf("commit: %v", err)
 	}
 	fault.Store(false)
@@ -94,7 +96,7 @@ func TestFailedPartEndsTheCommit(t *testing.T) {
 		}
 		c.OnFatal = nil
 	})
-	if err := tryCommit(e, 1, bigEntries(1)); !errors.Is(err, ErrFatal) {
+	if err := tryCommit(e, 1, bigEntries(1)); !errors.Is(err, supervisor.ErrFailed) {
 		t.Fatalf("commit: %v", err)
 	}
 	if writes != 2 {
@@ -133,10 +135,10 @@ func writeUntilFull(e *Engine) error {
 	if !failed {
 		return errors.New("no write failed")
 	}
-	if err := e.Sync(); !errors.Is(err, ErrFatal) {
+	if err := e.Sync(); !errors.Is(err, supervisor.ErrFailed) {
 		return fmt.Errorf("sync after a failure: %w", err)
 	}
-	if err := e.Close(); !errors.Is(err, ErrFatal) {
+	if err := e.Close(); !errors.Is(err, supervisor.ErrFailed) {
 		return fmt.Errorf("close after a failure: %w", err)
 	}
 	fmt.Println(fatalReported + 1)
@@ -189,13 +191,13 @@ func TestHungWritesAreFatal(t *testing.T) {
 	for n := 1; err == nil && n < 100_000; n++ {
 		err = tryCommit(e, n, crashEntries(n))
 	}
-	if !errors.Is(err, ErrFatal) {
+	if !errors.Is(err, supervisor.ErrFailed) {
 		t.Fatalf("commit: %v", err)
 	}
 	if err := <-fatal; !strings.Contains(err.Error(), "no progress") {
 		t.Errorf("reported %v", err)
 	}
-	if err := e.Close(); !errors.Is(err, ErrFatal) {
+	if err := e.Close(); !errors.Is(err, supervisor.ErrFailed) {
 		t.Errorf("close: %v", err)
 	}
 }
@@ -240,7 +242,7 @@ func TestCompactionLosesNoTable(t *testing.T) {
 		want.apply(en)
 	}
 	err := e.Compact(t.Context())
-	if restore(); !errors.Is(err, ErrFatal) || !errors.Is(err, syscall.EMFILE) {
+	if restore(); !errors.Is(err, supervisor.ErrFailed) || !errors.Is(err, syscall.EMFILE) {
 		t.Errorf("compaction with %d tables: %v", outputs.Load(), err)
 	}
 	again := open(t, copyDir(t, dir))
@@ -300,7 +302,7 @@ func TestFailedFlushIsFinal(t *testing.T) {
 	for commit() {
 		acked++
 	}
-	if err := <-fatal; !strings.Contains(err.Error(), "memtable") || !errors.Is(e.Close(), ErrFatal) {
+	if err := <-fatal; !strings.Contains(err.Error(), "memtable") || !errors.Is(e.Close(), supervisor.ErrFailed) {
 		t.Errorf("reported %v", err)
 	}
 	again := open(t, copyDir(t, dir))
@@ -346,10 +348,10 @@ func TestNothingFollowsAnIncompleteChange(t *testing.T) {
 		commit()
 	}
 	err := e.Compact(t.Context())
-	if restore(); !errors.Is(err, ErrFatal) {
+	if restore(); !errors.Is(err, supervisor.ErrFailed) {
 		t.Fatalf("compact: %v", err)
 	}
-	if err := tryCommit(e, commits+1, []entry{put("late", "")}); !errors.Is(err, ErrFatal) {
+	if err := tryCommit(e, commits+1, []entry{put("late", "")}); !errors.Is(err, supervisor.ErrFailed) {
 		t.Errorf("a commit after the merge failed: %v", err)
 	}
 	again := open(t, copyDir(t, dir))
@@ -388,7 +390,7 @@ func TestFreeSpaceFloors(t *testing.T) {
 	if err := <-fatal; !errors.Is(err, dbdir.ErrNoSpace) || !strings.Contains(err.Error(), "free some space") {
 		t.Errorf("reported %v", err)
 	}
-	if err := tryCommit(e, 3, nil); !errors.Is(err, ErrFatal) {
+	if err := tryCommit(e, 3, nil); !errors.Is(err, supervisor.ErrFailed) {
 		t.Errorf("commit below the hard floor: %v", err)
 	}
 	if _, err := Open(testConfig(t, freshDir(t), change)); !errors.Is(err, dbdir.ErrNoSpace) {

@@ -50,7 +50,7 @@ func (e *Engine) floorLocked() uint64 {
 
 // purge lets Badger drop the versions that no reader can see. It sets Badger's discard timestamp, which Badger
 // forgets when it closes. Without it the use of disk and memory would grow without bound.
-func (e *Engine) purge() (seq uint64) {
+func (e *Engine) purge() {
 	rs := &e.readers
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
@@ -58,7 +58,6 @@ func (e *Engine) purge() (seq uint64) {
 		rs.purged = seq
 		e.db.SetDiscardTs(seq)
 	}
-	return rs.purged
 }
 
 // Reader reads the store as of one commit; later commits do not affect it. It is safe for concurrent use, but its

@@ -102,6 +102,7 @@ func Open(cfg Config) (*Engine, error) {
 		// Badger allows 15 % of a table. The difference is left for the entries that the engine adds.
 		batchBytes: int(cfg.options().MaxTableSize * 12 / 100),
 	}
+	e.readers.init()
 	open := e.open
 	if cfg.ReadOnly {
 		open = e.openReadOnly
@@ -109,11 +110,13 @@ func Open(cfg Config) (*Engine, error) {
 	if err := open(); err != nil {
 		return nil, fmt.Errorf("open data store: %w", err)
 	}
+	if err := e.recover(); err != nil {
+		return nil, fmt.Errorf("open data store: %w", errors.Join(err, e.Close()))
+	}
 	return e, nil
 }
 
 func (e *Engine) open() (err error) {
-	e.readers.init()
 	e.spans.init(e)
 	e.garbage.needed.Store(-1)
 	if err := os.MkdirAll(e.cfg.Dir, 0o700); err != nil {
@@ -137,9 +140,6 @@ func (e *Engine) open() (err error) {
 	}
 	e.publish(0, nil)
 	e.supervisor.Start(tasks...)
-	if err := e.recover(); err != nil {
-		return errors.Join(err, e.Close())
-	}
 	return nil
 }
 
@@ -148,9 +148,11 @@ func (e *Engine) recover() error {
 	if err := e.readReached(); err != nil {
 		return err
 	}
-	if err := e.findNewest(); err != nil {
-		return err
+	state, seq, _, err := e.getAt(nil, stateKey, math.MaxUint64)
+	if err != nil {
+		return fmt.Errorf("find the newest commit: %w", err)
 	}
+	e.publish(seq, state)
 	_, _, torn, err := e.getAt(nil, partKey(0), math.MaxUint64)
 	e.torn = torn
 	// A read-only rollback stays in memory as a whole. Readers see no parts, so it is left to the first writer.
@@ -161,16 +163,6 @@ func (e *Engine) recover() error {
 		return err
 	}
 	return e.dropOldLists()
-}
-
-// findNewest reads the newest complete commit from the database and publishes it.
-func (e *Engine) findNewest() error {
-	state, seq, _, err := e.getAt(nil, stateKey, math.MaxUint64)
-	if err != nil {
-		return fmt.Errorf("find the newest commit: %w", err)
-	}
-	e.publish(seq, state)
-	return nil
 }
 
 // publish makes new readers see the commit with sequence number seq.

@@ -14,7 +14,6 @@ import (
 var errReadOnly = errors.New("the data store is open read-only")
 
 func (e *Engine) openReadOnly() (err error) {
-	e.readers.init()
 	e.unlogged.Store(true)
 	supervision := e.supervision()
 	supervision.StopBytes, supervision.ReserveBytes = 0, nil // nothing is written
@@ -38,8 +37,5 @@ func (e *Engine) openReadOnly() (err error) {
 			return nil
 		},
 	})
-	if err := e.recover(); err != nil {
-		return errors.Join(err, e.Close())
-	}
 	return nil
 }

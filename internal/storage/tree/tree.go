@@ -185,19 +185,14 @@ func (in *opened) eachTableOf(key []byte, visit func(tb *sst.Table, level int) b
 			if i == 0 {
 				return tables
 			}
-			return tablesOf(tables, key, key)
+			after := table.After(tables, key) // below level 0, all versions of a key are in one table
+			return tables[max(0, after-1):after]
 		})
 		for n := len(pinned) - 1; n >= 0 && more; n-- {
 			more = visit(pinned[n], i)
 		}
 		table.Unpin(pinned)
 	}
-}
-
-// tablesOf returns those tables of a level below level 0 that can hold keys from first to last, both inclusive. All
-// versions of a key in such a level are in one table.
-func tablesOf(tables []*sst.Table, first, last []byte) []*sst.Table {
-	return tables[max(0, table.After(tables, first)-1):table.After(tables, last)]
 }
 
 // Verified calls use, which reads the keys from first to last, both inclusive, through Badger. It compares the blocks

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -45,7 +46,7 @@ func newHTTP(t Target, path string) *httpConn {
 }
 
 func (c *httpConn) put(ctx context.Context, key string, value []byte) error {
-	return c.do(ctx, http.MethodPut, key, "", bytes.NewReader(value), io.Discard)
+	return c.do(ctx, http.MethodPut, escaped(key), bytes.NewReader(value), io.Discard)
 }
 
 func (c *httpConn) get(ctx context.Context, key string, level kv.Consistency) error {
@@ -53,12 +54,17 @@ func (c *httpConn) get(ctx context.Context, key string, level kv.Consistency) er
 	if level != kv.Linearizable {
 		query = "?consistency=" + level.String()
 	}
-	return c.do(ctx, http.MethodGet, key, query, nil, io.Discard)
+	err := c.do(ctx, http.MethodGet, escaped(key)+query, nil, io.Discard)
+	if errors.Is(err, kv.ErrNotFound) {
+		return absent(key)
+	}
+	return err
 }
 
-func (c *httpConn) do(ctx context.Context, method, key, query string, body io.Reader, response io.Writer) error {
-	path := url.URL{Path: key}
-	req, err := http.NewRequestWithContext(ctx, method, c.base+path.EscapedPath()+query, body)
+func escaped(key string) string { return (&url.URL{Path: key}).EscapedPath() }
+
+func (c *httpConn) do(ctx context.Context, method, path string, body io.Reader, response io.Writer) error {
+	req, err := http.NewRequestWithContext(ctx, method, c.base+path, body)
 	if err != nil {
 		return err
 	}
@@ -80,7 +86,7 @@ func (c *httpConn) do(ctx context.Context, method, key, query string, body io.Re
 	case resp.StatusCode/100 == 2:
 		return err
 	case resp.StatusCode == http.StatusNotFound && method == http.MethodGet:
-		return absent(key)
+		return kv.ErrNotFound
 	}
 	return fmt.Errorf("%s: status %d: %#q", method, resp.StatusCode, bytes.TrimSpace(problem))
 }

@@ -11,7 +11,10 @@ import (
 )
 
 // DefaultEditor is the editor if the user names none. EditedFile is the word by which a shell line names the file.
-const DefaultEditor, EditedFile = "vi", `"$EDITED_FILE"`
+const (
+	DefaultEditor = "vi"
+	EditedFile    = `"$EDITED_FILE"`
+)
 
 // ShellCommand returns a command that runs line in the system's shell.
 func ShellCommand(ctx context.Context, line string) *exec.Cmd {

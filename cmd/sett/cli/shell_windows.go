@@ -10,7 +10,10 @@ import (
 )
 
 // DefaultEditor is the editor if the user names none. EditedFile is the word by which a shell line names the file.
-const DefaultEditor, EditedFile = "notepad", `"!EDITED_FILE!"`
+const (
+	DefaultEditor = "notepad"
+	EditedFile    = `"!EDITED_FILE!"`
+)
 
 // ShellCommand returns a command that runs line in cmd.exe. /V:ON enables !NAME!, which inserts a variable as text.
 func ShellCommand(ctx context.Context, line string) *exec.Cmd {

@@ -135,7 +135,8 @@ func TestCommandsNeedTheirPermit(t *testing.T) {
 		permit := m.Access().Permit(token)
 		m.restart()
 		cmd := EncodeCompact(1)
-		r := m.ApplyBatch([]Log{m.entry(tt.at, EncodeAccess(tt.change), command.EncodePermitted(permit, cmd), command.EncodePermitted(PermitOpen, cmd), command.EncodePermitted(PermitAlways, cmd))})[0]
+		r := m.ApplyBatch([]Log{m.entry(tt.at, EncodeAccess(tt.change), command.EncodePermitted(permit, cmd),
+			command.EncodePermitted(PermitOpen, cmd), command.EncodePermitted(PermitAlways, cmd))})[0]
 		if r[0].Err != nil || (r[1].Err == nil) != tt.holds || r[2].Err == nil || r[3].Err != nil {
 			t.Errorf("%s: the change: %v; the token: %v; no token: %v; a node: %v", name, r[0].Err, r[1].Err, r[2].Err, r[3].Err)
 		}
@@ -148,7 +149,9 @@ func TestAdministratorsPermitSurvivesChangesOfPolicy(t *testing.T) {
 	m := newMachine(t)
 	token := kv.Token{Name: "a", Policy: "a"}
 	m.apply(EncodeAccess(kv.AccessChange{Enable: true, SetPolicy: &kv.Policy{Name: "a", Cluster: []kv.Permission{kv.PermissionAuth}}, SetToken: &token}))
-	change := command.EncodePermitted(m.Access().Permit(token), EncodeAccess(kv.AccessChange{SetPolicy: &kv.Policy{Name: "a", Cluster: []kv.Permission{kv.PermissionAuth, kv.PermissionDebug}}}))
+	change := command.EncodePermitted(m.Access().Permit(token), EncodeAccess(kv.AccessChange{
+		SetPolicy: &kv.Policy{Name: "a", Cluster: []kv.Permission{kv.PermissionAuth, kv.PermissionDebug}},
+	}))
 	if r := m.apply(change, change); r[1].Err != nil {
 		t.Error(r[1].Err)
 	}

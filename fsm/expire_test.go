@@ -83,7 +83,9 @@ func TestExpiryIsNeverEarly(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t)
 	at := func(stamp uint64, cmd []byte) Result { return m.ApplyBatch([]Log{m.entry(stamp, cmd)})[0][0] }
-	cmd, err := encodeTxn(kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: "k", Value: []byte("v"), TTL: 100 * time.Millisecond}}}, 0)
+	cmd, err := encodeTxn(kv.Txn{Then: []kv.Op{
+		{Kind: kv.OpPut, Key: "k", Value: []byte("v"), TTL: 100 * time.Millisecond},
+	}}, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -149,7 +149,9 @@ func TestFormatsAreGolden(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	until, err := encodeTxn(kv.Txn{Then: []kv.Op{{Kind: kv.OpPut, Key: "a", ExpiresAt: codec.TimeOf(1_700_000_000_000)}}}, 0)
+	until, err := encodeTxn(kv.Txn{Then: []kv.Op{
+		{Kind: kv.OpPut, Key: "a", ExpiresAt: codec.TimeOf(1_700_000_000_000)},
+	}}, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

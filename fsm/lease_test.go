@@ -250,7 +250,8 @@ func TestLeaseWithoutOwnerOutlivesEnablingTokens(t *testing.T) {
 		{"app/", kv.PermissionWrite, true, true},
 	} {
 		permit := login(kv.Policy{Name: "user", Rules: []kv.Rule{{Prefix: c.prefix, Rights: []kv.Permission{c.right}}}})
-		renewal, revocation := l.ask(LeaseQuestion{ID: 7, Permit: permit, Renew: true}).Err, l.propose(command.EncodePermitted(permit, EncodeRevoke(7)))[0].Err
+		renewal := l.ask(LeaseQuestion{ID: 7, Permit: permit, Renew: true}).Err
+		revocation := l.propose(command.EncodePermitted(permit, EncodeRevoke(7)))[0].Err
 		if (renewal == nil) != c.renews || (revocation == nil) != c.revokes || (l.Info().Keys == 0) != c.revokes {
 			t.Errorf("%+v: renewal %v, revocation %v, %d keys", c, renewal, revocation, l.Info().Keys)
 		}

@@ -410,7 +410,8 @@ func (r *modelRun) entry() {
 			cmds[len(cmds)-1] = command.EncodePermitted(PermitAlways, cmd)
 		}
 		if o.policies["admin"] && r.rng.IntN(8) == 0 { // requests need a token, so this one is skipped
-			cmds, want = append(cmds, command.EncodePermitted(PermitOpen, cmd)), append(want, Result{Err: &kv.Error{Code: kv.CodeNotReady}})
+			cmds = append(cmds, command.EncodePermitted(PermitOpen, cmd))
+			want = append(want, Result{Err: &kv.Error{Code: kv.CodeNotReady}})
 		}
 	}
 	r.log(command.EncodeBatch(o.clock, testOrigin, cmds), want)

@@ -23,7 +23,8 @@ func TestDelayedRetryIsNotApplied(t *testing.T) {
 		for _, delay := range []uint64{0, results.Window - 1000, results.Window, results.Window + 1, 2 * results.Window} {
 			m := newMachine(t)
 			at := func(receivedAt, clock uint64) Result {
-				cmd, err := encodeTxn(kv.Txn{Then: []kv.Op{{Kind: kv.OpIncr, Key: "n", By: 1}}, Once: kv.Idempotency{Key: "k"}}, receivedAt)
+				incr := kv.Txn{Then: []kv.Op{{Kind: kv.OpIncr, Key: "n", By: 1}}, Once: kv.Idempotency{Key: "k"}}
+				cmd, err := encodeTxn(incr, receivedAt)
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -35,8 +35,8 @@ func CheckShellLine(ctx context.Context, line string, environ []string, args ...
 		cmd := exec.CommandContext(ctx, "/bin/sh", args...)
 		cmd.Env = environ
 		out, err := cmd.CombinedOutput()
-		if err != nil {
-			return fmt.Errorf("%s (%w)", bytes.TrimSpace(out), err)
+		if err != nil { // not wrapped: the exit code of a check is not that of the command
+			return fmt.Errorf("%s (%s)", bytes.TrimSpace(out), err.Error())
 		}
 		return nil
 	}

@@ -3,7 +3,9 @@
 package rolling
 
 import (
+	"errors"
 	"os"
+	"os/exec"
 	"strings"
 	"testing"
 
@@ -60,6 +62,9 @@ func TestCommandIsCheckedAndNotRun(t *testing.T) {
 		err := Command{Line: line, Environ: environ}.Check(t.Context(), "", []Server{{ID: "n1"}, {ID: "n2"}})
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", line, err, want)
+		}
+		if _, ran := errors.AsType[*exec.ExitError](err); ran {
+			t.Errorf("%s: the exit code of the check would pass for that of the command", line)
 		}
 		if os.Remove("ran") == nil {
 			t.Errorf("%s: the check has run a program", line)

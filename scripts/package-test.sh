@@ -28,13 +28,14 @@ versions_sort_as_their_commits() {
 
 # releases VERSION… prints the address of a module proxy that knows these versions of Go.
 releases() {
-  local proxy version name
+  local proxy dir version name module=golang.org/toolchain
   proxy=$(mktemp -d -p "$work")
-  mkdir -p "$proxy/golang.org/toolchain/@v"
+  dir=$proxy/$module/@v
+  mkdir -p "$dir"
   for version; do
     name=v0.0.1-go$version.linux-amd64
-    echo "$name" >>"$proxy/golang.org/toolchain/@v/list"
-    echo "{\"Version\": \"$name\"}" >"$proxy/golang.org/toolchain/@v/$name.info"
+    echo "$name" >>"$dir/list"
+    echo "{\"Version\": \"$name\"}" >"$dir/$name.info"
   done
   echo "file://$proxy"
 }

@@ -170,6 +170,9 @@ func (c *Cluster) Diagnose(ctx context.Context) {
 	}
 	slices.SortFunc(servers, func(a, b examination) int { return strings.Compare(a.name, b.name) })
 	d := diagnose(servers)
+	if err := c.CheckOnlyVoter(ctx); err != nil {
+		d.text = "no leader: " + err.Error()
+	}
 	c.diagnosis.Store(&d)
 	if d.replaced && c.warn.Allow("replaced") {
 		c.log.Warn("this node's cluster has been replaced", "why", d.text)

@@ -1,7 +1,9 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 
@@ -33,6 +35,33 @@ func (c *Cluster) runHasten(ctx context.Context) {
 			c.cfg.Hasten()
 		}
 	}
+}
+
+// CheckOnlyVoter returns an error if this node is the only voter, and must not lead. It takes at most statusTimeout.
+//
+// Invariant (ask before voting): an only voter needs no other vote, so Raft lets it lead on a disk that has gone back
+// in time. So it first asks all nodes of its cluster that it knows or sees. Only it can have committed what they have.
+func (c *Cluster) CheckOnlyVoter(ctx context.Context) error {
+	if len(c.Voters()) != 1 {
+		return nil
+	}
+	servers := slices.Clone(c.cfg.Consensus.Configuration())
+	members := max(len(servers), len(c.cfg.Directory.Records())) // with the removed ones, which may still be in join
+	if err := c.form.CheckLoneFounder(members); err != nil {
+		return err
+	}
+	for _, p := range c.gossip.Alive() {
+		if p.ClusterID == c.ClusterID() && !c.inConfiguration(p.ServerID) {
+			servers = append(servers, roster.Server{ID: p.ServerID})
+		}
+	}
+	return cmp.Or(forEach(ctx, servers, func(ctx context.Context, s roster.Server) error {
+		if st, _ := c.askStatus(ctx, s.ID, statusTimeout); st.AppliedIndex <= c.cfg.Consensus.LastIndex() {
+			return nil
+		}
+		return fmt.Errorf("this node's disk has gone back in time, and %[1]s has later writes. Start the other voters. "+
+			"If there are none, run sett node recover on %[1]s, or empty it to give up those writes", c.nameOf(s.ID))
+	})...)
 }
 
 // leaderlessQuorum reports whether a quorum of the voters responds, and none of those leads.

@@ -18,7 +18,7 @@ func (n *Node) openConsensus(l net.Listener) (err error) {
 		ServerID: n.identity.ServerID, Streams: n.port.Streams(peer.Raft),
 		Logs: n.logs.Logs(), Stable: n.logs.Stable(), Snapshots: n.store.Raft(), FSM: fsm.RaftFSM{FSM: n.fsm},
 		Envelope: n.fsm, LeaderCommand: n.leaderCommand, FoundingCommands: n.foundingCommands, Resolve: n.resolve,
-		HeartbeatTimeout: n.opts.HeartbeatTimeout,
+		HeartbeatTimeout: n.opts.HeartbeatTimeout, CheckOwnVote: n.checkOwnVote,
 		SnapshotInterval: n.cfg.SnapshotInterval, SnapshotThreshold: n.cfg.SnapshotThreshold,
 		SnapshotThresholdBytes: n.cfg.SnapshotThresholdBytes, TrailingLogsBytes: n.cfg.TrailingLogsBytes,
 		// consensus treats 0 as its default, so pass at least 1. That keeps no more log than 0 would, because the
@@ -50,6 +50,15 @@ func (n *Node) resolve(serverID string) (string, bool) {
 	}
 	addr := n.cluster.Target(serverID).Addr
 	return addr, addr != ""
+}
+
+func (n *Node) checkOwnVote(ctx context.Context) error {
+	select {
+	case <-n.assembled:
+		return n.cluster.CheckOnlyVoter(ctx)
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // foundingCommands runs only after leaderCommand has succeeded, so the replica exists.

@@ -49,6 +49,9 @@ type Config struct {
 	// FoundingCommands is called after the leader has applied that command. If it returns commands, the leader commits them
 	// in one entry, and is ready only afterwards. It may be nil.
 	FoundingCommands func(ctx context.Context) [][]byte
+	// CheckOwnVote, if not nil, is called before this server votes for itself. After an error the server stands again
+	// when the election has timed out. raft handles no message during the call.
+	CheckOwnVote func(ctx context.Context) error
 	// Resolve returns the current address of a server. If it is nil or ok is false, the address in the Raft
 	// configuration is used.
 	Resolve func(serverID string) (addr string, ok bool)

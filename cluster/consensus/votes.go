@@ -43,8 +43,14 @@ var errStaleQuorum = errors.New("the voters may have changed during this electio
 
 // Set implements raft.StableStore. After the candidate of a vote it stores the vote's term.
 func (s *votes) Set(key, val []byte) error {
-	if string(key) == keyVoteCandidate && string(val) == s.c.cfg.ServerID && s.c.staleQuorum.Swap(false) {
+	own := string(key) == keyVoteCandidate && string(val) == s.c.cfg.ServerID
+	if own && s.c.staleQuorum.Swap(false) {
 		return errStaleQuorum
+	}
+	if own && s.c.cfg.CheckOwnVote != nil {
+		if err := s.c.cfg.CheckOwnVote(s.c.ctx); err != nil {
+			return err
+		}
 	}
 	if err := s.StableStore.Set(key, val); err != nil || string(key) != keyVoteCandidate {
 		return err

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -164,6 +165,20 @@ func (f *Formation) view() view {
 		v.peers = slices.DeleteFunc(v.peers, func(p gossip.Sighting) bool { return p.ClusterID != "" })
 	}
 	return v
+}
+
+// CheckLoneFounder returns an error if this node has formed its cluster alone, its join names more nodes than the
+// members on its disk, and no majority of join responds. The disk may then be from before the cluster grew.
+func (f *Formation) CheckLoneFounder(members int) error {
+	if len(f.state.Founders()) != 1 || f.cfg.BootstrapExpect == 1 || f.cfg.StandsIn {
+		return nil
+	}
+	l, named := f.gossip.JoinList(), len(f.cfg.Join)
+	if l.OnlySelf() || !l.Untried && (named <= members || 1+len(l.Nodes) >= quorum(named)) {
+		return nil
+	}
+	return fmt.Errorf("this node is the only voter on its disk, which may be older than the nodes in its join: "+
+		"start %s, or remove them from join", strings.Join(l.Absent, ", "))
 }
 
 func (f *Formation) report(err error) {

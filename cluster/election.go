@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -47,21 +46,33 @@ func (c *Cluster) CheckOnlyVoter(ctx context.Context) error {
 	}
 	servers := slices.Clone(c.cfg.Consensus.Configuration())
 	members := max(len(servers), len(c.cfg.Directory.Records())) // with the removed ones, which may still be in join
-	if err := c.form.CheckLoneFounder(members); err != nil {
-		return err
-	}
+	// First, so that each node that counts as present is also asked.
+	absent := c.form.CheckLoneFounder(members)
 	for _, p := range c.gossip.Alive() {
 		if p.ClusterID == c.ClusterID() && !c.inConfiguration(p.ServerID) {
 			servers = append(servers, roster.Server{ID: p.ServerID})
 		}
 	}
-	return cmp.Or(forEach(ctx, servers, func(ctx context.Context, s roster.Server) error {
-		if st, _ := c.askStatus(ctx, s.ID, statusTimeout); st.AppliedIndex <= c.cfg.Consensus.LastIndex() {
-			return nil
+	for _, w := range forEach(ctx, servers, func(ctx context.Context, s roster.Server) laterWrites {
+		st, _ := c.askStatus(ctx, s.ID, statusTimeout) // without a response the index is 0
+		return laterWrites{c.nameOf(s.ID), st.AppliedIndex}
+	}) {
+		if w.index > c.cfg.Consensus.LastIndex() {
+			c.ahead.Store(&w)
 		}
+	}
+	if w := c.ahead.Load(); w != nil && w.index > c.cfg.Consensus.LastIndex() {
 		return fmt.Errorf("this node's disk has gone back in time, and %[1]s has later writes. Start the other voters. "+
-			"If there are none, run sett node recover on %[1]s, or empty it to give up those writes", c.nameOf(s.ID))
-	})...)
+			"If there are none, stop this node, and then either run sett node recover on %[1]s and empty this node, "+
+			"or empty %[1]s to give up those writes", w.node)
+	}
+	return absent
+}
+
+// laterWrites says that a node has applied the log up to index. That stays true when the node stops responding.
+type laterWrites struct {
+	node  string
+	index uint64
 }
 
 // leaderlessQuorum reports whether a quorum of the voters responds, and none of those leads.

@@ -173,7 +173,9 @@ func (f *Formation) CheckLoneFounder(members int) error {
 	if len(f.state.Founders()) != 1 || f.cfg.BootstrapExpect == 1 || f.cfg.StandsIn {
 		return nil
 	}
-	l, named := f.gossip.JoinList(), len(f.cfg.Join)
+	l := f.gossip.JoinList()
+	// One name may lead to many nodes. One that does not resolve may be this node's own.
+	named := max(len(f.cfg.Join), 1+len(l.Nodes)+len(l.Absent)-l.Unresolved)
 	if l.OnlySelf() || !l.Untried && (named <= members || 1+len(l.Nodes) >= quorum(named)) {
 		return nil
 	}

@@ -8,6 +8,8 @@ type JoinList struct {
 	Nodes   []Sighting // the other nodes that gossip sees there
 	Absent  []string   // the addresses at which it sees none
 	Untried bool       // the first attempt at one of them has not ended
+	// Unresolved is how many of Absent are names without an IP address.
+	Unresolved int
 }
 
 // OnlySelf reports whether the list leads to no other node, running or not.
@@ -37,6 +39,9 @@ func (g *Gossip) JoinList() JoinList {
 				l.Absent = append(l.Absent, addr+" at "+r.ip)
 			default:
 				l.Absent = append(l.Absent, addr)
+			}
+			if r.ip == "" {
+				l.Unresolved++
 			}
 			l.Untried = l.Untried || r.gossipAddr == "" && r.err == nil
 		}

@@ -39,7 +39,7 @@ func awaitRefusal(t *testing.T, c *Cluster, n *Node, reason string) {
 	})
 }
 
-// growAndRevert adds second, writes the key "later", stops both nodes, and puts the founder's disk back.
+// growAndRevert starts second, writes the key "later", stops both nodes, and puts the founder's disk back.
 func growAndRevert(t *testing.T, c *Cluster, founder, second *Node) {
 	t.Helper()
 	saved := t.TempDir() + "/saved"
@@ -57,14 +57,20 @@ func growAndRevert(t *testing.T, c *Cluster, founder, second *Node) {
 // A founder starts first, on its disk from before the cluster grew. It must wait, and then get the later writes.
 func TestRevertedFounderWaitsForItsJoin(t *testing.T) {
 	t.Parallel()
-	c, founder, second := loneFounder(t)
-	growAndRevert(t, c, founder, second)
-	must(t, founder.Start())
-	awaitRefusal(t, c, founder, "start "+second.cfg.GossipAddr+", or remove them from join")
-	must(t, second.Start())
-	a := c.insist(founder, Request{Method: http.MethodGet, Path: "/v1/kv/later"})
-	if got := fmt.Sprint(a.Status, " ", string(a.Body)); got != "200 v" {
-		t.Fatalf("the founder responds with %s", got)
+	for first, name := range []string{"both in join", "only the other in join"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c, founder, second := loneFounder(t)
+			founder.cfg.Join = founder.cfg.Join[first:]
+			growAndRevert(t, c, founder, second)
+			must(t, founder.Start())
+			awaitRefusal(t, c, founder, "start "+second.cfg.GossipAddr+", or remove them from join")
+			must(t, second.Start())
+			a := c.insist(founder, Request{Method: http.MethodGet, Path: "/v1/kv/later"})
+			if got := fmt.Sprint(a.Status, " ", string(a.Body)); got != "200 v" {
+				t.Fatalf("the founder responds with %s", got)
+			}
+		})
 	}
 }
 
@@ -73,10 +79,22 @@ func TestRevertedOnlyVoterDoesNotLeadBesideItsReplica(t *testing.T) {
 	t.Parallel()
 	c, founder, replica := loneFounder(t)
 	replica.cfg.Nonvoter = true
+	must(t, replica.Start())
+	c.AwaitReady(time.Minute) // the older disk knows the replica, so join keeps nobody waiting
+	must(t, replica.Stop())
 	growAndRevert(t, c, founder, replica)
 	must(t, replica.Start(), founder.Start())
 	awaitRefusal(t, c, founder, "has gone back in time, and "+replica.ID+" has later writes")
-	must(t, replica.Stop(), os.RemoveAll(replica.cfg.DataDir), replica.Start()) // gives up those writes
+	must(t, replica.Stop())
+	elections := founder.Running().Consensus().Term() + 2
+	c.Await(time.Minute, "two more elections without the replica", func() error {
+		awaitRefusal(t, c, founder, "has later writes")
+		if term := founder.Running().Consensus().Term(); term <= elections {
+			return fmt.Errorf("the term is %d", term)
+		}
+		return nil
+	})
+	must(t, founder.Stop(), os.RemoveAll(replica.cfg.DataDir), replica.Start(), founder.Start()) // gives up those writes
 	c.AwaitReady(time.Minute)
 }
 

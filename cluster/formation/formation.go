@@ -174,9 +174,11 @@ func (f *Formation) CheckLoneFounder(members int) error {
 		return nil
 	}
 	l := f.gossip.JoinList()
-	// One name may lead to many nodes. One that does not resolve may be this node's own.
-	named := max(len(f.cfg.Join), 1+len(l.Nodes)+len(l.Absent)-l.Unresolved)
-	if l.OnlySelf() || !l.Untried && (named <= members || 1+len(l.Nodes) >= quorum(named)) {
+	named := len(l.Nodes) + len(l.Absent) // one name may lead to many nodes
+	if l.Self {
+		named++ // otherwise an absent address may be this node's former one, or its name while DNS is down
+	}
+	if !l.Untried && (named <= members || 1+len(l.Nodes) >= quorum(named)) {
 		return nil
 	}
 	return fmt.Errorf("this node is the only voter on its disk, which may be older than the nodes in its join: "+

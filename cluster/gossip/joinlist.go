@@ -8,8 +8,7 @@ type JoinList struct {
 	Nodes   []Sighting // the other nodes that gossip sees there
 	Absent  []string   // the addresses at which it sees none
 	Untried bool       // the first attempt at one of them has not ended
-	// Unresolved is how many of Absent are names without an IP address.
-	Unresolved int
+	Self    bool       // one of the addresses leads to this node
 }
 
 // OnlySelf reports whether the list leads to no other node, running or not.
@@ -40,12 +39,10 @@ func (g *Gossip) JoinList() JoinList {
 			default:
 				l.Absent = append(l.Absent, addr)
 			}
-			if r.ip == "" {
-				l.Unresolved++
-			}
 			l.Untried = l.Untried || r.gossipAddr == "" && r.err == nil
 		}
 	}
+	l.Self = reached[g.Addr()]
 	delete(reached, g.Addr()) // gossip may remember an earlier server there
 	l.Nodes = slices.DeleteFunc(alive, func(p Sighting) bool { return !reached[p.GossipAddr] })
 	l.Untried = l.Untried || len(g.Alive()) > known // an attempt has ended meanwhile, and Nodes lacks its result

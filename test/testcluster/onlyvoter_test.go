@@ -57,21 +57,26 @@ func growAndRevert(t *testing.T, c *Cluster, founder, second *Node) {
 // A founder starts first, on its disk from before the cluster grew. It must wait, and then get the later writes.
 func TestRevertedFounderWaitsForItsJoin(t *testing.T) {
 	t.Parallel()
-	for first, name := range []string{"both in join", "only the other in join"} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			c, founder, second := loneFounder(t)
-			founder.cfg.Join = founder.cfg.Join[first:]
-			growAndRevert(t, c, founder, second)
-			must(t, founder.Start())
-			awaitRefusal(t, c, founder, "start "+second.cfg.GossipAddr+", or remove them from join")
-			must(t, second.Start())
-			a := c.insist(founder, Request{Method: http.MethodGet, Path: "/v1/kv/later"})
-			if got := fmt.Sprint(a.Status, " ", string(a.Body)); got != "200 v" {
-				t.Fatalf("the founder responds with %s", got)
-			}
-		})
+	c, founder, second := loneFounder(t)
+	growAndRevert(t, c, founder, second)
+	must(t, founder.Start())
+	awaitRefusal(t, c, founder, "start "+second.cfg.GossipAddr+", or remove them from join")
+	must(t, second.Start())
+	a := c.insist(founder, Request{Method: http.MethodGet, Path: "/v1/kv/later"})
+	if got := fmt.Sprint(a.Status, " ", string(a.Body)); got != "200 v" {
+		t.Fatalf("the founder responds with %s", got)
 	}
+}
+
+// A single node has moved, and its join has only its former address.
+func TestMovedFounderDoesNotWaitForItself(t *testing.T) {
+	t.Parallel()
+	c := StartWith(t, 1, seedOf(t), FastElections)
+	n := c.Nodes[0]
+	must(t, n.Stop())
+	n.cfg.BootstrapExpect, n.cfg.GossipAddr, n.cfg.GossipAdvertise = 0, c.spareGossip, c.spareGossip
+	must(t, n.Start())
+	put(t, c, n, "k", "v")
 }
 
 // The only voter returns on an older disk, beside a replica that has the later writes.

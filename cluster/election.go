@@ -41,7 +41,7 @@ func (c *Cluster) runHasten(ctx context.Context) {
 // Invariant (ask before voting): an only voter needs no other vote, so Raft lets it lead on a disk that has gone back
 // in time. So it first asks all nodes of its cluster that it knows or sees. Only it can have committed what they have.
 func (c *Cluster) CheckOnlyVoter(ctx context.Context) error {
-	if len(c.Voters()) != 1 {
+	if voters := c.Voters(); len(voters) != 1 || voters[0].ID != c.cfg.ServerID {
 		return nil
 	}
 	servers := slices.Clone(c.cfg.Consensus.Configuration())

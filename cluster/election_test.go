@@ -30,3 +30,22 @@ func TestQuorumWithoutLeaderHastensTheElection(t *testing.T) {
 		return hastened.Load()
 	})
 }
+
+// A replica may lag behind any node. Only for the voter does that mean that its disk has gone back in time.
+func TestOnlyTheVoterMustHaveAllWrites(t *testing.T) {
+	t.Parallel()
+	r := newFakeRaft()
+	ahead := func(c *Config) { c.Status = func() Status { return Status{AppliedIndex: 1000} } }
+	voter := form(t, r, 1, ahead)[0]
+	replica := startNode(t, r, "replica", func(c *Config) {
+		joining(voter)(c)
+		ahead(c)
+		c.Nonvoter = true
+	})
+	eventually(t, "the replica is a member, and the voter sees later writes", func() bool {
+		return replica.inConfiguration(replica.id()) && voter.CheckOnlyVoter(t.Context()) != nil
+	})
+	if err := replica.CheckOnlyVoter(t.Context()); err != nil {
+		t.Errorf("the replica says: %v", err)
+	}
+}

@@ -113,17 +113,20 @@ func (c *cluster) replaceLeaders(lose func(leader *node) (back func())) {
 func (c *cluster) firstWrite(dead *node) time.Time {
 	c.t.Helper()
 	ctx, cancel := context.WithCancel(c.within(30 * time.Second))
+	// A canceled write may close a pooled connection, and so fail the caller's next request.
+	var writers sync.WaitGroup
+	defer writers.Wait()
 	defer cancel()
 	acked := make(chan time.Time, len(c.Nodes))
 	for _, n := range c.others(dead) {
-		go func() {
+		writers.Go(func() {
 			for ctx.Err() == nil {
 				if c.put(ctx, n) == nil {
 					acked <- time.Now()
 					return
 				}
 			}
-		}()
+		})
 	}
 	select {
 	case at := <-acked:

@@ -174,7 +174,8 @@ func (f *Formation) CheckLoneFounder(members int) error {
 		return nil
 	}
 	l := f.gossip.JoinList()
-	named := len(l.Nodes) + len(l.Absent) // one name may lead to many nodes
+	// One name may lead to many nodes. The members of other clusters have no writes of this one.
+	named := len(l.Nodes) + len(l.Absent) - len(f.gossip.Discovery().OtherClusters)
 	if l.Self {
 		named++ // otherwise an absent address may be this node's former one, or its name while DNS is down
 	}

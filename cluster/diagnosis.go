@@ -158,7 +158,7 @@ func (c *Cluster) runDiagnosis(ctx context.Context) {
 }
 
 // Diagnose examines the other servers if this node is a member that knows no leader, and updates the result of WhyNoLeader.
-// It takes at most ReportTimeout.
+// It takes at most ReportTimeout, and statusTimeout more on an only voter.
 func (c *Cluster) Diagnose(ctx context.Context) {
 	if c.cfg.Consensus.Leader() != "" || c.Removed() || !c.inConfiguration(c.cfg.ServerID) {
 		c.diagnosis.Store(nil)

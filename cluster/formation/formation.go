@@ -174,8 +174,7 @@ func (f *Formation) CheckLoneFounder(members int) error {
 		return nil
 	}
 	l := f.gossip.JoinList()
-	// One name may lead to many nodes. The members of other clusters have no writes of this one.
-	named := len(l.Nodes) + len(l.Absent) - len(f.gossip.Discovery().OtherClusters)
+	named := len(l.Nodes) + len(l.Silent) // the members of other clusters have no writes of this one
 	if l.Self {
 		named++ // otherwise an absent address may be this node's former one, or its name while DNS is down
 	}
@@ -183,7 +182,7 @@ func (f *Formation) CheckLoneFounder(members int) error {
 		return nil
 	}
 	return fmt.Errorf("this node is the only voter on its disk, which may be older than the nodes in its join: "+
-		"start %s, or remove them from join", strings.Join(l.Absent, ", "))
+		"start %s, or remove them from join", strings.Join(l.Silent, ", "))
 }
 
 func (f *Formation) report(err error) {

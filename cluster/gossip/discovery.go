@@ -1,7 +1,6 @@
 package gossip
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/settkv/sett/internal/network"
@@ -40,9 +39,8 @@ func (g *Gossip) hostsInJoin() map[string]string {
 }
 
 func (g *Gossip) otherClustersInJoin() (addrs []string) {
-	foreign := func(r joinResult) bool { return errors.As(r.err, new(otherClusterError)) }
 	for _, addr := range g.missing() {
-		if slices.Contains(g.cfg.Join, addr) && slices.ContainsFunc(g.joins.ofOneFamily(addr), foreign) {
+		if slices.Contains(g.cfg.Join, addr) && slices.ContainsFunc(g.joins.ofOneFamily(addr), joinResult.foreign) {
 			addrs = append(addrs, network.WithoutLogin(addr))
 		}
 	}

@@ -7,6 +7,7 @@ type JoinList struct {
 	Given   bool       // the setting is not empty
 	Nodes   []Sighting // the other nodes that gossip sees there
 	Absent  []string   // the addresses at which it sees none
+	Silent  []string   // those of Absent that don't lead to another cluster either
 	Untried bool       // the first attempt at one of them has not ended
 	Self    bool       // one of the addresses leads to this node
 }
@@ -31,15 +32,19 @@ func (g *Gossip) JoinList() JoinList {
 		}
 		results := g.joins.ofOneFamily(addr)
 		for _, r := range results {
-			switch {
-			case g.seesAt(r.gossipAddr):
-				reached[r.gossipAddr] = true
-			case len(results) > 1:
-				l.Absent = append(l.Absent, addr+" at "+r.ip)
-			default:
-				l.Absent = append(l.Absent, addr)
-			}
 			l.Untried = l.Untried || r.gossipAddr == "" && r.err == nil
+			if g.seesAt(r.gossipAddr) {
+				reached[r.gossipAddr] = true
+				continue
+			}
+			name := addr
+			if len(results) > 1 {
+				name += " at " + r.ip
+			}
+			l.Absent = append(l.Absent, name)
+			if !r.foreign() {
+				l.Silent = append(l.Silent, name)
+			}
 		}
 	}
 	l.Self = reached[g.Addr()]
@@ -47,6 +52,7 @@ func (g *Gossip) JoinList() JoinList {
 	l.Nodes = slices.DeleteFunc(alive, func(p Sighting) bool { return !reached[p.GossipAddr] })
 	l.Untried = l.Untried || len(g.Alive()) > known // an attempt has ended meanwhile, and Nodes lacks its result
 	slices.Sort(l.Absent)
+	slices.Sort(l.Silent)
 	return l
 }
 

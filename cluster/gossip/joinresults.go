@@ -21,6 +21,9 @@ type joinResult struct {
 
 func (r joinResult) failed() bool { return r.err != nil && !errors.Is(r.err, network.ErrSelf) }
 
+// foreign reports whether the address has led to a member of another cluster.
+func (r joinResult) foreign() bool { return errors.As(r.err, new(otherClusterError)) }
+
 // joinResults holds the results of runJoin. The zero value is ready, and safe for concurrent use.
 type joinResults struct {
 	mu     sync.Mutex

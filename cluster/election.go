@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -47,32 +48,43 @@ func (c *Cluster) CheckOnlyVoter(ctx context.Context) error {
 	servers := slices.Clone(c.cfg.Consensus.Configuration())
 	members := max(len(servers), len(c.cfg.Directory.Records())) // with the removed ones, which may still be in join
 	// First, so that each node that counts as present is also asked.
-	absent := c.form.CheckLoneFounder(members)
+	unsure := c.form.CheckLoneFounder(members)
 	for _, p := range c.gossip.Alive() {
 		if p.ClusterID == c.ClusterID() && !c.inConfiguration(p.ServerID) {
 			servers = append(servers, roster.Server{ID: p.ServerID})
 		}
 	}
-	for _, w := range forEach(ctx, servers, func(ctx context.Context, s roster.Server) laterWrites {
-		st, _ := c.askStatus(ctx, s.ID, statusTimeout) // without a response the index is 0
-		return laterWrites{c.nameOf(s.ID), st.AppliedIndex}
-	}) {
-		if w.index > c.cfg.Consensus.LastIndex() {
+	for _, w := range forEach(ctx, servers, c.askWrites) {
+		if most := c.ahead.Load(); w.index > c.cfg.Consensus.LastIndex() && (most == nil || w.index > most.index) {
 			c.ahead.Store(&w)
 		}
+		unsure = cmp.Or(w.err, unsure)
 	}
 	if w := c.ahead.Load(); w != nil && w.index > c.cfg.Consensus.LastIndex() {
 		return fmt.Errorf("this node's disk has gone back in time, and %[1]s has later writes. Start the other voters. "+
 			"If there are none, stop this node, and then either run sett node recover on %[1]s and empty this node, "+
 			"or empty %[1]s to give up those writes", w.node)
 	}
-	return absent
+	return unsure
 }
 
 // laterWrites says that a node has applied the log up to index. That stays true when the node stops responding.
 type laterWrites struct {
 	node  string
 	index uint64
+	err   error // why the voter must wait for this node's response
+}
+
+// askWrites asks a server how far it is. Only a server that this node's disk knows may stay silent, because any other
+// may have joined after that disk was copied.
+func (c *Cluster) askWrites(ctx context.Context, s roster.Server) laterWrites {
+	st, err := c.askStatus(ctx, s.ID, statusTimeout) // without a response the index is 0
+	w := laterWrites{node: c.nameOf(s.ID), index: st.AppliedIndex}
+	if _, recorded := c.cfg.Directory.Record(s.ID); err != nil && !recorded && !c.inConfiguration(s.ID) {
+		w.err = fmt.Errorf("this node's disk knows nothing of %[1]s, which may have later writes and does not respond: "+
+			"let this node reach the Raft port of %[1]s", w.node)
+	}
+	return w
 }
 
 // leaderlessQuorum reports whether a quorum of the voters responds, and none of those leads.

@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -48,4 +50,22 @@ func TestOnlyTheVoterMustHaveAllWrites(t *testing.T) {
 	if err := replica.CheckOnlyVoter(t.Context()); err != nil {
 		t.Errorf("the replica says: %v", err)
 	}
+}
+
+// The remedy is to recover the named node, so any other would lose writes.
+func TestOnlyVoterNamesTheNodeWithMostWrites(t *testing.T) {
+	t.Parallel()
+	r := newFakeRaft()
+	voter := form(t, r, 1)[0]
+	for _, index := range []uint64{1000, 3000, 2000} {
+		replica := startNode(t, r, fmt.Sprint("at-", index), func(c *Config) {
+			joining(voter)(c)
+			c.Nonvoter = true
+			c.Status = func() Status { return Status{AppliedIndex: index} }
+		})
+		eventually(t, "the replica is a member", func() bool { return replica.inConfiguration(replica.id()) })
+	}
+	eventually(t, "the voter names the replica that is furthest ahead", func() bool {
+		return strings.Contains(fmt.Sprint(voter.CheckOnlyVoter(t.Context())), "at-3000 has later writes")
+	})
 }

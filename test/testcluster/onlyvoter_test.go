@@ -68,6 +68,20 @@ func TestRevertedFounderWaitsForItsJoin(t *testing.T) {
 	}
 }
 
+// Gossip sees the node with the later writes, but no call to it succeeds, as on a slow link.
+func TestRevertedFounderWaitsForNodeThatItSees(t *testing.T) {
+	t.Parallel()
+	c, founder, second := loneFounder(t)
+	growAndRevert(t, c, founder, second)
+	c.Net.Reject(founder.ID, second.ID)
+	must(t, second.Start(), founder.Start())
+	awaitRefusal(t, c, founder, "knows nothing of "+second.ID)
+	c.Net.Heal()
+	if a := c.insist(founder, Request{Method: http.MethodGet, Path: "/v1/kv/later"}); string(a.Body) != "v" {
+		t.Fatalf("the founder responds with %s", a)
+	}
+}
+
 // A single node has moved, and its join has only its former address.
 func TestMovedFounderDoesNotWaitForItself(t *testing.T) {
 	t.Parallel()
@@ -103,12 +117,15 @@ func TestRevertedOnlyVoterDoesNotLeadBesideItsReplica(t *testing.T) {
 	c.AwaitReady(time.Minute)
 }
 
-// The founder's join still names a node that is down, and later removed.
+// The founder's join still names a node that is cut off, then down, and later removed.
 func TestOnlyVoterLeadsWithoutTheMembersThatItKnows(t *testing.T) {
 	t.Parallel()
 	c, founder, second := loneFounder(t)
 	must(t, second.Start())
 	c.AwaitReady(time.Minute)
+	c.Net.Reject(founder.ID, second.ID)
+	must(t, founder.Stop(), founder.Start())
+	put(t, c, founder, "k", "cut off")
 	must(t, second.Stop(), founder.Stop(), founder.Start())
 	put(t, c, founder, "k", "down")
 	c.insist(founder, Request{Method: http.MethodDelete, Path: "/v1/cluster/members/" + second.ID})

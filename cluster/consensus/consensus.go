@@ -50,7 +50,7 @@ type Config struct {
 	// in one entry, and is ready only afterwards. It may be nil.
 	FoundingCommands func(ctx context.Context) [][]byte
 	// CheckOwnVote, if not nil, is called before this server votes for itself. After an error the server stands again
-	// when the election has timed out. raft handles no message during the call.
+	// after a longer timeout. raft handles no message during the call.
 	CheckOwnVote func(ctx context.Context) error
 	// Resolve returns the current address of a server. If it is nil or ok is false, the address in the Raft
 	// configuration is used.
@@ -155,6 +155,7 @@ type Consensus struct {
 	resigned  atomic.Pointer[resignation] // see Resign
 
 	staleQuorum atomic.Bool // this server is a candidate, and has taken entries or a snapshot; see votes
+	refused     atomic.Bool // see refusedElections
 
 	survey     survey
 	lostWrites atomic.Bool // see checkLeader

@@ -238,16 +238,21 @@ func (t *transport) timeOut() {
 // networks need them to finish an election. It must not be called concurrently.
 func (c *Consensus) Hasten() {
 	changed := c.LeaderChanged()
-	usual := c.raft.ReloadableConfig()
-	short := usual
-	short.HeartbeatTimeout, short.ElectionTimeout = c.cfg.LeaseTimeout, c.cfg.LeaseTimeout
-	if c.Leader() != "" || c.raft.ReloadConfig(short) != nil {
+	if c.Leader() != "" {
 		return
 	}
+	c.setTimeouts(c.cfg.LeaseTimeout, c.cfg.LeaseTimeout)
 	select {
 	case <-changed:
 	case <-time.After(2 * c.cfg.ElectionTimeout):
 	case <-c.ctx.Done():
 	}
-	_ = c.raft.ReloadConfig(usual) // raft has accepted it before
+	c.setTimeouts(c.cfg.HeartbeatTimeout, c.cfg.ElectionTimeout)
+}
+
+// setTimeouts changes raft's timeouts. raft accepts them if LeaseTimeout <= heartbeat <= election.
+func (c *Consensus) setTimeouts(heartbeat, election time.Duration) {
+	timeouts := c.raft.ReloadableConfig()
+	timeouts.HeartbeatTimeout, timeouts.ElectionTimeout = heartbeat, election
+	_ = c.raft.ReloadConfig(timeouts)
 }

@@ -57,6 +57,9 @@ func (c *Consensus) runObserver(observer *raft.Observer, observed <-chan raft.Ob
 				if last = id; id != "" {
 					c.leadersSeen.Add(1)
 				}
+				if id != "" && c.refused.Swap(false) {
+					c.setTimeouts(c.cfg.HeartbeatTimeout, c.cfg.ElectionTimeout)
+				}
 				c.leaderChanged.signal()
 			}
 		case <-c.ctx.Done():

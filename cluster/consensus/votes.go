@@ -39,6 +39,10 @@ func (s *votes) SetUint64(key []byte, val uint64) error {
 	return s.StableStore.SetUint64(key, val)
 }
 
+// refusedElections lengthens the elections of a server that may not vote for itself, until it knows a leader. raft raises
+// the term for each, so at the usual pace the server would depose every leader of the others before it can follow one.
+const refusedElections = 4
+
 var errStaleQuorum = errors.New("the voters may have changed during this election; this server will stand again")
 
 // Set implements raft.StableStore. After the candidate of a vote it stores the vote's term.
@@ -49,6 +53,9 @@ func (s *votes) Set(key, val []byte) error {
 	}
 	if own && s.c.cfg.CheckOwnVote != nil {
 		if err := s.c.cfg.CheckOwnVote(s.c.ctx); err != nil {
+			<-s.c.trans.ready
+			s.c.setTimeouts(s.c.cfg.HeartbeatTimeout, refusedElections*s.c.cfg.ElectionTimeout)
+			s.c.refused.Store(true)
 			return err
 		}
 	}

@@ -1,7 +1,9 @@
 package consensus
 
 import (
+	"context"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -152,5 +154,31 @@ func TestFormerCandidateTakesOverTheLeadership(t *testing.T) {
 		tc.start("b")
 		tell(n, &raft.TimeoutNowRequest{RPCHeader: headerOf("a")}, nil)
 		tc.until("the server leads", n.c.IsLeader)
+	})
+}
+
+// Each election raises the term, which deposes the leader of the others. That one's successor needs time to get through.
+func TestRefusedVoterStandsLessOften(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		const refusals = 4
+		var asked atomic.Int32
+		began := time.Now()
+		tc := newCluster(t, 1, func(_ string, cfg *Config) {
+			cfg.CheckOwnVote = func(context.Context) error {
+				if asked.Add(1) <= refusals {
+					return errCrashed
+				}
+				return nil
+			}
+		})
+		c := tc.leader().c
+		// The clock is simulated. The timer of the first election was set before its refusal.
+		if took, least := time.Since(began), (refusals-1)*4*c.cfg.ElectionTimeout; took < least {
+			t.Errorf("%d refused elections took %v, want at least %v", refusals, took, least)
+		}
+		tc.until("the usual timeout", func() bool {
+			return c.raft.ReloadableConfig().ElectionTimeout == c.cfg.ElectionTimeout
+		})
 	})
 }

@@ -28,6 +28,18 @@ func TestGuessesLeadToRollingRestore(t *testing.T) {
 	}
 }
 
+func TestDirectoryOfAnotherClusterReplacesNoKeys(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	earlier, later := newOperator(t, dir), newOperator(t, dir)
+	earlier.do("put day monday", "snapshot rolling DIR", "restore DIR")
+	later.do("restore DIR", "put day tuesday") // it was empty
+	file := later.run("restore DIR --yes", exitOther, `another cluster.*name the file (\S+)`)[1]
+	later.run("get day", exitDone, "tuesday")
+	later.do("restore --yes " + file)
+	later.run("get day", exitDone, "monday")
+}
+
 // keepCounting increments a key until verify is called, which checks that no acknowledged increment is lost.
 func keepCounting(t *testing.T, cl *client.Client) (verify func()) {
 	ctx, stop := context.WithCancel(t.Context())

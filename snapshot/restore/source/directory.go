@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"time"
 
 	"github.com/settkv/sett/internal/format"
@@ -96,11 +97,15 @@ func (o *opener) openDirectory(ctx context.Context, dir string) (restore.Source,
 }
 
 func (o *opener) openRolled(ctx context.Context, dir string) (restore.Source, error) {
-	file, err := NewestRolled(ctx, dir, o.Secret)
+	newest, err := NewestRolled(ctx, dir, o.Secret)
 	if err != nil {
 		return nil, err
 	}
-	if file != "" {
+	if newest != nil {
+		file := filepath.Join(dir, newest.Name)
+		if err := o.checkRolled(ctx, newest, file); err != nil {
+			return nil, err
+		}
 		o.Report.Note("the newest backup is " + input.Printable(file))
 		o.Addresses = []string{file}
 	}

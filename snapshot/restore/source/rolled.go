@@ -5,31 +5,31 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/kv/input"
+	"github.com/settkv/sett/snapshot/restore"
 )
 
 // rolledName matches the files of sett snapshot rolling, and captures the revision.
 var rolledName = regexp.MustCompile(`.-(\d+)` + regexp.QuoteMeta(Suffix) + `$`)
 
-// NewestRolled returns the path of the newest backup in a directory of sett snapshot rolling, or "" for any other
-// directory. secret may be nil.
-func NewestRolled(ctx context.Context, dir string, secret *backup.Secret) (string, error) {
+// NewestRolled returns the newest backup in a directory of sett snapshot rolling, or nil for any other directory.
+// secret may be nil.
+func NewestRolled(ctx context.Context, dir string, secret *backup.Secret) (*Listed, error) {
 	entries, err := os.ReadDir(dir)
 	rolled := func(e os.DirEntry) bool { return rolledName.MatchString(e.Name()) }
 	foreign := func(e os.DirEntry) bool { return strings.HasSuffix(e.Name(), Suffix) && !rolled(e) }
 	if err != nil || !slices.ContainsFunc(entries, rolled) || slices.ContainsFunc(entries, foreign) {
-		return "", err
+		return nil, err
 	}
 	list, err := List(ctx, dir, secret)
 	list = slices.DeleteFunc(list, func(b *Listed) bool { return !rolledName.MatchString(b.Name) })
 	if err != nil || len(list) == 0 {
-		return "", err
+		return nil, err
 	}
 	newest := slices.MaxFunc(list, func(a, b *Listed) int { return cmp.Compare(a.Revision, b.Revision) })
 	named := func(b *Listed) string { return rolledName.FindStringSubmatch(b.Name)[1] }
@@ -47,9 +47,27 @@ func NewestRolled(ctx context.Context, dir string, secret *backup.Secret) (strin
 			cause = "is of another cluster than " + input.Printable(newest.Name)
 		}
 		if cause != "" {
-			return "", fmt.Errorf("the newest backup in %s is not certain, because %s %s; name one of the files that "+
+			return nil, fmt.Errorf("the newest backup in %s is not certain, because %s %s; name one of the files that "+
 				"sett snapshot list %[1]s shows", input.Printable(dir), input.Printable(b.Name), cause)
 		}
 	}
-	return filepath.Join(dir, newest.Name), nil
+	return newest, nil
+}
+
+// checkRolled returns an error if b would replace the keys of a cluster from which it is not. A directory outlives its
+// cluster, so its name alone does not show that the user wants that.
+func (o *opener) checkRolled(ctx context.Context, b *Listed, file string) error {
+	if o.Client == nil || o.Options.Mode != restore.Replace {
+		return nil
+	}
+	info, err := o.Client.Cluster(ctx)
+	if err != nil || info.ID == b.ClusterID {
+		return err
+	}
+	s, err := o.Client.Status(ctx)
+	if err != nil || s.Keys == 0 {
+		return err
+	}
+	return fmt.Errorf("nothing was changed: the newest backup is of another cluster; "+
+		"to replace this cluster's keys with it, name the file %s", input.Printable(file))
 }

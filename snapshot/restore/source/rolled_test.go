@@ -26,13 +26,13 @@ func TestDirectoryStandsForTheNewestBackupOfItsOnlyCluster(t *testing.T) {
 	refused := func(cause string) {
 		t.Helper()
 		if got, err := NewestRolled(t.Context(), dir, nil); !strings.Contains(fmt.Sprint(err), cause) {
-			t.Errorf("got %q, %v; want an error with %q", got, err, cause)
+			t.Errorf("got %+v, %v; want an error with %q", got, err, cause)
 		}
 	}
 	want := save("lost", 10)
 	save("lost", 9)
-	if got, err := NewestRolled(t.Context(), dir, nil); got != want {
-		t.Errorf("got %q, %v", got, err)
+	if got, err := NewestRolled(t.Context(), dir, nil); err != nil || got.Name != filepath.Base(want) {
+		t.Errorf("got %+v, %v", got, err)
 	}
 	check.Must(t, os.Truncate(want, 3))
 	refused("n1-10.backup is unreadable")

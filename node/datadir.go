@@ -38,6 +38,8 @@ const (
 type dataDir struct {
 	root string
 	lock *flock.Flock
+	// opened is the directory that root named at the start. It may be nil.
+	opened os.FileInfo
 	// storeLock locks badger.path. It is nil without that setting.
 	storeLock *flock.Flock
 }
@@ -65,7 +67,17 @@ func openDataDirWith(dir string, o Options) (*dataDir, error) {
 	if !ok {
 		return nil, fmt.Errorf("data directory %s is in use by another process: stop that one, or give this node its own data-dir", dir)
 	}
-	return &dataDir{root: dir, lock: l}, nil
+	opened, _ := os.Stat(dir) // it is nil after an error
+	return &dataDir{root: dir, lock: l, opened: opened}, nil
+}
+
+// checkPlace returns an error if root names another directory by now. The stores open files by their paths, so any
+// further write, also that of a clean stop, would damage the data there.
+func (f *dataDir) checkPlace() error {
+	if now, err := os.Stat(f.root); err == nil && f.opened != nil && !os.SameFile(f.opened, now) {
+		return fmt.Errorf("data directory %s was replaced, for example by a mount: start the node again", f.root)
+	}
+	return nil
 }
 
 // checkHandedBack returns an error if etcd owns the data directory dir.

@@ -213,6 +213,7 @@ func RecoveryToken(secret []byte) (string, error) { return peer.RecoveryToken(se
 // verifies all data.
 func (n *Node) fatal(err error) {
 	n.fatalOnce.Do(func() {
+		err = cmp.Or(n.dir.checkPlace(), err) // other files look like corruption, and must get no marker
 		if errors.Is(err, kv.ErrLostWrites) {
 			err = n.keepLostWrites(err)
 		}
@@ -287,6 +288,10 @@ const (
 func (n *Node) shutdown(ctx context.Context) error {
 	n.log.Info("node stops")
 	n.stopLoops()
+	if err := n.dir.checkPlace(); err != nil {
+		n.fatal(err)
+		return err
+	}
 	n.showNotReady(health.Stopping.Of())
 	defer n.probes.close()
 	defer n.traces.Close() // last, so that a dead collector delays nothing else

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -66,11 +67,12 @@ func (f *dataDir) stamp() error {
 	return errors.Join(err, files.Sync(f.path(raftName)))
 }
 
-// watchDisk ends the node if an older copy overwrites its open files. Further writes would not survive a restart.
-// The check for outdated data shares its timer, so that an idle node wakes only once.
+// watchDisk ends the node if an older copy overwrites its open files, or a mount hides them. Further writes would not
+// survive a restart. The check for outdated data shares its timer, so that an idle node wakes only once.
 func (n *Node) watchDisk(ctx context.Context) {
 	for wait.For(ctx, wait.UntilTick(stampPoll)) {
-		if _, err := n.dir.checkStamps(); err != nil {
+		_, overwritten := n.dir.checkStamps()
+		if err := cmp.Or(n.dir.checkPlace(), overwritten); err != nil {
 			n.fatal(err)
 			return
 		}

@@ -39,8 +39,8 @@ func (s *votes) SetUint64(key []byte, val uint64) error {
 	return s.StableStore.SetUint64(key, val)
 }
 
-// refusedElections lengthens the elections of a server that may not vote for itself, until it knows a leader. raft raises
-// the term for each, so at the usual pace the server would depose every leader of the others before it can follow one.
+// refusedElections lengthens the elections of a server that may not vote for itself, until it knows a leader. raft
+// raises the term for each. At the usual pace, the server would depose each leader of the others before it follows one.
 const refusedElections = 4
 
 var errStaleQuorum = errors.New("the voters may have changed during this election; this server will stand again")

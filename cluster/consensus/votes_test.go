@@ -157,7 +157,7 @@ func TestFormerCandidateTakesOverTheLeadership(t *testing.T) {
 	})
 }
 
-// Each election raises the term, which deposes the leader of the others. That one's successor needs time to get through.
+// Each election raises the term, which deposes the leader of the others. Its successor needs time to get through.
 func TestRefusedVoterStandsLessOften(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T) {

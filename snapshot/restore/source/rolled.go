@@ -54,8 +54,8 @@ func NewestRolled(ctx context.Context, dir string, secret *backup.Secret) (*List
 	return newest, nil
 }
 
-// checkRolled returns an error if b would replace the keys of a cluster from which it is not. A directory outlives its
-// cluster, so its name alone does not show that the user wants that.
+// checkRolled returns an error if b would replace the keys of another cluster. A directory outlives its cluster,
+// so its name alone does not show that the user wants that.
 func (o *opener) checkRolled(ctx context.Context, b *Listed, file string) error {
 	if o.Client == nil || o.Options.Mode != restore.Replace {
 		return nil

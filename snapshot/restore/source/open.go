@@ -35,6 +35,8 @@ type Config struct {
 	Options restore.Options
 	Client  *client.Client
 	Report  restore.Reporter
+	// OnlyRead says that nothing is restored, so a directory may hold the backups of another cluster.
+	OnlyRead bool
 	// Limits are those of an offline destination. Without them, all is accepted that any cluster can hold.
 	Limits kv.ClusterSettings
 

@@ -57,7 +57,7 @@ func NewestRolled(ctx context.Context, dir string, secret *backup.Secret) (*List
 // checkRolled returns an error if b would replace the keys of another cluster. A directory outlives its cluster,
 // so its name alone does not show that the user wants that.
 func (o *opener) checkRolled(ctx context.Context, b *Listed, file string) error {
-	if o.Client == nil || o.Options.Mode != restore.Replace {
+	if o.Client == nil || o.OnlyRead || o.Options.Mode != restore.Replace {
 		return nil
 	}
 	info, err := o.Client.Cluster(ctx)

@@ -37,12 +37,15 @@ var suites = []suite{
 	},
 	{
 		dir: "e2e",
-		all: `CtlV3(AuthCertCN|DefragOffline|DialWithHTTPScheme|Elect|Get.*|Put.*|DelTimeout|.*Read|Lock.*|MakeMirror.*|MoveLeader.*|Snapshot|Version)
+		// CtlV3Lock and CtlV3Elect interrupt etcdctl 200 ms after its start, which may be before it handles signals.
+		all: `CtlV3(AuthCertCN|DefragOffline|DialWithHTTPScheme|Get.*|Put.*|DelTimeout|.*Read|LockWithCmd)
+			CtlV3(MakeMirror.*|MoveLeader.*|Snapshot|Version)
 			CtlV3LeaseKeepAlive(No|Client.*)TLS CtlV3Member(Add|List.*|Update) CtlV3Watch(ClientTLS|.*NoTLS|Timeout) Curl.*
 			ClusterVersion Etcd(MultiPeer|PeerCNAuth|TLSVersion) ForceNewCluster Gateway GracefulShutdown GrpcProxyAutoSync
 			NoErrorLogs.* ServerJsonLogging StartWatcherFrom.* TxnRangeConsistency V3MetricsInsecure`,
 		except: `CtlV3Get(AuthStatus|.*GRPCOnly) CurlV3(Auth.+|_MaxStreams.*|CipherSuitesMismatch)`,
-		quick:  `CtlV3(Snapshot|Member(Add|List|Update)|AuthCertCN|Lock) CurlV3(Auth|KV.*|ClusterOperations|MaintenanceSnapshot) ServerJsonLogging`,
+		quick: `CtlV3(Snapshot|Member(Add|List|Update)|AuthCertCN|LockWithCmd)
+			CurlV3(Auth|KV.*|ClusterOperations|MaintenanceSnapshot) ServerJsonLogging`,
 	},
 	{
 		dir: "integration",

@@ -77,6 +77,11 @@ func TestSoleFounderEntersTheClusterInItsJoin(t *testing.T) {
 	t.Parallel()
 	r := newFakeRaft()
 	member := form(t, r, 1)[0]
+	other := startNode(t, r, "n3", joining(member))
+	eventually(t, "the member has announced its cluster", func() bool {
+		p, _ := other.gossip.Peer(member.id())
+		return p.ClusterID != ""
+	})
 	n := startNode(t, r, "n2", func(c *Config) { c.BootstrapExpect, c.Join = 1, []string{member.GossipAddr()} })
 	eventually(t, "the node has a cluster", func() bool { return n.ClusterID() != "" })
 	if n.ClusterID() != member.ClusterID() {

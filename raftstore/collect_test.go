@@ -31,7 +31,7 @@ func collectableLog(t *testing.T, keys [][]byte) (*Store, Config) {
 // collectOldest collects, and reports whether the oldest value log is gone.
 func collectOldest(t *testing.T, s *Store, cfg Config) (gone bool, err error) {
 	t.Helper()
-	err = s.logDB.Collect(t.Context(), func() error { return nil })
+	err = s.logDB.Collect(t.Context())
 	_, missing := os.Stat(filepath.Join(cfg.Dir, "log", "000000.vlog"))
 	return missing != nil, err
 }

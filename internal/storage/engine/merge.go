@@ -1,14 +1,12 @@
 package engine
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/settkv/sett/internal/framing"
 	"github.com/settkv/sett/internal/storage/tree"
 	"github.com/settkv/sett/internal/wait"
 )
@@ -32,13 +30,6 @@ const (
 	mergeBelowBytes = 4 << 20
 	// allLevels is greater than the number of Badger's levels.
 	allLevels = 100
-)
-
-// flushMemtable writes an empty value under nearKey and a deletion of farKey, which no caller uses. The key range of the new table then
-// overlaps all other tables, so that a merge includes all of them.
-var (
-	nearKey = []byte(framing.MergeMarkKey)
-	farKey  = bytes.Repeat([]byte{0xff}, 16)
 )
 
 // garbage estimates how much data in the tables is no longer needed, and schedules merges. Its sizes are those before compression.
@@ -73,8 +64,8 @@ func (e *Engine) freeTables(ctx context.Context) error {
 		if err := e.freeGarbage(ctx, e.hasSpace); err != nil {
 			return err
 		}
-		// The merge has written the memtable to disk, so log files can be deleted. Hold makes a collection begin.
-		if err := e.data.Hold(ctx, func() error { return nil }); err != nil {
+		// The merge has written the memtable to disk, so log files can be deleted.
+		if err := e.data.Collect(ctx); err != nil {
 			return err
 		}
 	}
@@ -161,10 +152,10 @@ func (e *Engine) Compact(ctx context.Context) error {
 	if e.cfg.ReadOnly {
 		return errReadOnly
 	}
-	return e.data.Collect(ctx, func() error {
-		_, err := e.merge(ctx, e.hasSpace)
+	if _, err := e.merge(ctx, e.hasSpace); err != nil {
 		return err
-	})
+	}
+	return e.data.Collect(ctx)
 }
 
 // merge merges all tables into one level, which drops replaced and deleted values. It calls may before each step, with the
@@ -180,7 +171,8 @@ func (e *Engine) merge(ctx context.Context, may func(s tree.MergeStep, flush uin
 	if !may(tree.MergeStep{Bytes: e.firstStepBytes()}, e.flushBytes()) {
 		return false, nil
 	}
-	if err := e.flushMemtable(ctx); err != nil {
+	// Deletions free no space while they are in the memtable, and on an idle store they would stay there forever.
+	if err := e.flush(ctx); err != nil {
 		return false, err
 	}
 	e.purge()
@@ -196,30 +188,6 @@ func (e *Engine) merge(ctx context.Context, may func(s tree.MergeStep, flush uin
 		e.garbage.merges.Add(1)
 	}
 	return complete, ctx.Err()
-}
-
-// flushMemtable makes Badger write its memtable to disk. Deletions free no space while they are in the memtable, and
-// on an idle store they would stay there forever. Besides the table, flushMemtable writes only a few bytes, so merges that
-// stop for lack of disk space can be retried any number of times.
-func (e *Engine) flushMemtable(ctx context.Context) error {
-	if err := e.commitMarkers(); err != nil {
-		return err
-	}
-	return e.flush(ctx)
-}
-
-// commitMarkers commits the changes of nearKey and farKey. The commit keeps the state.
-func (e *Engine) commitMarkers() error {
-	e.writing.Lock()
-	defer e.writing.Unlock()
-	w := e.writer()
-	if err := w.delete(farKey); err != nil {
-		return err
-	}
-	if err := w.set(nearKey, nil); err != nil {
-		return err
-	}
-	return w.complete(e.State())
 }
 
 // tableBytes returns the approximate size on disk of the tables of the given number of upper levels.

@@ -82,7 +82,8 @@ func TestGarbageThatAMergeMissesIsNoOverhead(t *testing.T) {
 	must(t, e.freeGarbage(t.Context(), func(s tree.MergeStep, _ uint64) bool {
 		// A compaction runs beside the merge. The engine can't know whether it has kept deletions from the merge.
 		for before := e.tree.Compactions(); s.Level == 1 && e.tree.Compactions() == before; {
-			if e.flushMemtable(t.Context()) != nil {
+			commitAll(t, e, "", put("a", ""), del("z"))
+			if e.flush(t.Context()) != nil {
 				return false
 			}
 		}

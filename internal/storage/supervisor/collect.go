@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/settkv/sett/internal/storage/dbdir"
@@ -12,9 +13,9 @@ import (
 
 // collection is the state of a Database's value-log collection.
 type collection struct {
-	token chan struct{} // holds one token; only the goroutine that has taken it may run a round
+	mu sync.Mutex // held during a round
 
-	// State of the last round. Only the holder of the token may use it.
+	// The state of the last round:
 	ended  time.Time
 	writes uint64 // Database.writes when it began
 	idle   bool   // there were no writes since the previous round, and this one found nothing
@@ -27,17 +28,13 @@ type collection struct {
 func (s *Supervisor) collect(ctx context.Context) error {
 	for wait.For(ctx, wait.UntilTick(min(s.cfg.CollectEvery, s.cfg.PollInterval))) {
 		for _, d := range s.databases {
-			select {
-			case <-d.collection.token:
-			default:
-				continue // another goroutine is collecting
-			}
+			d.collection.mu.Lock()
 			var err error
 			if d.collectionDue() {
 				err = d.round(ctx)
 			}
 			d.extend()
-			d.collection.token <- struct{}{}
+			d.collection.mu.Unlock()
 			if err != nil {
 				return err
 			}
@@ -52,33 +49,14 @@ func (d *Database) collectionDue() bool {
 	return (written || !c.idle) && time.Since(c.ended) >= d.supervisor.cfg.CollectEvery || d.valueLogs() > c.left || written && c.left > 1
 }
 
-// Hold calls fn while no round of collection runs. The next one follows soon.
-func (d *Database) Hold(ctx context.Context, fn func() error) error {
-	select {
-	case <-d.collection.token:
-		defer func() { d.collection.token <- struct{}{} }()
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		d.collection.ended, d.collection.idle = time.Time{}, false
-		return fn()
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+// Collect removes all value-log files that are no longer needed. Reads and writes continue meanwhile.
+func (d *Database) Collect(ctx context.Context) error {
+	d.collection.mu.Lock()
+	defer d.collection.mu.Unlock()
+	return d.round(ctx)
 }
 
-// Collect calls prepare, and then removes all value-log files that are no longer needed. Reads and writes continue meanwhile;
-// other rounds of collection wait.
-func (d *Database) Collect(ctx context.Context, prepare func() error) error {
-	return d.Hold(ctx, func() error {
-		if err := prepare(); err != nil {
-			return err
-		}
-		return d.round(ctx)
-	})
-}
-
-// round removes files until the oldest one is still needed. The caller must hold the token.
+// round removes files until the oldest one is still needed. The caller must hold collection.mu.
 func (d *Database) round(ctx context.Context) error {
 	if d.cfg.Round != nil {
 		d.cfg.Round(true)

@@ -67,9 +67,7 @@ type Database struct {
 
 // Add registers a database with s. It must be called before Start.
 func (s *Supervisor) Add(cfg DatabaseConfig) *Database {
-	d := &Database{supervisor: s, cfg: cfg}
-	d.collection = collection{token: make(chan struct{}, 1), ended: time.Now(), idle: true}
-	d.collection.token <- struct{}{}
+	d := &Database{supervisor: s, cfg: cfg, collection: collection{ended: time.Now(), idle: true}}
 	s.databases = append(s.databases, d)
 	return d
 }

@@ -84,8 +84,8 @@ func TestFirstErrorIsFinal(t *testing.T) {
 	}
 	close(end)
 	for name, err := range map[string]error{
-		"late": <-late, "enter": k.db.Enter(), "space": k.AwaitSpace(1 << 50), "err": k.Err(), "collect": k.db.Collect(t.Context(), nothing),
-		"replace": k.db.Replace("x", nothing), "fail": k.Fail(errors.New("another")),
+		"late": <-late, "enter": k.db.Enter(), "space": k.AwaitSpace(1 << 50), "err": k.Err(),
+		"collect": k.db.Collect(t.Context()), "replace": k.db.Replace("x", nothing), "fail": k.Fail(errors.New("another")),
 	} {
 		if !errors.Is(err, broken) || !errors.Is(err, ErrFailed) {
 			t.Errorf("%s: %v", name, err)
@@ -296,8 +296,8 @@ func TestCollectionRounds(t *testing.T) {
 		d.DropLog = func() (bool, error) { return files.Add(-1) >= 0, nil }
 	})
 	due := func() bool {
-		<-k.db.collection.token
-		defer func() { k.db.collection.token <- struct{}{} }()
+		k.db.collection.mu.Lock()
+		defer k.db.collection.mu.Unlock()
 		return k.db.collectionDue()
 	}
 	if due() {
@@ -312,8 +312,8 @@ func TestCollectionRounds(t *testing.T) {
 	files.Store(3)
 	k.Start()
 	badgertest.Eventually(t, "a round ends that found nothing", func() bool {
-		<-k.db.collection.token
-		defer func() { k.db.collection.token <- struct{}{} }()
+		k.db.collection.mu.Lock()
+		defer k.db.collection.mu.Unlock()
 		return rounds.Load() > 1 && k.db.collection.idle
 	})
 	if n := k.db.Stats().CollectedFiles; n != 3 {
@@ -334,7 +334,7 @@ func TestCollectionPanicIsCorruption(t *testing.T) {
 	k := keep(t, func(_ *Config, d *DatabaseConfig) {
 		d.DropLog = func() (bool, error) { panic("slice bounds out of range") }
 	})
-	if err := k.db.Collect(t.Context(), nothing); !errors.Is(err, dbdir.ErrCorrupt) || !errors.Is(k.Err(), dbdir.ErrCorrupt) {
+	if err := k.db.Collect(t.Context()); !errors.Is(err, dbdir.ErrCorrupt) || !errors.Is(k.Err(), dbdir.ErrCorrupt) {
 		t.Error(err)
 	}
 }

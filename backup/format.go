@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/settkv/sett/internal/codec"
 	"github.com/settkv/sett/internal/format"
 	"github.com/settkv/sett/internal/framing"
 	"github.com/settkv/sett/kv"
@@ -42,14 +43,15 @@ func appendHeader(b []byte, h kv.BackupHeader) []byte {
 }
 
 func decodeHeader(b []byte) (kv.BackupHeader, error) {
-	d := framing.Decoder{Rest: b}
-	h := kv.BackupHeader{Base: kv.Revision(d.Uint64()), Revision: kv.Revision(d.Uint64()), CreatedAt: time.UnixMilli(int64(d.Uint64())).UTC()}
-	h.Keys, h.Bytes = d.Uint64(), d.Uint64()
-	h.ClusterID = string(d.Bytes())
-	_, lengthBytes := binary.Uvarint(d.Rest)
-	h.RequiresTokens = lengthBytes > 1 && d.Rest[lengthBytes-1] == 0
-	h.Node = string(d.Bytes())
-	if d.Bad || len(d.Rest) > 0 || h.Revision == 0 || h.Revision > maxCount || h.Base > h.Revision {
+	d := codec.Decoder{Buf: b}
+	h := kv.BackupHeader{Base: kv.Revision(d.Little64()), Revision: kv.Revision(d.Little64())}
+	h.CreatedAt = time.UnixMilli(int64(d.Little64())).UTC()
+	h.Keys, h.Bytes = d.Little64(), d.Little64()
+	h.ClusterID = d.Text()
+	_, lengthBytes := binary.Uvarint(d.Buf)
+	h.RequiresTokens = lengthBytes > 1 && d.Buf[lengthBytes-1] == 0
+	h.Node = d.Text()
+	if d.Err != nil || len(d.Buf) > 0 || h.Revision == 0 || h.Revision > maxCount || h.Base > h.Revision {
 		return h, kv.Errorf(kv.CodeInvalidArgument, "backup has a malformed header")
 	}
 	return h, nil
@@ -115,17 +117,17 @@ func appendLease(b []byte, e *kv.BackupEntry) []byte {
 	return appendString(binary.AppendUvarint(b, uint64(e.LeaseTTL.Milliseconds())), e.LeaseOwner)
 }
 
-func decodeLease(e *kv.BackupEntry, d *framing.Decoder) {
+func decodeLease(e *kv.BackupEntry, d *codec.Decoder) {
 	id, ms := d.Uvarint(), d.Uvarint()
-	e.Item.Lease, e.LeaseTTL, e.LeaseOwner = kv.LeaseID(id), time.Duration(ms)*time.Millisecond, string(d.Bytes())
-	d.Bad = d.Bad || id == 0 || ms > uint64(kv.MaxLeaseTTL.Milliseconds()) || e.LeaseTTL < kv.MinLeaseTTL
+	e.Item.Lease, e.LeaseTTL, e.LeaseOwner = kv.LeaseID(id), time.Duration(ms)*time.Millisecond, d.Text()
+	d.FailIf(id == 0 || ms > uint64(kv.MaxLeaseTTL.Milliseconds()) || e.LeaseTTL < kv.MinLeaseTTL)
 }
 
 // decodeEntry decodes b into e, whose Key and ModRevision must be set. The item's value points into b.
 func decodeEntry(e *kv.BackupEntry, b []byte) error {
-	it, d := &e.Item, framing.Decoder{Rest: b}
+	it, d := &e.Item, codec.Decoder{Buf: b}
 	version, flags := d.Byte(), d.Byte()
-	if !d.Bad && (version != entryVersion || flags&^entryFlags != 0) {
+	if d.Err == nil && (version != entryVersion || flags&^entryFlags != 0) {
 		return &kv.Error{
 			Code: kv.CodeInvalidArgument, Err: kv.ErrUnknownVersion,
 			Msg: fmt.Sprintf("backup has entries of format %d with flags %#x, which this version of sett does not support; use a newer one", version, flags),
@@ -134,7 +136,7 @@ func decodeEntry(e *kv.BackupEntry, b []byte) error {
 	if flags == flagLease|flagNoKey {
 		*it = kv.Item{}
 		decodeLease(e, &d)
-		if d.Bad || len(d.Rest) > 0 {
+		if d.Err != nil || len(d.Buf) > 0 {
 			return errMalformedEntry()
 		}
 		return nil
@@ -145,7 +147,7 @@ func decodeEntry(e *kv.BackupEntry, b []byte) error {
 		it.ExpiresAt = time.UnixMilli(int64(d.Uvarint())).UTC()
 	}
 	if flags&flagContentType != 0 {
-		it.ContentType = string(d.Bytes())
+		it.ContentType = d.Text()
 	}
 	if flags&flagLease != 0 {
 		decodeLease(e, &d)
@@ -153,9 +155,9 @@ func decodeEntry(e *kv.BackupEntry, b []byte) error {
 	if flags&flagPutVersion != 0 {
 		it.PutVersion = d.Uvarint()
 	}
-	it.Value = d.Rest
+	it.Value = d.Buf
 	badFlags := flags&flagNoKey != 0 || flags&flagLease != 0 && flags&flagExpires != 0
-	if d.Bad || badFlags || age >= uint64(it.ModRevision) || it.Version == 0 || it.Version > maxCount {
+	if d.Err != nil || badFlags || age >= uint64(it.ModRevision) || it.Version == 0 || it.Version > maxCount {
 		return errMalformedEntry()
 	}
 	return kv.CheckContentType(it.ContentType)

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/framing"
+	"github.com/settkv/sett/internal/codec"
 	"github.com/settkv/sett/kv"
 )
 
@@ -17,8 +17,8 @@ func TestHeaderRecordsRequiredTokensWithoutANewField(t *testing.T) {
 			if got, err := decodeHeader(raw); err != nil || got != want {
 				t.Errorf("got %+v, %v; want %+v", got, err, want)
 			}
-			old := framing.Decoder{Rest: raw[5*8:]} // as version 0.3.0 reads the texts
-			if id, name := old.Bytes(), old.Bytes(); len(id) > 0 || string(name) != node || old.Bad || len(old.Rest) > 0 {
+			old := codec.Decoder{Buf: raw[5*8:]} // as version 0.3.0 reads the texts
+			if id, name := old.Bytes(), old.Bytes(); len(id) > 0 || string(name) != node || old.Err != nil || len(old.Buf) > 0 {
 				t.Errorf("an older version can't read %x", raw)
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/settkv/sett/internal/codec"
 	"github.com/settkv/sett/internal/framing"
 	"github.com/settkv/sett/kv"
 )
@@ -63,14 +64,14 @@ func decodeVotes(b []byte) (votes, error) {
 	if err != nil {
 		return votes{}, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
-	d := framing.Decoder{Rest: payload}
-	v := votes{seq: d.Uint64(), values: make(map[string][]byte)}
-	n := d.Uint32()
-	for i := uint32(0); i < n && !d.Bad; i++ {
+	d := codec.Decoder{Buf: payload}
+	v := votes{seq: d.Little64(), values: make(map[string][]byte)}
+	n := d.Little32()
+	for i := uint32(0); i < n && d.Err == nil; i++ {
 		key := string(d.Bytes32())
 		v.values[key] = slices.Clone(d.Bytes32())
 	}
-	if d.Bad || uint32(len(v.values)) != n || len(d.Rest) > 0 {
+	if d.Err != nil || uint32(len(v.values)) != n || len(d.Buf) > 0 {
 		return votes{}, fmt.Errorf("%w: the values are truncated, duplicated or followed by extra bytes", ErrCorrupt)
 	}
 	return v, nil

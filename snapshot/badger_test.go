@@ -18,7 +18,7 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 	"github.com/dgraph-io/badger/v2/pb"
 
-	"github.com/settkv/sett/internal/framing"
+	"github.com/settkv/sett/internal/codec"
 	"github.com/settkv/sett/internal/storage/engine"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/test/check"
@@ -85,9 +85,9 @@ func frameOf(t testing.TB, records ...*pb.KV) []byte {
 // enclose puts a header and an end record around an unchanged body.
 func enclose(t testing.TB, h Header, body []byte) []byte {
 	le, keys := binary.LittleEndian, 0
-	for frames := (framing.Decoder{Rest: body}); len(frames.Rest) > 0; {
+	for frames := (codec.Decoder{Buf: body}); len(frames.Buf) > 0; {
 		var list pb.KVList
-		check.Must(t, list.Unmarshal(frames.Take(frames.Uint64())))
+		check.Must(t, list.Unmarshal(frames.Take(frames.Little64())))
 		keys += len(list.Kv)
 	}
 	empty := frameStream(t, h)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/settkv/sett/internal/codec"
 	"github.com/settkv/sett/internal/files"
 	"github.com/settkv/sett/internal/framing"
 	"github.com/settkv/sett/kv"
@@ -109,11 +110,11 @@ func appendLabel(dst []byte, l Label) ([]byte, error) {
 
 // decodeLabel decodes the output of appendLabel. Additional bytes are an error. The result shares no memory with b.
 func decodeLabel(b []byte) (Label, error) {
-	d := framing.Decoder{Rest: b}
+	d := codec.Decoder{Buf: b}
 	var l Label
-	l.Index, l.Term, l.ConfigurationIndex = d.Uint64(), d.Uint64(), d.Uint64()
-	l.Applied, l.Revision = d.Uint64(), d.Uint64()
-	if nanos := int64(d.Uint64()); nanos != 0 {
+	l.Index, l.Term, l.ConfigurationIndex = d.Little64(), d.Little64(), d.Little64()
+	l.Applied, l.Revision = d.Little64(), d.Little64()
+	if nanos := int64(d.Little64()); nanos != 0 {
 		l.Time = time.Unix(0, nanos).UTC()
 	}
 	var fields [4][]byte
@@ -124,11 +125,11 @@ func decodeLabel(b []byte) (Label, error) {
 		}
 		fields[i] = append([]byte(nil), field...)
 	}
-	if d.Bad {
+	if d.Err != nil {
 		return Label{}, errors.New("label ends early")
 	}
-	if len(d.Rest) != 0 {
-		return Label{}, fmt.Errorf("%d bytes after the label", len(d.Rest))
+	if len(d.Buf) != 0 {
+		return Label{}, fmt.Errorf("%d bytes after the label", len(d.Buf))
 	}
 	l.Configuration, l.ClusterID, l.ServerID, l.State = fields[0], string(fields[1]), string(fields[2]), fields[3]
 	return l, nil

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math/bits"
 	"unsafe"
 
 	"github.com/settkv/sett/kv"
@@ -153,14 +154,18 @@ func (d *Decoder) Uint64() uint64 {
 	return binary.BigEndian.Uint64(b[:])
 }
 
-// Hash fills h.
-func (d *Decoder) Hash(h []byte) {
-	if !d.has(uint64(len(h))) {
-		d.Fail()
-		return
-	}
-	d.Buf = d.Buf[copy(h, d.Buf):]
+// Little64 reads 8 bytes, little-endian.
+func (d *Decoder) Little64() uint64 { return bits.ReverseBytes64(d.Uint64()) }
+
+// Little32 reads 4 bytes, little-endian.
+func (d *Decoder) Little32() uint32 {
+	var b [4]byte
+	d.Hash(b[:])
+	return binary.LittleEndian.Uint32(b[:])
 }
+
+// Hash fills h.
+func (d *Decoder) Hash(h []byte) { copy(h, d.Take(uint64(len(h)))) }
 
 // Varint reads a signed varint.
 func (d *Decoder) Varint() int64 {
@@ -169,8 +174,13 @@ func (d *Decoder) Varint() int64 {
 }
 
 // Bytes reads a length-prefixed byte string. The result is a slice of the input.
-func (d *Decoder) Bytes() []byte {
-	n := d.Uvarint()
+func (d *Decoder) Bytes() []byte { return d.Take(d.Uvarint()) }
+
+// Bytes32 is like Bytes, for a length that is a Little32.
+func (d *Decoder) Bytes32() []byte { return d.Take(uint64(d.Little32())) }
+
+// Take reads n bytes. The result is a slice of the input.
+func (d *Decoder) Take(n uint64) []byte {
 	if !d.has(n) {
 		d.Fail()
 		return nil

@@ -1,4 +1,4 @@
-// Package codec has the primitives that the formats of the log and of the data store share: numbers, byte strings, flags,
+// Package codec has the primitives that the stored formats share: numbers, byte strings, flags,
 // JSON, times and log positions.
 //
 // Invariants:

@@ -3,6 +3,8 @@ package framing
 import (
 	"errors"
 	"fmt"
+
+	"github.com/settkv/sett/internal/codec"
 )
 
 // Badger's Backup writes more fields and bits than a Writer.
@@ -17,8 +19,9 @@ const (
 // takeBackupRecord is takeRecord for a record of Badger's Backup. It rejects one that a Record can't express.
 func takeBackupRecord(list []byte) (r Record, rest []byte, err error) {
 	b, rest, ok := takeField(list, tagListKV)
-	d := Decoder{Rest: b, Bad: !ok}
-	for len(d.Rest) > 0 && !d.Bad {
+	d := codec.Decoder{Buf: b}
+	d.FailIf(!ok)
+	for len(d.Buf) > 0 {
 		switch d.Byte() {
 		case tagKVKey:
 			r.Key = d.Bytes()
@@ -41,10 +44,10 @@ func takeBackupRecord(list []byte) (r Record, rest []byte, err error) {
 			}
 			r.Deleted = meta == metaDeleted
 		default:
-			d.Bad = true
+			d.Fail()
 		}
 	}
-	if d.Bad || len(r.Key) == 0 {
+	if d.Err != nil || len(r.Key) == 0 {
 		return Record{}, nil, errors.New("invalid list element")
 	}
 	return r, rest, nil
@@ -55,9 +58,7 @@ func unsupported(what string) error {
 }
 
 // takeFlags consumes a field that must have one byte.
-func takeFlags(d *Decoder) byte {
-	if d.Uvarint() != 1 {
-		d.Bad = true
-	}
+func takeFlags(d *codec.Decoder) byte {
+	d.FailIf(d.Uvarint() != 1)
 	return d.Byte()
 }

@@ -7,9 +7,6 @@ import (
 
 // The data store appends a checksum of key and value to each value, so a Backup of its database has them too.
 
-// MergeMarkKey is a key that the data store writes for its merges. It is in a Backup, but no part of the content.
-const MergeMarkKey = "\x00f"
-
 // AppendStored appends the stored form of a value to dst.
 func AppendStored(dst, key, value []byte) []byte {
 	return binary.LittleEndian.AppendUint32(append(dst, value...), valueChecksum(key, value))

@@ -7,6 +7,7 @@ import (
 	"io"
 	"sort"
 
+	"github.com/settkv/sett/internal/codec"
 	"github.com/settkv/sett/internal/framing"
 	"github.com/settkv/sett/kv"
 )
@@ -97,13 +98,13 @@ func (m *Manifest) ReadAuthors(r *bufio.Reader) error {
 	}
 	var known []Author
 	var rev kv.Revision
-	for d := (framing.Decoder{Rest: b}); len(d.Rest) > 0; {
-		rev += kv.Revision(d.Uvarint())
+	for d := (codec.Decoder{Buf: b}); len(d.Buf) > 0; {
+		rev += d.Revision()
 		number := d.Uvarint()
 		if number == uint64(len(known)) {
-			known = append(known, Author{Name: string(d.Bytes()), Cause: kv.Cause(d.Byte()), Expiry: d.Byte() == 1})
+			known = append(known, Author{Name: d.Text(), Cause: kv.Cause(d.Byte()), Expiry: d.Byte() == 1})
 		}
-		if d.Bad || number >= uint64(len(known)) {
+		if d.Err != nil || number >= uint64(len(known)) {
 			return kv.Errorf(kv.CodeInvalidArgument, "backup is corrupt: malformed list of authors")
 		}
 		m.Authors.Add(rev, known[number])

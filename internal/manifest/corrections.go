@@ -6,7 +6,7 @@ import (
 	"errors"
 
 	"github.com/settkv/sett/internal/clock"
-	"github.com/settkv/sett/internal/framing"
+	"github.com/settkv/sett/internal/codec"
 )
 
 // correctionsMark follows the setup if the manifest has corrections. JSON never has this byte.
@@ -27,11 +27,11 @@ func appendCorrections(b []byte, cs clock.Corrections) []byte {
 // cutCorrections splits the end of a manifest into its setup and its corrections.
 func cutCorrections(b []byte) (setup []byte, cs clock.Corrections, err error) {
 	setup, rest, _ := bytes.Cut(b, []byte{correctionsMark})
-	d := framing.Decoder{Rest: rest}
-	for len(d.Rest) > 0 {
+	d := codec.Decoder{Buf: rest}
+	for len(d.Buf) > 0 {
 		from := int64(d.Uvarint())
 		c := clock.Correction{From: from, Offset: int64(d.Uvarint()) - from, Stopped: int64(d.Uvarint())}
-		if d.Bad || from <= cs.Newest().From || len(cs) == clock.MaxCorrections {
+		if d.Err != nil || from <= cs.Newest().From || len(cs) == clock.MaxCorrections {
 			return nil, nil, errors.New("malformed corrections in the manifest")
 		}
 		cs = append(cs, c)

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/clock"
+	"github.com/settkv/sett/internal/codec"
 	"github.com/settkv/sett/internal/framing"
 	"github.com/settkv/sett/kv"
 )
@@ -101,10 +102,10 @@ func appendTicks(b []byte, ticks []Tick) []byte {
 	return b
 }
 
-func decodeTicks(d *framing.Decoder) (ticks []Tick) {
+func decodeTicks(d *codec.Decoder) (ticks []Tick) {
 	var t Tick
-	for n := d.Uvarint(); n > 0 && !d.Bad; n-- {
-		t = Tick{t.From + kv.Revision(d.Uvarint()), t.Millis + d.Uvarint()}
+	for n := d.Uvarint(); n > 0 && d.Err == nil; n-- {
+		t = Tick{t.From + d.Revision(), t.Millis + d.Uvarint()}
 		ticks = append(ticks, t)
 	}
 	return ticks
@@ -186,18 +187,18 @@ func decode(sealed []byte) (*Manifest, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := framing.Decoder{Rest: b}
+	d := codec.Decoder{Buf: b}
 	m := &Manifest{Time: time.UnixMilli(int64(d.Uvarint())).UTC(), Applied: d.Uvarint(), SetupSum: d.Uvarint()}
 	m.Ticks = decodeTicks(&d)
-	if d.Bad {
+	if d.Err != nil {
 		return nil, errors.New("malformed manifest")
 	}
-	d.Rest, m.Corrections, err = cutCorrections(d.Rest)
+	d.Buf, m.Corrections, err = cutCorrections(d.Buf)
 	if err != nil {
 		return nil, err
 	}
 	// The checksum is right, so a newer version has written this. Ignoring a field could open the cluster to others.
-	if err := kv.UnmarshalStrict(d.Rest, &m.Setup); err != nil {
+	if err := kv.UnmarshalStrict(d.Buf, &m.Setup); err != nil {
 		return nil, errors.Join(kv.ErrUnknownVersion, err)
 	}
 	return m, nil

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/internal/clock"
+	"github.com/settkv/sett/internal/codec"
 	"github.com/settkv/sett/internal/framing"
 	"github.com/settkv/sett/kv"
 )
@@ -70,7 +71,7 @@ func (m *Manifest) ReadSource(r *bufio.Reader) error {
 	if err != nil {
 		return kv.Errorf(kv.CodeInvalidArgument, "backup is corrupt: %v", err)
 	}
-	d := framing.Decoder{Rest: b}
+	d := codec.Decoder{Buf: b}
 	s := new(Source)
 	for _, t := range []*time.Time{&s.Behind.First, &s.Behind.Last, &s.Due} {
 		if ms := d.Uvarint(); ms != 0 {
@@ -78,8 +79,8 @@ func (m *Manifest) ReadSource(r *bufio.Reader) error {
 		}
 	}
 	s.Ticks = decodeTicks(&d)
-	s.Restored = len(d.Rest) > 0 && d.Uvarint() == 1
-	if d.Bad {
+	s.Restored = len(d.Buf) > 0 && d.Uvarint() == 1
+	if d.Err != nil {
 		return kv.Errorf(kv.CodeInvalidArgument, "backup is corrupt: malformed times of the source")
 	}
 	m.Source = s

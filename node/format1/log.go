@@ -10,7 +10,7 @@ import (
 	badger "github.com/dgraph-io/badger/v2"
 	"github.com/hashicorp/raft"
 
-	"github.com/settkv/sett/internal/framing"
+	"github.com/settkv/sett/internal/codec"
 	"github.com/settkv/sett/internal/storage/recovery"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/snapshot"
@@ -51,7 +51,7 @@ type state struct {
 }
 
 func labelState(l snapshot.Label) (s state, ok bool) {
-	d := framing.Decoder{Rest: l.State}
+	d := codec.Decoder{Buf: l.State}
 	v, text := d.Byte(), d.Bytes()
 	ok = v == version && len(text) > 0 && text[0] == '{' && json.Unmarshal(text, &s) == nil
 	return s, ok
@@ -110,7 +110,7 @@ func (d *Dir) replay(opt badger.Options, label snapshot.Label) error {
 }
 
 func (r replayer) entry(index uint64, data []byte) error {
-	d := framing.Decoder{Rest: data}
+	d := codec.Decoder{Buf: data}
 	v, kind := d.Byte(), d.Byte()
 	if v == version+1 && index > r.head.index {
 		return nil // see HasData
@@ -119,7 +119,7 @@ func (r replayer) entry(index uint64, data []byte) error {
 	var commands [][]byte
 	switch kind {
 	case entryBatch:
-		for n := d.Uvarint(); n > 0 && !d.Bad; n-- {
+		for n := d.Uvarint(); n > 0 && d.Err == nil; n-- {
 			commands = append(commands, d.Bytes())
 		}
 	case entryChunk:
@@ -132,14 +132,14 @@ func (r replayer) entry(index uint64, data []byte) error {
 			commands = append(commands, part)
 		}
 	default:
-		d.Bad = true
+		d.Fail()
 	}
-	if d.Bad || v != version {
+	if d.Err != nil || v != version {
 		return corrupt("the entry is not of format 1")
 	}
 	for i, c := range commands {
 		applied := index < r.head.index || index == r.head.index && uint64(i) < r.head.command
-		if err := r.command(&framing.Decoder{Rest: c}, applied); err != nil {
+		if err := r.command(&codec.Decoder{Buf: c}, applied); err != nil {
 			return err
 		}
 	}
@@ -147,7 +147,7 @@ func (r replayer) entry(index uint64, data []byte) error {
 }
 
 // command applies a command. applied reports whether it precedes or created the newest revision.
-func (r replayer) command(d *framing.Decoder, applied bool) error {
+func (r replayer) command(d *codec.Decoder, applied bool) error {
 	kind := d.Byte()
 	var keyHash []byte
 	if kind == cmdOnce || kind == cmdKeyed {
@@ -168,15 +168,15 @@ func (r replayer) command(d *framing.Decoder, applied bool) error {
 	var err error
 	switch kind {
 	case cmdLead:
-		err = json.Unmarshal(d.Rest, &s)
+		err = json.Unmarshal(d.Buf, &s)
 		r.clock = max(r.clock, s.Clock)
 	case cmdInit:
-		err = json.Unmarshal(d.Rest, &s)
+		err = json.Unmarshal(d.Buf, &s)
 		if r.ClusterName == "" { // only the first one counts
 			r.ClusterName, r.Settings = s.ClusterName, s.Settings
 		}
 	case cmdSettings:
-		err = json.Unmarshal(d.Rest, &r.Settings)
+		err = json.Unmarshal(d.Buf, &r.Settings)
 	case cmdTxn, cmdOnce:
 		if !applied {
 			err = r.unapplied(d, keyHash)
@@ -187,12 +187,12 @@ func (r replayer) command(d *framing.Decoder, applied bool) error {
 
 // unapplied counts a transaction after the newest revision if it would have made a revision: it has no condition, it is
 // not a retry, and it begins with a put or with the delete of an existing key. keyHash is the hash of its idempotency key, or nil.
-func (r replayer) unapplied(d *framing.Decoder, keyHash []byte) (err error) {
+func (r replayer) unapplied(d *codec.Decoder, keyHash []byte) (err error) {
 	conditions, ops := d.Uvarint(), d.Uvarint()
 	kind := kv.OpKind(d.Byte())
 	d.Byte() // flags
 	key := d.Bytes()
-	if d.Bad || conditions > 0 || ops == 0 {
+	if d.Err != nil || conditions > 0 || ops == 0 {
 		return nil
 	}
 	if keyHash != nil {

@@ -10,7 +10,7 @@ import (
 
 	badger "github.com/dgraph-io/badger/v2"
 
-	"github.com/settkv/sett/internal/framing"
+	"github.com/settkv/sett/internal/codec"
 	"github.com/settkv/sett/internal/storage/recovery"
 	"github.com/settkv/sett/kv"
 )
@@ -90,7 +90,7 @@ func newestHead(db *badger.DB) (head, error) {
 		if err != nil {
 			return head{}, err
 		}
-		d := framing.Decoder{Rest: value}
+		d := codec.Decoder{Buf: value}
 		v := d.Byte()
 		d.Byte() // whether a digest follows
 		h.index = d.Uvarint()
@@ -99,7 +99,7 @@ func newestHead(db *badger.DB) (head, error) {
 		d.Uvarint() // clock
 		d.Uvarint() // oldest revision
 		h.keys = d.Uvarint()
-		if d.Bad || v != version {
+		if d.Err != nil || v != version {
 			return head{}, corrupt("revision %d cannot be read", h.revision)
 		}
 		return h, nil
@@ -131,18 +131,18 @@ func (r *records) decode(record *badger.Item) (kv.Item, error) {
 	if err != nil {
 		return it, err
 	}
-	d := framing.Decoder{Rest: b}
+	d := codec.Decoder{Buf: b}
 	v, flags := d.Byte(), d.Byte()
-	it.CreateRevision, it.Version = kv.Revision(d.Uvarint()), d.Uvarint()
+	it.CreateRevision, it.Version = d.Revision(), d.Uvarint()
 	if flags&flagExpires != 0 {
 		it.ExpiresAt = time.UnixMilli(int64(d.Uvarint())).UTC()
 	}
-	it.ContentType = string(d.Bytes())
+	it.ContentType = d.Text()
 	hash, size := d.Take(sha256.Size), d.Uvarint()
-	if d.Bad || v != version || size > kv.MaxValueBytesBound {
+	if d.Err != nil || v != version || size > kv.MaxValueBytesBound {
 		return it, corrupt("the record of key %.200q cannot be read", it.Key)
 	}
-	it.Value = d.Rest
+	it.Value = d.Buf
 	if flags&flagPieces != 0 {
 		if it.Value, err = r.join(it.Key, size); err != nil {
 			return it, err

@@ -9,7 +9,7 @@ import (
 
 	badger "github.com/dgraph-io/badger/v2"
 
-	"github.com/settkv/sett/internal/framing"
+	"github.com/settkv/sett/internal/codec"
 )
 
 // BackupExport exports a reader's commit through Badger's Stream.Backup. It is the alternative to Reader.Export that
@@ -85,7 +85,7 @@ func (s *backupSink) choose(item *badger.Item) bool {
 	if s.failed.Load() {
 		runtime.Goexit() // Backup can't be cancelled, and it hangs if its writer returns an error
 	}
-	if item.IsDeletedOrExpired() || bytes.Equal(item.Key(), nearKey) {
+	if item.IsDeletedOrExpired() {
 		return false
 	}
 	s.ahead.Add(item.EstimatedSize() + minFieldBytes)
@@ -98,8 +98,8 @@ func (s *backupSink) Write(p []byte) (int, error) {
 	if s.inFrame {
 		return len(p), nil
 	}
-	for list := (framing.Decoder{Rest: p}); len(list.Rest) > 0 && s.err == nil; {
-		s.err = s.take(&framing.Decoder{Rest: nextField(&list)})
+	for list := (codec.Decoder{Buf: p}); len(list.Buf) > 0 && s.err == nil; {
+		s.err = s.take(&codec.Decoder{Buf: nextField(&list)})
 	}
 	s.failed.Store(s.err != nil)
 	select {
@@ -110,7 +110,7 @@ func (s *backupSink) Write(p []byte) (int, error) {
 }
 
 // take passes a pb.KV on without a copy, unless it is an older version. Its first fields are the key and the value.
-func (s *backupSink) take(record *framing.Decoder) error {
+func (s *backupSink) take(record *codec.Decoder) error {
 	key := nextField(record)
 	if bytes.Equal(key, s.last) {
 		return nil
@@ -125,7 +125,7 @@ func (s *backupSink) take(record *framing.Decoder) error {
 	return s.fn(Record{Key: key, Value: value})
 }
 
-func nextField(d *framing.Decoder) []byte {
+func nextField(d *codec.Decoder) []byte {
 	d.Byte() // the tag
 	return d.Bytes()
 }

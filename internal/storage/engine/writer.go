@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/settkv/sett/internal/codec"
 	"github.com/settkv/sett/internal/framing"
 	"github.com/settkv/sett/internal/storage/dbdir"
 	"github.com/settkv/sett/internal/storage/tree"
@@ -461,9 +462,9 @@ func (e *Engine) rollBack() error {
 
 // restore writes the values that the keys in list had at commit last.
 func (w *Writer) restore(near *tree.Recent, last *commit, list []byte) error {
-	for d := (framing.Decoder{Rest: list}); len(d.Rest) > 0; {
+	for d := (codec.Decoder{Buf: list}); len(d.Buf) > 0; {
 		key := d.Bytes()
-		if d.Bad {
+		if d.Err != nil {
 			return fmt.Errorf("%w: a key list of an incomplete commit has an invalid length", ErrCorrupt)
 		}
 		value, _, found, err := w.e.getAt(near, key, last.seq)

@@ -28,8 +28,7 @@ type cache struct {
 	limit int64
 
 	mu      sync.RWMutex
-	entries []cachedEntry // entries[head:] are cached
-	head    int
+	entries []cachedEntry
 	bytes   int64
 }
 
@@ -41,10 +40,9 @@ func entryBytes(l *raft.Log) int64 {
 func (c *cache) get(index uint64, out *raft.Log) bool {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	cached := c.entries[c.head:]
-	ok := len(cached) > 0 && index >= cached[0].Index && index <= cached[len(cached)-1].Index
+	ok := len(c.entries) > 0 && index >= c.entries[0].Index && index <= c.entries[len(c.entries)-1].Index
 	if ok {
-		*out = cached[index-cached[0].Index].Log
+		*out = c.entries[index-c.entries[0].Index].Log
 	}
 	return ok
 }
@@ -56,15 +54,15 @@ func (c *cache) append(logs []*raft.Log) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n := len(c.entries); n == c.head || logs[0].Index != c.entries[n-1].Index+1 {
-		c.clearLocked()
+	if n := len(c.entries); n == 0 || logs[0].Index != c.entries[n-1].Index+1 {
+		c.entries, c.bytes = nil, 0
 	}
 	now := time.Now()
 	for _, l := range logs {
 		c.entries = append(c.entries, cachedEntry{*l, now})
 		c.bytes += entryBytes(l)
 	}
-	for c.bytes > c.limit || c.bytes > minCacheBytes && now.Sub(c.entries[c.head].added) > maxCacheAge {
+	for c.bytes > c.limit || c.bytes > minCacheBytes && now.Sub(c.entries[0].added) > maxCacheAge {
 		c.popLocked()
 	}
 }
@@ -74,31 +72,21 @@ func (c *cache) keep(b bounds) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if b.last == 0 {
-		c.clearLocked()
+		c.entries, c.bytes = nil, 0
 	}
-	for c.head < len(c.entries) && c.entries[c.head].Index < b.first {
+	for len(c.entries) > 0 && c.entries[0].Index < b.first {
 		c.popLocked()
 	}
-	for n := len(c.entries); n > c.head && c.entries[n-1].Index > b.last; n = len(c.entries) {
+	for n := len(c.entries); n > 0 && c.entries[n-1].Index > b.last; n = len(c.entries) {
 		c.bytes -= entryBytes(&c.entries[n-1].Log)
 		c.entries[n-1] = cachedEntry{}
 		c.entries = c.entries[:n-1]
 	}
 }
 
-func (c *cache) clearLocked() {
-	c.entries, c.head, c.bytes = nil, 0, 0
-}
-
-// popLocked removes the oldest entry. It moves the slice down once half of it is empty, so that its memory shrinks with
-// the cache.
+// popLocked removes the oldest entry. A later append frees its slot, when it moves the others to a new array.
 func (c *cache) popLocked() {
-	c.bytes -= entryBytes(&c.entries[c.head].Log)
-	c.entries[c.head] = cachedEntry{}
-	c.head++
-	if c.head >= 256 && c.head*2 >= len(c.entries) {
-		n := copy(c.entries, c.entries[c.head:])
-		clear(c.entries[n:])
-		c.entries, c.head = c.entries[:n], 0
-	}
+	c.bytes -= entryBytes(&c.entries[0].Log)
+	c.entries[0] = cachedEntry{}
+	c.entries = c.entries[1:]
 }

@@ -36,7 +36,7 @@ func TestLimitsOfOptions(t *testing.T) {
 func (c *cache) size() (entries int, bytes int64) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	return len(c.entries) - c.head, c.bytes
+	return len(c.entries), c.bytes
 }
 
 // Replication reads recent entries from the cache, whose memory is bounded in bytes.

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -55,7 +56,7 @@ type RaftLog interface {
 
 // ErrLostData means that the database lost changes that were on stable storage. The node must not continue under its
 // identity.
-var ErrLostData = integrity.ErrLostData
+var ErrLostData = errors.New("the data store lost changes that were on stable storage")
 
 // FSM is the state machine. Raft calls Apply, Snapshot and Restore from one goroutine. All other methods are safe for
 // concurrent use. Its reads are those of Reader.

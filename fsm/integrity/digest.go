@@ -1,10 +1,9 @@
 package integrity
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
-	"fmt"
 	"slices"
 	"sync"
 
@@ -115,9 +114,6 @@ func DecodeCheckpoint(b []byte) (*Checkpoint, error) {
 	return c, d.End()
 }
 
-// ErrLostData means that the data store lacks changes that its state names.
-var ErrLostData = errors.New("the data store lost changes that were on stable storage")
-
 // Advance adds the changes up to the newest revision of im to the digest of c, and returns how many keys they changed.
 func (c *Checkpoint) Advance(im *mvcc.Image) (keys int, err error) {
 	c.Digest.Base = im.State.Base
@@ -127,45 +123,13 @@ func (c *Checkpoint) Advance(im *mvcc.Image) (keys int, err error) {
 	if c.Rev < im.State.Trimmed || c.Rev > im.Rev {
 		return 0, kv.Errorf(kv.CodeCorruption, "the digest of revision %d does not fit the history from %d to %d", c.Rev, im.State.Trimmed, im.Rev)
 	}
-	changed := map[string]struct{}{}
-	bs := im.ReadBlocks(c.Rev + 1)
-	defer bs.Close()
-	at := c.Rev
-	for {
-		b, err := bs.Next()
-		if err != nil {
-			return 0, err
-		}
-		if b == nil {
-			break
-		}
-		if b.From > at+1 {
-			return 0, fmt.Errorf("%w: the changes of revision %d are missing", ErrLostData, at+1)
-		}
-		at = b.Last
-		for i := range b.Changes {
-			if ch := &b.Changes[i]; ch.Rev > c.Rev {
-				changed[ch.Key] = struct{}{}
-			}
-		}
-	}
-	if at != im.Rev {
-		return 0, fmt.Errorf("%w: the newest revision is %d, the changes end at %d", ErrLostData, im.Rev, at)
-	}
-	before := *im
-	before.Rev = c.Rev
-	for key := range changed {
-		old, err := before.Record(key)
-		if err != nil {
-			return 0, err
-		}
-		cur, err := im.Record(key)
-		if err != nil {
-			return 0, err
-		}
-		c.Digest.Replace(key, old, cur)
-	}
-	return len(changed), nil
+	w := im.Walk(context.Background(), c.Rev)
+	defer w.Close()
+	err = w.Differences(func(key string, before, after *mvcc.Record) {
+		c.Digest.Replace(key, before, after)
+		keys++
+	})
+	return keys, err
 }
 
 // DecodeDigest reads what Append has written into g.

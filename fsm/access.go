@@ -80,7 +80,7 @@ func (b *batch) beginAccess() draft {
 }
 
 func (a *accessTable) locksOut() bool {
-	return a.Enabled && !(access.State{Policies: a.policies, Tokens: a.tokens}).Administered()
+	return a.Enabled && access.State{Policies: a.policies, Tokens: a.tokens}.Administrator() == ""
 }
 
 func (b *batch) storeAccess(d draft) {

@@ -27,9 +27,8 @@ func (b *batch) grant(g command.Grant) (kv.TxnResult, error) {
 		return kv.TxnResult{}, err
 	}
 	if s.Cur != nil {
-		e := kv.NotApplied(kv.CodeConflict, "the lease %s exists already; choose another id, or let the cluster choose one", g.ID)
-		e.Reason = kv.ReasonLeaseExists
-		return kv.TxnResult{}, e
+		return kv.TxnResult{}, kv.NotApplied(kv.CodeConflict, "the lease %s exists already; choose another id, "+
+			"or let the cluster choose one", g.ID).Because(kv.ReasonLeaseExists)
 	}
 	n, err := table.Size()
 	if err != nil {

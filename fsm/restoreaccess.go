@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/settkv/sett/fsm/command"
+	"github.com/settkv/sett/internal/access"
 	"github.com/settkv/sett/internal/codec"
 	"github.com/settkv/sett/kv"
 )
@@ -41,16 +42,13 @@ func (b *batch) publishAccess() {
 	}
 }
 
-// draftAll applies the changes in body to d, with the results that changeAccess would give one by one. The cost of a
-// change does not depend on the number of tokens and policies.
+// draftAll applies the changes in body to d, with the results that changeAccess would give one by one. It searches the
+// tokens only after a change has demoted the administrator that it has found last.
 func (b *batch) draftAll(d draft, body *codec.Decoder) *kv.Error {
 	if b.f.metadata.role.IsStandby() {
 		return kv.NotApplied(kv.CodeConflict, "the copy of a standby takes no tokens and policies")
 	}
-	admins := administrators{access: d.accessTable, holders: map[string]int{}}
-	for name := range d.tokens {
-		admins.countToken(name, 1)
-	}
+	users, admin := access.State{Policies: d.policies, Tokens: d.tokens}, ""
 	for n := 1; len(body.Buf) > 0; n++ {
 		c := command.DecodeSwitchAccess(body)
 		if body.Err != nil {
@@ -59,11 +57,11 @@ func (b *batch) draftAll(d draft, body *codec.Decoder) *kv.Error {
 		if n > 1 { // beginAccess has counted the first
 			d.Changes++
 		}
-		admins.count(c, -1)
 		r := d.change(c, b.f.state.Level)
-		admins.count(c, 1)
-		if r.Err == nil && d.Enabled && admins.grants == 0 {
-			r = rejected(kv.CodeConflict, command.MsgLastAdministrator)
+		if r.Err == nil && d.Enabled && !users.Administers(admin) {
+			if admin = users.Administrator(); admin == "" {
+				r = rejected(kv.CodeConflict, command.MsgLastAdministrator)
+			}
 		}
 		if r.Err != nil {
 			return r.Err.Restate("nothing was restored: change %d of the tokens and policies (%s): %s",
@@ -71,38 +69,4 @@ func (b *batch) draftAll(d draft, body *codec.Decoder) *kv.Error {
 		}
 	}
 	return nil
-}
-
-// administrators follows access.State.Administered through many changes, without a search of all tokens for each.
-type administrators struct {
-	access  *accessTable
-	holders map[string]int // for each policy, the number of its tokens without an expiry
-	grants  int            // the sum of holders over the policies with the permission auth
-}
-
-// count adds the share of the token or policy that c sets. sign is -1 before the change, and 1 after it.
-func (a *administrators) count(c kv.AccessChange, sign int) {
-	if c.SetToken != nil {
-		a.countToken(c.SetToken.Name, sign)
-	} else if p := c.SetPolicy; p != nil && a.administers(p.Name) {
-		a.grants += sign * a.holders[p.Name]
-	}
-}
-
-func (a *administrators) countToken(name string, sign int) {
-	t, exists := a.access.tokens[name]
-	if !exists || !t.ExpiresAt.IsZero() {
-		return
-	}
-	for _, policy := range t.Policies() {
-		a.holders[policy] += sign
-		if a.administers(policy) {
-			a.grants += sign
-		}
-	}
-}
-
-func (a *administrators) administers(policy string) bool {
-	p, exists := a.access.policies[policy]
-	return p.Has(kv.PermissionAuth) || !exists && policy == kv.Root
 }

@@ -63,7 +63,5 @@ func CheckLeaseTTL(d time.Duration) error {
 
 // NoLease returns the error for a lease that is unknown or has ended.
 func NoLease(id LeaseID) *Error {
-	e := NotApplied(CodeNotFound, "there is no lease %s: it has ended, or was never granted", id)
-	e.Reason = ReasonNoLease
-	return e
+	return NotApplied(CodeNotFound, "there is no lease %s: it has ended, or was never granted", id).Because(ReasonNoLease)
 }

@@ -94,7 +94,6 @@ func (s *State) Compacted(rev kv.Revision) error {
 
 // ErrFuture returns the error for a revision after the newest one.
 func ErrFuture(rev, newest kv.Revision) *kv.Error {
-	e := kv.Errorf(kv.CodeInvalidArgument, "revision %d is in the future, the newest is %d", rev, newest)
-	e.Reason = kv.ReasonFutureRevision
-	return e
+	return kv.Errorf(kv.CodeInvalidArgument, "revision %d is in the future, the newest is %d", rev, newest).
+		Because(kv.ReasonFutureRevision)
 }

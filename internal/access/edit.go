@@ -27,14 +27,21 @@ func (s State) PoliciesOf(t kv.Token) (policies []kv.Policy) {
 	return policies
 }
 
-// Administered reports whether a token without an expiry can change tokens.
-func (s State) Administered() bool {
-	for _, t := range s.Tokens {
-		if t.ExpiresAt.IsZero() && slices.ContainsFunc(s.PoliciesOf(t), func(p kv.Policy) bool { return p.Has(kv.PermissionAuth) }) {
-			return true
+// Administers reports whether the token of that name has no expiry, and can change tokens.
+func (s State) Administers(name string) bool {
+	t, exists := s.Tokens[name]
+	changesTokens := func(p kv.Policy) bool { return p.Has(kv.PermissionAuth) }
+	return exists && t.ExpiresAt.IsZero() && slices.ContainsFunc(s.PoliciesOf(t), changesTokens)
+}
+
+// Administrator returns the name of any token that administers, or "" if there is none.
+func (s State) Administrator() string {
+	for name := range s.Tokens {
+		if s.Administers(name) {
+			return name
 		}
 	}
-	return false
+	return ""
 }
 
 // Plan returns the changes that carry out e, in their order. It only checks an edit that enables or disables authentication.
@@ -162,13 +169,9 @@ func errRootNeeded() *kv.Error {
 }
 
 func conflict(reason kv.Reason, format string, args ...any) *kv.Error {
-	e := kv.NotApplied(kv.CodeConflict, format, args...)
-	e.Reason = reason
-	return e
+	return kv.NotApplied(kv.CodeConflict, format, args...).Because(reason)
 }
 
 func missing(reason kv.Reason, what, name string) *kv.Error {
-	e := kv.NotApplied(kv.CodeNotFound, "there is no %s %.200q", what, name)
-	e.Reason = reason
-	return e
+	return kv.NotApplied(kv.CodeNotFound, "there is no %s %.200q", what, name).Because(reason)
 }

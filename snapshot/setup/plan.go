@@ -66,7 +66,7 @@ func NewPlan(to kv.AccessState, keep bool, source []kv.AccessChange) *Plan {
 		}
 		if replaces {
 			plan.Replaced = append(plan.Replaced, c.Subject())
-			if plan.LocksOut == "" && to.Enabled && !s.Administered() {
+			if plan.LocksOut == "" && to.Enabled && s.Administrator() == "" {
 				plan.LocksOut = c.Subject()
 			}
 		}

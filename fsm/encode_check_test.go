@@ -75,7 +75,7 @@ func TestDescribeCommand(t *testing.T) {
 		`quota of "a/": 1 keys, 2 bytes`: command.EncodeQuota(kv.DirectoryQuota{Directory: "a/",
 			Quota: kv.Quota{Keys: 1, Bytes: 2}}),
 		"restore step 4 of 7, 0 bytes": EncodeRestoreAbort(7),
-		`access drop token "t"`:        EncodeAccess(kv.AccessChange{DropToken: "t"}),
+		`access {"drop_token":"t"}`:    EncodeAccess(kv.AccessChange{DropToken: "t"}),
 		fmt.Sprintf("once %x compact 5", command.HashOnce("k")): command.EncodeOnce(kv.Idempotency{Key: "k"}, 0,
 			EncodeCompact(5)),
 	} {

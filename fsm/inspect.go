@@ -74,7 +74,7 @@ func describe(k, v []byte) (string, error) {
 	case k[0] == mvcc.SpaceMetadata && name == metaStandby:
 		return describeRole(v)
 	case k[0] == mvcc.SpaceMetadata:
-		return name + ": " + codec.PlainJSON(v), nil
+		return name + ": " + codec.PreviewJSON(v), nil
 	}
 	return mvcc.Describe(k, v)
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/settkv/sett/fsm/command"
-	"github.com/settkv/sett/fsm/mvcc"
 	"github.com/settkv/sett/internal/feature"
 	"github.com/settkv/sett/internal/storage/engine"
 )
@@ -17,12 +16,6 @@ func (f *FSM) markReplayable(w *engine.Writer) {
 	if f.cfg.OnlyLog && f.state.Level >= feature.OneLog {
 		w.Replayable(engine.LogEntry{Index: f.state.Index, Term: f.state.Term})
 	}
-}
-
-// LacksCommits reports whether a crash has lost commits of a data store, which Open repeats from the log.
-func LacksCommits(e *engine.Engine) (bool, error) {
-	s, err := mvcc.DecodeState(e.State())
-	return s.Whole() < e.Reached().Index, err
 }
 
 // Missing returns the first and the last entry that this server had applied before a crash, and that Open could not

@@ -178,5 +178,5 @@ func describeRole(stored []byte) (string, error) {
 	var r roleState
 	err := codec.DecodeJSON(stored, &r)
 	r.Record = command.WithoutSecrets(r.Record)
-	return metaStandby + ": " + codec.PlainJSON(codec.EncodeJSON(r)), err
+	return metaStandby + ": " + codec.PreviewJSON(codec.EncodeJSON(r)), err
 }

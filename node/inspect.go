@@ -2,10 +2,10 @@ package node
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"os"
 	"time"
 
@@ -72,37 +72,20 @@ func lockStopped(dir string) (*dataDir, error) {
 	return lockExisting(dir)
 }
 
-// recover opens and closes the databases as a start of the node does.
+// recover opens and closes the stores as a start of the node does.
 func (f *dataDir) recover(keys [][]byte) error {
 	if !f.has(raftName) {
 		return lost("the directory %s is gone", f.path(raftName))
 	}
-	if err := f.recoverLog(keys); err != nil {
-		return err
-	}
-	store, err := snapshot.OpenStore(snapshot.StoreConfig{Dir: f.path(stateName), Engine: engine.Config{MinFreeBytes: minFreeBytes, EncryptionKeys: keys}})
+	n, err := f.offlineNode(keys)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(f.redo(store, keys), store.Close()); err != nil {
+	if err := n.openStores(context.Background()); err != nil {
+		n.closeStores()
 		return err
 	}
-	return f.unmarkRunning()
-}
-
-// redo applies the entries to store whose commits a crash has lost.
-func (f *dataDir) redo(store *snapshot.Store, keys [][]byte) error {
-	if lacks, err := fsm.LacksCommits(store.Engine()); err != nil || !lacks {
-		return err
-	}
-	return raftstore.PeekLog(f.path(raftName), keys, func(log raftstore.PeekedLog) error {
-		machine, err := fsm.Open(fsm.Config{Store: store, Log: fsm.EntryLog(log), Logger: slog.New(slog.DiscardHandler)})
-		if err != nil {
-			return err
-		}
-		defer machine.Close()
-		return checkReplayed(machine)
-	})
+	return n.closeOffline()
 }
 
 func (f *dataDir) recoverLog(keys [][]byte) error {

@@ -272,17 +272,20 @@ func openStopped(dir string, keys [][]byte, open func(*Node) error) (*Node, erro
 	return n, nil
 }
 
-func (n *Node) closeSurvivor() error {
+func (n *Node) closeSurvivor() error { return errors.Join(n.closeOffline(), n.dir.close()) }
+
+// closeOffline closes the stores of an offlineNode.
+func (n *Node) closeOffline() error {
 	n.fsm.Close()
 	err := n.store.Close()
 	if n.logs != nil {
 		err = errors.Join(err, n.logs.Close())
 	}
 	err = errors.Join(err, n.Err())
-	if err == nil {
-		err = n.dir.unmarkRunning()
+	if err != nil {
+		return err
 	}
-	return errors.Join(err, n.dir.close())
+	return n.dir.unmarkRunning()
 }
 
 // unusable adds the remedy to an error that means corruption.

@@ -45,7 +45,7 @@ func describeAccess(d *codec.Decoder) string {
 	body := []byte(d.Rest())
 	var c kv.AccessChange
 	if codec.DecodeJSON(body, &c) != nil {
-		return codec.PlainJSON(body)
+		return codec.PreviewJSON(body)
 	}
 	if t := c.SetToken; t != nil && t.Password != "" {
 		t.Password, t.Hash = hidden, [len(t.Hash)]byte{}
@@ -55,7 +55,7 @@ func describeAccess(d *codec.Decoder) string {
 		e.Password, e.Hash = hidden, [len(e.Hash)]byte{}
 		body = codec.EncodeJSON(c)
 	}
-	return codec.PlainJSON(body)
+	return codec.PreviewJSON(body)
 }
 
 // EncodeQuota encodes the command that changes the quota of a directory. It is idempotent.

@@ -82,7 +82,7 @@ func describeStandby(d *codec.Decoder) string {
 func describeSize(d *codec.Decoder) string { return fmt.Sprintf("%d bytes", len(d.Buf)) }
 
 func describeRecord(d *codec.Decoder) string {
-	return codec.PlainJSON(codec.EncodeJSON(WithoutSecrets(codec.FromJSON[role.Record](d))))
+	return codec.PreviewJSON(codec.EncodeJSON(WithoutSecrets(codec.FromJSON[role.Record](d))))
 }
 
 // WithoutSecrets returns r without the credentials of any cluster.

@@ -206,7 +206,7 @@ func TestInspect(t *testing.T) {
 	for _, part := range []string{
 		"node: n1, server ", "\ncluster: ", "\nfounder: n1, ", "votes, written ", "votes in the database: CurrentTerm=2 ", "raft log: entries 1 to ",
 		"LogConfiguration ", `txn put "a" "first"`, "snapshot in gen-", "unfinished commands: 0", "state: applied entry ",
-		"settings: history retention ", "member/", "pin/", "digest: revision ",
+		`settings: {"HistoryRetention":`, "member/", "pin/", "digest: revision ",
 		`key "a" of set 0: revision 3, created 2, version 2, `, `history of "a" of set 0: revision 2, created 2, version 1, `, `, ended 3, "first"`,
 		"piece 1 of value 1 of revision 4 of set 0: 34464 bytes", `put "a",`, `delete "big",`, "stored result of ", "stored result at ", `of "brief"`,
 	} {
@@ -215,7 +215,7 @@ func TestInspect(t *testing.T) {
 		}
 	}
 	for line := range strings.Lines(out.String()) {
-		if strings.ContainsAny(line, "{}") {
+		if text, _, _ := strings.Cut(line, `{"`); strings.ContainsAny(text, "{}") { // stored JSON is printed as it is
 			t.Errorf("a line has a struct: %s", line)
 		}
 	}

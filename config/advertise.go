@@ -53,7 +53,7 @@ func resolveJoin(ctx context.Context, join []string) ([]netip.Addr, error) {
 // nodes. It fails if none does, as before the network is up. If all of those are local, it returns the first address
 // beyond loopback, or the zero value.
 func (c *Config) OwnAddress(ctx context.Context, members ...string) (netip.Addr, error) {
-	all, err := machineAddrs()
+	all, err := network.MachineAddrs()
 	if err != nil {
 		return netip.Addr{}, err
 	}
@@ -96,7 +96,7 @@ func (c *Config) HasMoved(ctx context.Context, members ...string) bool {
 	if err != nil || !c.follows(raftIndex) {
 		return false
 	}
-	if own, err := machineAddrs(); err != nil || slices.Contains(own, chosen.Addr()) {
+	if own, err := network.MachineAddrs(); err != nil || slices.Contains(own, chosen.Addr()) {
 		return false
 	}
 	next, err := c.OwnAddress(ctx, members...)
@@ -139,7 +139,7 @@ func routeSource(to netip.Addr) netip.Addr {
 // record, if the machine still has that. Clients and firewalls rely on it, wherever join leads. It reports whether it
 // has kept an address for other nodes.
 func (c *Config) KeepHost(r roster.MemberRecord) bool {
-	own, _ := machineAddrs() // without them nothing is kept
+	own, _ := network.MachineAddrs() // without them nothing is kept
 	return c.keepHost(r, own)
 }
 

@@ -80,7 +80,7 @@ func (l *Loaded) deriveDefaults() error {
 		c.UndoWindow, l.sources["undo-window"] = c.HistoryRetention, "default, from history-retention"
 	}
 	l.listenEverywhere()
-	return l.derive(machineAddrs)
+	return l.derive(network.MachineAddrs)
 }
 
 // DataDirAndKeyFile returns the data directory and the file of its encryption keys, as Load would. It does not check whether a

@@ -108,23 +108,6 @@ func reachableHost(interfaces func() ([]netip.Addr, error), join []string) (stri
 	return os.Hostname()
 }
 
-// machineAddrs returns the machine's addresses. It converts IPv4-mapped IPv6 addresses to IPv4.
-func machineAddrs() ([]netip.Addr, error) {
-	list, err := net.InterfaceAddrs()
-	if err != nil {
-		return nil, err
-	}
-	var addrs []netip.Addr
-	for _, a := range list {
-		if n, ok := a.(*net.IPNet); ok {
-			if ip, ok := netip.AddrFromSlice(n.IP); ok {
-				addrs = append(addrs, ip.Unmap())
-			}
-		}
-	}
-	return addrs, nil
-}
-
 const (
 	// By default badger.block_cache_size is this share of the node's memory, up to ampleBlockCacheBytes.
 	blockCacheShare, ampleBlockCacheBytes = 64, 256 << 20

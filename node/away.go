@@ -13,6 +13,7 @@ import (
 
 	"github.com/settkv/sett/internal/health"
 	"github.com/settkv/sett/internal/logging"
+	"github.com/settkv/sett/internal/network"
 	"github.com/settkv/sett/internal/roster"
 	"github.com/settkv/sett/internal/wait"
 )
@@ -143,7 +144,7 @@ func (a *arrival) matchAmong(ctx context.Context, servers []roster.Server) match
 		a.here.addr = own.Addr
 		return max(m, a.stored.match(a.here))
 	case own.Voter && !othersVote,
-		homeless && (a.here.setting != "" || portOf(a.here.addr) == "0"),
+		homeless && (a.here.setting != "" || network.PortOf(a.here.addr) == "0"),
 		standsIn && hostOf(a.stored.Addr) == hostOf(a.here.addr): // members of etcd change their port to get TLS
 		return max(m, likelyHome)
 	}
@@ -155,16 +156,11 @@ func (n *Node) lookAround(ctx context.Context, h home) place {
 	p := place{setting: n.cfg.Home, addr: n.cfg.RaftAdvertise, names: namesIn(n.cfg.Join)}
 	p.ips, p.inDNS = map[string][]netip.Addr{}, map[string]bool{}
 	stays := p.addr == h.Addr || h.Addr == ""
-	named := p.setting != "" && (h.Addr == "" || p.setting == h.Setting) || stays && isName(hostOf(p.addr))
+	named := p.setting != "" && (h.Addr == "" || p.setting == h.Setting) || stays && network.IsName(hostOf(p.addr))
 	if named || n.opts.Network != nil {
 		return p
 	}
-	own, _ := net.InterfaceAddrs() // without them, only the advertised address counts
-	for _, addr := range own {
-		if prefix, err := netip.ParsePrefix(addr.String()); err == nil {
-			p.machine = append(p.machine, prefix.Addr())
-		}
-	}
+	p.machine, _ = network.MachineAddrs() // without them, only the advertised address counts
 	if stays {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, resolveWithin)

@@ -76,7 +76,7 @@ func (h home) match(p place) match {
 			return away
 		}
 		return atHome
-	case portOf(h.Addr) != portOf(p.addr):
+	case network.PortOf(h.Addr) != network.PortOf(p.addr):
 		return away
 	}
 	best := max(p.reachedBy(h.Name), p.reachedBy(hostOf(h.Addr)))
@@ -117,7 +117,7 @@ func (p place) reachedBy(host string) match {
 // name may have a stale second address.
 func (p place) asHome(was home) home {
 	h := home{Setting: p.setting, Addr: p.addr}
-	if p.setting != "" || isName(hostOf(p.addr)) {
+	if p.setting != "" || network.IsName(hostOf(p.addr)) {
 		return h
 	}
 	own := slices.DeleteFunc(slices.Clone(p.names), func(name string) bool { return p.reachedBy(name) == away })
@@ -142,25 +142,14 @@ func namesIn(join []string) (names []string) {
 		return nil
 	}
 	for _, addr := range join {
-		if a, err := network.ParseAddress(addr); err == nil && isName(a.Host) && !slices.Contains(names, a.Host) {
+		if a, err := network.ParseAddress(addr); err == nil && network.IsName(a.Host) && !slices.Contains(names, a.Host) {
 			names = append(names, a.Host)
 		}
 	}
 	return names
 }
 
-// isName reports whether host is neither an IP address nor localhost.
-func isName(host string) bool {
-	_, err := netip.ParseAddr(host)
-	return err != nil && host != "" && !network.IsLoopback(host)
-}
-
 func hostOf(addr string) string {
 	host, _, _ := net.SplitHostPort(addr) // a bad address has none
 	return host
-}
-
-func portOf(addr string) string {
-	_, port, _ := net.SplitHostPort(addr) // a bad address has none
-	return port
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/settkv/sett/cluster/gossip"
+	"github.com/settkv/sett/internal/network"
 )
 
 // lookup is the result of lookUp.
@@ -29,8 +30,8 @@ func (p place) lookUp(ctx context.Context, host string, h home) (l lookup) {
 	for i, ip := range l.ips {
 		l.ips[i] = ip.Unmap()
 	}
-	l.debian = isName(host) && slices.Contains(l.ips, netip.MustParseAddr(gossip.DebianOwnAddr))
-	if !l.debian && (!isName(host) || !p.hasAny(l.ips)) {
+	l.debian = network.IsName(host) && slices.Contains(l.ips, netip.MustParseAddr(gossip.DebianOwnAddr))
+	if !l.debian && (!network.IsName(host) || !p.hasAny(l.ips)) {
 		return l
 	}
 	var answer []netip.Addr

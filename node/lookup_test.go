@@ -7,6 +7,7 @@ import (
 
 	"github.com/miekg/dns"
 
+	"github.com/settkv/sett/internal/network"
 	"github.com/settkv/sett/test/check"
 )
 
@@ -30,7 +31,7 @@ func TestDNSTellsWhereAMachinesOwnNameLeads(t *testing.T) {
 	defer socket.Close()
 
 	conf := &dns.ClientConfig{
-		Servers: []string{"127.0.0.1"}, Port: portOf(socket.LocalAddr().String()), Search: []string{"lan"}, Ndots: 1,
+		Servers: []string{"127.0.0.1"}, Port: network.PortOf(socket.LocalAddr().String()), Search: []string{"lan"}, Ndots: 1,
 	}
 	for host, want := range map[string]string{"host1": "[10.0.0.9 fd00::9]", "host2": "[]", "host3": "[]"} {
 		if got := fmt.Sprint(askDNS(t.Context(), conf, host)); got != want {

@@ -12,6 +12,7 @@ import (
 	"github.com/settkv/sett/cluster/gossip"
 	"github.com/settkv/sett/internal/health"
 	"github.com/settkv/sett/internal/logging"
+	"github.com/settkv/sett/internal/network"
 	"github.com/settkv/sett/internal/wait"
 )
 
@@ -55,12 +56,12 @@ func (n *Node) widenOwnName(ctx context.Context) {
 		addrs = append(addrs, &n.cfg.HTTPAddr, &n.cfg.EtcdAddr)
 	}
 	for _, addr := range addrs {
-		if !isName(hostOf(*addr)) || n.opts.Network != nil || n.opts.Listeners != nil {
+		if !network.IsName(hostOf(*addr)) || n.opts.Network != nil || n.opts.Listeners != nil {
 			continue
 		}
 		ips, _ := net.DefaultResolver.LookupHost(ctx, hostOf(*addr)) // the listener reports an error
 		if slices.Contains(ips, gossip.DebianOwnAddr) {
-			*addr = net.JoinHostPort("0.0.0.0", portOf(*addr))
+			*addr = net.JoinHostPort("0.0.0.0", network.PortOf(*addr))
 		}
 	}
 }

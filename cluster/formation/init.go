@@ -2,7 +2,6 @@ package formation
 
 import (
 	"context"
-	"net/netip"
 	"slices"
 	"time"
 
@@ -65,8 +64,7 @@ func (f *Formation) checkInit(nodes int) error {
 // mayGrow reports whether an address has a name, to which DNS may add nodes.
 func mayGrow(addr string) bool {
 	named, _ := network.ParseAddress(addr) // it has led to this node, so it is valid
-	_, err := netip.ParseAddr(named.Host)
-	return err != nil && !network.IsLoopback(named.Host)
+	return network.IsName(named.Host)
 }
 
 // order starts a proposal, and returns its cluster id.

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/settkv/sett/internal/network"
 	"github.com/settkv/sett/internal/wait"
 )
 
@@ -84,13 +85,7 @@ func (o *ownName) local() []netip.Addr {
 	if !o.bind.IsUnspecified() {
 		return []netip.Addr{o.bind}
 	}
-	all, _ := net.InterfaceAddrs() // without them, no address is known to be local
-	var ips []netip.Addr
-	for _, a := range all {
-		if p, err := netip.ParsePrefix(a.String()); err == nil {
-			ips = append(ips, p.Addr())
-		}
-	}
+	ips, _ := network.MachineAddrs() // without them, no address is known to be local
 	return ips
 }
 

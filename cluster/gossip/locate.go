@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/settkv/sett/cluster/peer"
 	"github.com/settkv/sett/internal/network"
@@ -37,7 +36,7 @@ type Identity struct {
 // resolve returns an address of Config.Join once for each IP address of its host.
 func (g *Gossip) resolve(ctx context.Context, addr string) ([]network.Address, error) {
 	var likely []string
-	if port := portOf(g.cfg.GossipAddr); port != "0" {
+	if port := network.PortOf(g.cfg.GossipAddr); port != "0" {
 		likely = []string{port}
 	}
 	named, err := network.ParseAddress(addr, likely...)
@@ -156,7 +155,7 @@ func (g *Gossip) exchangeWith(id Identity) error {
 	if err == nil {
 		return nil
 	}
-	if tunnels := portOf(id.GossipAddr) == portOf(id.RaftAddr); tunnels != (g.tunnel != nil) {
+	if tunnels := network.PortOf(id.GossipAddr) == network.PortOf(id.RaftAddr); tunnels != (g.tunnel != nil) {
 		return errors.New("only one of the two nodes has its gossip-addr equal to its raft-addr; all or none must")
 	}
 	return fmt.Errorf("at its gossip address %s: %w", id.GossipAddr, err)
@@ -211,11 +210,9 @@ func onlyLocal(addr string) string {
 		"set its raft-addr and gossip-addr to addresses in the network"
 }
 
-func portOf(addr string) string { return addr[strings.LastIndexByte(addr, ':')+1:] }
-
 // onThisMachine reports whether an IP:PORT has one of this machine's addresses.
 func onThisMachine(addr string) bool {
 	at, _ := netip.ParseAddrPort(addr) // a bad address equals none
-	everywhere := ownName{bind: netip.IPv4Unspecified()}
-	return at.Addr().IsLoopback() || slices.Contains(everywhere.local(), at.Addr())
+	own, _ := network.MachineAddrs()
+	return at.Addr().IsLoopback() || slices.Contains(own, at.Addr())
 }

@@ -1,12 +1,13 @@
 package certs
 
 import (
-	"net"
 	"net/netip"
 	"os"
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/settkv/sett/internal/network"
 )
 
 const maxNameBytes = 253
@@ -39,10 +40,10 @@ func MachineHosts() []string {
 	name, _ := os.Hostname()
 	short, _, _ := strings.Cut(name, ".")
 	hosts := []string{name, short}
-	addrs, _ := net.InterfaceAddrs()
-	for _, a := range addrs {
-		if n, ok := a.(*net.IPNet); ok && !n.IP.IsLinkLocalUnicast() {
-			hosts = append(hosts, n.IP.String())
+	addrs, _ := network.MachineAddrs()
+	for _, ip := range addrs {
+		if !ip.IsLinkLocalUnicast() {
+			hosts = append(hosts, ip.String())
 		}
 	}
 	return canonical(hosts)

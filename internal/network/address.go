@@ -22,6 +22,29 @@ var (
 	errAddress  = errors.New("want a host, host:port or URL of a node, for example http://10.0.0.1:8080")
 )
 
+// MachineAddrs returns the addresses of this machine's interfaces.
+func MachineAddrs() (addrs []netip.Addr, err error) {
+	list, err := net.InterfaceAddrs()
+	for _, a := range list {
+		if p, err := netip.ParsePrefix(a.String()); err == nil {
+			addrs = append(addrs, p.Addr())
+		}
+	}
+	return addrs, err
+}
+
+// IsName reports whether host is a name that may lead to other machines.
+func IsName(host string) bool {
+	_, err := netip.ParseAddr(host)
+	return err != nil && host != "" && !IsLoopback(host)
+}
+
+// PortOf returns the port of a host:port, or "".
+func PortOf(addr string) string {
+	_, port, _ := net.SplitHostPort(addr) // a bad address has none
+	return port
+}
+
 // Address names a node.
 type Address struct {
 	Host string

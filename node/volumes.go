@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -30,7 +31,10 @@ func (n *Node) volumeFacts() (v health.Volumes, targetInData bool) {
 		v.HoldBackups = unlessHanging(targetPatience, func() bool {
 			return slices.ContainsFunc(places, func(dir string) bool { return sameVolume(dir, at) })
 		})
-		targetInData = unlessHanging(targetPatience, func() bool { return files.Contains(n.cfg.DataDir, at) })
+		targetInData = unlessHanging(targetPatience, func() bool {
+			_, inside := files.Within(resolved(n.cfg.DataDir), cmp.Or(resolved(at), at))
+			return inside
+		})
 	}
 	return v, targetInData
 }

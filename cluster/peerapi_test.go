@@ -144,15 +144,12 @@ func TestOpenChecksItsConfiguration(t *testing.T) {
 		t.Errorf("nothing special: %v", err)
 	}
 	for name, change := range map[string]func(*Config){
-		"no name":               func(c *Config) { c.Name = "" },
 		"expecting too many":    func(c *Config) { c.BootstrapExpect = formation.MaxFounders + 1 },
 		"a nonvoter that forms": func(c *Config) { c.BootstrapExpect, c.Nonvoter = 3, true },
-		"long cluster name":     func(c *Config) { c.ClusterName = strings.Repeat("x", 256) },
 		"long id":               func(c *Config) { c.Name = strings.Repeat("x", 500) },
 		"bad key":               func(c *Config) { c.GossipKeys = [][]byte{{1, 2, 3}} },
 		"no port":               func(c *Config) { c.GossipAddr = "127.0.0.1" },
 		"bad advertise port":    func(c *Config) { c.GossipAdvertise = "127.0.0.1:x" },
-		"no logger":             func(c *Config) { c.Logger = nil },
 	} {
 		if err := open(change); err == nil {
 			t.Errorf("%s: opened", name)

@@ -2,10 +2,7 @@ package cluster
 
 import (
 	"context"
-	"time"
 
-	"github.com/settkv/sett/internal/roster"
-	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 )
 
@@ -45,11 +42,14 @@ func (a Admin) Transfer(ctx context.Context, to string) (leader string, err erro
 	if err != nil {
 		return "", err
 	}
-	next, err := c.awaitLeader(ctx)
-	if err == nil && serverID != "" && next.ServerID != serverID {
+	next, known := c.Leader() // consensus has waited for the election
+	switch {
+	case !known:
+		return "", kv.Unknown(nil, "leadership was handed over, and the new leader is not known yet")
+	case serverID != "" && next.ServerID != serverID:
 		return "", leadershipMoved() // another server has won the election
 	}
-	return next.ID, err
+	return next.ID, nil
 }
 
 // checkNextLeader returns an error unless the server id has working links with a majority of the voters. It need not be
@@ -69,17 +69,4 @@ func (c *Cluster) checkNextLeader(ctx context.Context, id string) error {
 // leadershipMoved is the error of a request that the next leader must execute. The caller retries it there.
 func leadershipMoved() error {
 	return kv.NotApplied(kv.CodeNoLeader, "this node has transferred leadership; retry on the new leader")
-}
-
-// awaitLeader returns who leads after a transfer. It waits for an election. The result is this server if it was elected
-// again.
-func (c *Cluster) awaitLeader(ctx context.Context) (roster.LeaderInfo, error) {
-	for {
-		if v, ok := c.Leader(); ok {
-			return v, nil
-		}
-		if !wait.For(ctx, 10*time.Millisecond) {
-			return roster.LeaderInfo{}, kv.Unknown(ctx.Err(), "leadership was handed over, and the new leader is not known yet")
-		}
-	}
 }

@@ -21,23 +21,20 @@ func (s *syncingLogs) StoreLogs(logs []*raft.Log) error {
 	return s.LogStore.StoreLogs(logs)
 }
 
-func benchCluster(b *testing.B, fsync time.Duration, writeFirst bool) *testNode {
+func benchCluster(b *testing.B, fsync time.Duration) *testNode {
 	tc := newCluster(b, 3, func(_ string, cfg *Config) {
 		cfg.HeartbeatTimeout, cfg.LeaseTimeout, cfg.RPCTimeout = time.Second, time.Second/2, time.Second
 		cfg.Logs = &syncingLogs{LogStore: cfg.Logs, took: fsync}
-		cfg.writeFirst = writeFirst
 	})
 	return tc.leader()
 }
 
 // BenchmarkPropose measures commands of 256 bytes on three nodes in memory. The parameters are the duration of
-// an append, the number of clients, and whether the leader sends an entry while it writes it (together) or
-// after that (first).
+// an append, and the number of clients.
 func BenchmarkPropose(b *testing.B) {
 	for _, fsync := range []time.Duration{500 * time.Microsecond, 2 * time.Millisecond} {
 		for _, clients := range []int{1, 8, 64} {
-			b.Run(fmt.Sprintf("%v/%d/first", fsync, clients), func(b *testing.B) { benchPropose(b, clients, benchCluster(b, fsync, true)) })
-			b.Run(fmt.Sprintf("%v/%d/together", fsync, clients), func(b *testing.B) { benchPropose(b, clients, benchCluster(b, fsync, false)) })
+			b.Run(fmt.Sprintf("%v/%d", fsync, clients), func(b *testing.B) { benchPropose(b, clients, benchCluster(b, fsync)) })
 		}
 	}
 }
@@ -58,7 +55,7 @@ func benchPropose(b *testing.B, clients int, l *testNode) {
 func BenchmarkReadIndex(b *testing.B) {
 	for _, clients := range []int{1, 64} {
 		b.Run(fmt.Sprint(clients), func(b *testing.B) {
-			l := benchCluster(b, 500*time.Microsecond, false)
+			l := benchCluster(b, 500*time.Microsecond)
 			b.ResetTimer()
 			each(b, clients, func() error {
 				_, err := l.c.ReadIndex(context.Background())

@@ -31,7 +31,7 @@ func (l raftLogs) StoreLogs(logs []*raft.Log) error {
 // A change of the configuration is sent only after the write.
 func (t *transport) sendEarly(logs []*raft.Log) {
 	first := logs[0]
-	if t.c.cfg.writeFirst || first.Type == raft.LogConfiguration || !t.leads(first.Term) {
+	if first.Type == raft.LogConfiguration || !t.leads(first.Term) {
 		return
 	}
 	for _, s := range t.c.servers() {

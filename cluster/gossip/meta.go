@@ -7,9 +7,6 @@ import (
 	"math"
 )
 
-// MaxClusterName is memberlist's limit for a label, in bytes.
-const MaxClusterName = 255
-
 // The gossip metadata of a node is a version byte and then fields of tag, length and value,
 // in ascending order of tags. Readers skip unknown tags, so that later versions can add
 // fields. They refuse a node with another version byte.

@@ -58,15 +58,10 @@ func (j *Jobs) awaitFounders(ctx context.Context) []cluster.ServerStatus {
 	}
 }
 
-// raiseLevel proposes the levelCommands. It founds the cluster instead, if the consensus layer has not asked for the
-// FoundingCommands.
+// raiseLevel proposes the levelCommands.
 func (j *Jobs) raiseLevel(ctx context.Context, servers []cluster.ServerStatus) error {
 	old := j.cfg.FSM.Info().Level
-	cmds := j.FoundingCommands(ctx)
-	if cmds == nil {
-		cmds = j.levelCommands(servers)
-	}
-	for _, cmd := range cmds {
+	for _, cmd := range j.levelCommands(servers) {
 		if _, err := j.propose(ctx, cmd); err != nil {
 			return err
 		}

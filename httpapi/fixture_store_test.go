@@ -378,26 +378,26 @@ func (s *store) changeMembers(w *request.Trace, what ...any) error {
 	return s.failLate
 }
 
-func (s *store) AddMember(_ context.Context, spec kv.MemberSpec, w *request.Trace) (kv.Member, bool, error) {
-	added := !slices.Contains(s.added, spec.ID)
-	s.added = append(s.added, spec.ID)
-	return kv.Member{ID: spec.ID, RaftAddr: spec.RaftAddr, HTTPAddr: spec.HTTPAddr, Voter: spec.Voter}, added, s.changeMembers(w, "add", spec.ID, spec.Voter)
-}
-
-func (s *store) RemoveMember(_ context.Context, id string, force bool, w *request.Trace) error {
-	return s.changeMembers(w, "remove", id, force)
-}
-
-func (s *store) Promote(_ context.Context, id string, w *request.Trace) (kv.Member, error) {
-	return kv.Member{ID: id, Voter: true}, s.changeMembers(w, "promote", id)
-}
-
-func (s *store) Demote(_ context.Context, id string, force bool, w *request.Trace) (kv.Member, error) {
-	return kv.Member{ID: id}, s.changeMembers(w, "demote", id, force)
-}
-
-func (s *store) Transfer(_ context.Context, to string, w *request.Trace) (string, error) {
-	return cmp.Or(to, "n2"), s.changeMembers(w, "transfer", to)
+func (s *store) ChangeMembers(
+	_ context.Context, c replica.MemberChange, w *request.Trace,
+) (res replica.MemberResult, err error) {
+	switch {
+	case c.Add != nil:
+		res.Added = !slices.Contains(s.added, c.Add.ID)
+		s.added = append(s.added, c.Add.ID)
+		res.Member = kv.Member{ID: c.Add.ID, RaftAddr: c.Add.RaftAddr, HTTPAddr: c.Add.HTTPAddr, Voter: c.Add.Voter}
+		return res, s.changeMembers(w, "add", c.Add.ID, c.Add.Voter)
+	case c.Promote != "":
+		res.Member = kv.Member{ID: c.Promote, Voter: true}
+		return res, s.changeMembers(w, "promote", c.Promote)
+	case c.Demote != "":
+		res.Member = kv.Member{ID: c.Demote}
+		return res, s.changeMembers(w, "demote", c.Demote, c.Force)
+	case c.Transfer != nil:
+		res.Leader = cmp.Or(*c.Transfer, "n2")
+		return res, s.changeMembers(w, "transfer", *c.Transfer)
+	}
+	return res, s.changeMembers(w, "remove", c.Remove, c.Force)
 }
 
 // backupFile returns a full backup of another cluster, with one key.

@@ -111,7 +111,7 @@ func (r *Replica) respond(ctx context.Context, q leaderRequest) ([]byte, error) 
 	case askStandby:
 		return r.serveStandby(ctx, q.permit, q.body)
 	case askMembers:
-		var c change
+		var c MemberChange
 		if err := json.Unmarshal(q.body, &c); err != nil {
 			break
 		}

@@ -124,7 +124,8 @@ func TestRequestsOfNodesAreChecked(t *testing.T) {
 			t.Errorf("%s: %+v, %v", name, a, err)
 		}
 	}
-	if _, err := r.changeMembers(t.Context(), fsm.PermitAlways, change{Force: true}); !errors.Is(err, kv.ErrInvalidArgument) {
+	_, err = r.changeMembers(t.Context(), fsm.PermitAlways, MemberChange{Force: true})
+	if !errors.Is(err, kv.ErrInvalidArgument) {
 		t.Errorf("an empty change: %v", err)
 	}
 }

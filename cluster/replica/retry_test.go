@@ -230,15 +230,15 @@ func TestLaterRejectionKeepsOutcomeUnknown(t *testing.T) {
 func TestRetryPolicyOfRequests(t *testing.T) {
 	anybody, somebody := "", "n2"
 	for _, c := range []struct {
-		change change
+		change MemberChange
 		want   retryPolicy
 	}{
-		{change{Transfer: &anybody}, atMostOnce},
-		{change{Transfer: &somebody}, idempotent},
-		{change{Add: &kv.MemberSpec{}}, idempotent},
-		{change{Remove: "n2", Force: true}, idempotent},
-		{change{Promote: "n2"}, idempotent},
-		{change{Demote: "n2"}, idempotent},
+		{MemberChange{Transfer: &anybody}, atMostOnce},
+		{MemberChange{Transfer: &somebody}, idempotent},
+		{MemberChange{Add: &kv.MemberSpec{}}, idempotent},
+		{MemberChange{Remove: "n2", Force: true}, idempotent},
+		{MemberChange{Promote: "n2"}, idempotent},
+		{MemberChange{Demote: "n2"}, idempotent},
 	} {
 		if got := c.change.retryPolicy(); got != c.want {
 			t.Errorf("%+v: %d, want %d", c.change, got, c.want)

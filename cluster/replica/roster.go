@@ -14,14 +14,8 @@ func (s *Session) Enroll(ctx context.Context, list []roster.ListedMember, w *req
 	if len(list) == 0 {
 		return nil
 	}
-	_, err := s.member(ctx, change{Enroll: list}, w)
+	_, err := s.ChangeMembers(ctx, MemberChange{Enroll: list}, w)
 	return err
-}
-
-// ChangeRoster changes the member with a number, and returns the members as the leader knows them afterwards.
-func (s *Session) ChangeRoster(ctx context.Context, c roster.Change, w *request.Trace) ([]roster.Entry, error) {
-	res, err := s.member(ctx, change{Roster: &c}, w)
-	return res.Roster, err
 }
 
 // Roster returns the servers and the unstarted members. With kv.Linearizable it includes every change that was acknowledged
@@ -58,7 +52,7 @@ func (r *Replica) MemberNumber(serverID string) uint64 {
 }
 
 // removes reports whether c removes this node.
-func (r *Replica) removes(c change) bool {
+func (r *Replica) removes(c MemberChange) bool {
 	if c.Roster != nil {
 		return c.Roster.Action == roster.Remove && c.Roster.Member.Number == r.MemberNumber(r.cfg.ServerID)
 	}

@@ -9,6 +9,7 @@ import (
 	format "github.com/settkv/sett/fsm/command"
 	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/internal/roster"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 )
 
@@ -100,19 +101,12 @@ func (w *write) encode(ctx context.Context) error {
 
 func (w *write) allowed(s *Session) error { return s.txn(&w.c.txn) }
 
-// noWait is a context that has ended. With it, a check that would wait fails.
-var noWait = func() context.Context {
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
-	return ctx
-}()
-
 var errNotStaged = kv.NotApplied(kv.CodeNotReady, "the command was not staged")
 
 // Stage implements Write.
 // Only batches stage their writes. A lone write would gain nothing, and would be checked twice whenever it must wait.
 func (w *write) Stage() Staged {
-	if w.stage(noWait) {
+	if w.stage(wait.Never) {
 		return w
 	}
 	return nil

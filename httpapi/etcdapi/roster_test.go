@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"github.com/settkv/sett/cluster/replica"
 	"github.com/settkv/sett/config"
 	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/internal/wait"
@@ -66,7 +67,9 @@ func TestUnstartedMembersCostNoQuorum(t *testing.T) {
 	if len(waiting) != 1 || waiting[0].RaftAddr != "a:1" {
 		t.Fatalf("Sett lists the unstarted members %+v", waiting)
 	}
-	if err := n.Replica().Own().RemoveMember(ctx, waiting[0].ID, false, &request.Trace{}); err != nil || n.Replica().Cluster(ctx).Unstarted != nil {
+	removal := replica.MemberChange{Remove: waiting[0].ID}
+	if _, err := n.Replica().Own().ChangeMembers(ctx, removal, &request.Trace{}); err != nil ||
+		n.Replica().Cluster(ctx).Unstarted != nil {
 		t.Errorf("Sett's removal: %v", err)
 	}
 }

@@ -7,8 +7,10 @@ import (
 	"log/slog"
 	"slices"
 
+	"github.com/settkv/sett/cluster/replica"
 	"github.com/settkv/sett/internal/health"
 	"github.com/settkv/sett/internal/request"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 )
 
@@ -58,7 +60,7 @@ func (s Session) redact(st *kv.Status) {
 }
 
 // has reports whether the caller has a permission, without waiting for a leader.
-func (s Session) has(p kv.Permission) bool { return s.c.ops.May(expired, p) == nil }
+func (s Session) has(p kv.Permission) bool { return s.c.ops.May(wait.Never, p) == nil }
 
 // WithAlarms returns a copy of a node's readiness checks for etcd's /health. Unlike readiness, that probe fails while the
 // disk is nearly full, unless the alarm NOSPACE is among the excluded ones.
@@ -140,34 +142,37 @@ func (s Session) SetQuotaIf(
 	})
 }
 
+// changeMembers makes c, which concerns the member id, unless invalid is an error.
+func (s Session) changeMembers(
+	ctx context.Context, id string, invalid error, c replica.MemberChange,
+) (replica.MemberResult, error) {
+	return run(s.write, id, invalid, func() (replica.MemberResult, error) {
+		return s.c.ops.ChangeMembers(s.c.bound(ctx), c, &s.c.Trace)
+	})
+}
+
 // AddMember adds a server.
 func (s Session) AddMember(ctx context.Context, spec kv.MemberSpec) (m kv.Member, added bool, err error) {
-	err = s.write(spec.ID, spec.Check(), func() error {
-		m, added, err = s.c.ops.AddMember(s.c.bound(ctx), spec, &s.c.Trace)
-		return err
-	})
-	return m, added, err
+	res, err := s.changeMembers(ctx, spec.ID, spec.Check(), replica.MemberChange{Add: &spec})
+	return res.Member, res.Added, err
 }
 
 // RemoveMember removes a server.
 func (s Session) RemoveMember(ctx context.Context, id string, force bool) error {
-	return s.write(id, kv.CheckMemberID(id), func() error {
-		return s.c.ops.RemoveMember(s.c.bound(ctx), id, force, &s.c.Trace)
-	})
+	_, err := s.changeMembers(ctx, id, kv.CheckMemberID(id), replica.MemberChange{Remove: id, Force: force})
+	return err
 }
 
 // Promote makes a nonvoter a voter.
 func (s Session) Promote(ctx context.Context, id string) (kv.Member, error) {
-	return run(s.write, id, kv.CheckMemberID(id), func() (kv.Member, error) {
-		return s.c.ops.Promote(s.c.bound(ctx), id, &s.c.Trace)
-	})
+	res, err := s.changeMembers(ctx, id, kv.CheckMemberID(id), replica.MemberChange{Promote: id})
+	return res.Member, err
 }
 
 // Demote makes a voter a nonvoter.
 func (s Session) Demote(ctx context.Context, id string, force bool) (kv.Member, error) {
-	return run(s.write, id, kv.CheckMemberID(id), func() (kv.Member, error) {
-		return s.c.ops.Demote(s.c.bound(ctx), id, force, &s.c.Trace)
-	})
+	res, err := s.changeMembers(ctx, id, kv.CheckMemberID(id), replica.MemberChange{Demote: id, Force: force})
+	return res.Member, err
 }
 
 // Transfer transfers leadership to the member with the id *to, or to any voter if to is nil.
@@ -176,5 +181,6 @@ func (s Session) Transfer(ctx context.Context, to *string) (leader string, err e
 	if to != nil {
 		id, err = *to, kv.CheckMemberID(*to)
 	}
-	return run(s.write, id, err, func() (string, error) { return s.c.ops.Transfer(s.c.bound(ctx), id, &s.c.Trace) })
+	res, err := s.changeMembers(ctx, id, err, replica.MemberChange{Transfer: &id})
+	return res.Leader, err
 }

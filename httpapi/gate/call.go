@@ -10,6 +10,7 @@ import (
 	"github.com/settkv/sett/httpapi/listener"
 	"github.com/settkv/sett/internal/budget"
 	"github.com/settkv/sett/internal/request"
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 )
 
@@ -113,13 +114,6 @@ func (g *Gate) BeginIn(ctx context.Context, c *Call, r Request) *Call {
 	return c
 }
 
-// expired is a context that has ended. The replica decides at once with it.
-var expired = func() context.Context {
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
-	return ctx
-}()
-
 // Admit authenticates the caller and applies the limits, the cheapest checks first. It may wait for a slot, or because a new
 // token has not reached this node yet. The Session is valid only without an error, and not for an open operation.
 func (c *Call) Admit() (Session, error) {
@@ -131,7 +125,7 @@ func (c *Call) Admit() (Session, error) {
 
 func (c *Call) admitCall() error {
 	g := c.g
-	denied := c.login(expired) // probes never wait, and other calls only once they have a slot
+	denied := c.login(wait.Never) // probes never wait, and other calls only once they have a slot
 	if c.Probe {
 		return nil
 	}

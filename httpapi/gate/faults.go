@@ -36,10 +36,5 @@ type Operations interface {
 	Pins(context.Context, kv.ReadOptions, *request.Trace) ([]kv.Pin, error)
 	Backup(context.Context, kv.BackupQuery, *request.Trace) (kv.Backup, error)
 	BackupNow(context.Context, time.Time, *request.Trace) (kv.SavedBackup, error)
-
-	AddMember(context.Context, kv.MemberSpec, *request.Trace) (kv.Member, bool, error)
-	RemoveMember(context.Context, string, bool, *request.Trace) error
-	Promote(context.Context, string, *request.Trace) (kv.Member, error)
-	Demote(context.Context, string, bool, *request.Trace) (kv.Member, error)
-	Transfer(context.Context, string, *request.Trace) (string, error)
+	ChangeMembers(context.Context, replica.MemberChange, *request.Trace) (replica.MemberResult, error)
 }

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 )
 
@@ -102,7 +103,7 @@ func TestRequestsDoNotStarveStreams(t *testing.T) {
 
 func TestAbandonedStreamsLeaveNoDebt(t *testing.T) {
 	g := New(Config{Limits: Limits{Bytes: PieceBytes}})
-	c := g.Begin(expired, Request{})
+	c := g.Begin(wait.Never, Request{})
 	c.names = []string{"a"}
 	for range 100 {
 		c.pace(nil)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/kv"
 )
 
@@ -63,7 +64,7 @@ func (r *Reach) serves(host string) bool {
 // Reaches reports whether the Reach admits r at this moment. It is for a front end that responds before it begins a
 // call. Admit decides again.
 func (g *Gate) Reaches(r Request) bool {
-	b, err := g.cfg.Login(expired, r.Token)
+	b, err := g.cfg.Login(wait.Never, r.Token)
 	return g.cfg.Reach.check(&r, err == nil && b.Caller() == "") == nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/settkv/sett/cluster/replica"
 	"github.com/settkv/sett/internal/roster"
 	"github.com/settkv/sett/kv"
 )
@@ -21,6 +22,7 @@ func (s Session) ChangeRoster(ctx context.Context, c roster.Change) ([]roster.En
 		if urls := c.Member.PeerURLs; len(urls) > 0 {
 			s.c.record.subject = slog.String("peer_urls", strings.Join(urls, ","))
 		}
-		return s.c.replica.ChangeRoster(s.c.bound(ctx), c, &s.c.Trace)
+		res, err := s.c.replica.ChangeMembers(s.c.bound(ctx), replica.MemberChange{Roster: &c}, &s.c.Trace)
+		return res.Roster, err
 	})
 }

@@ -44,3 +44,10 @@ func Each[Item, Result any](items []Item, do func(i int, item Item) Result) []Re
 	calls.Wait()
 	return results
 }
+
+// Never is a context that has ended. With it, a call that would wait fails at once.
+var Never = func() context.Context {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	return ctx
+}()

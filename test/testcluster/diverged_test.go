@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/settkv/sett/cluster/replica"
-	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/internal/roster"
 	"github.com/settkv/sett/test/long"
 )
@@ -40,7 +39,7 @@ func TestNodeWithOtherDataIsRebuilt(t *testing.T) {
 			<-changed
 			c.Net.Tamper(leader.ID, victim.ID, nil)
 			if leads {
-				_, err := leader.Running().Replica().Own().Transfer(t.Context(), victim.ID, &request.Trace{})
+				err := changeMembers(t.Context(), own(leader), replica.MemberChange{Transfer: &victim.ID})
 				must(t, err)
 			}
 			awaitClosed(t, victim.Running().Done(), 30*time.Second, "the node did not notice that its data differs")
@@ -87,7 +86,7 @@ func TestCopiesDoNotOutvoteAnIntactNode(t *testing.T) {
 		}
 		var err error
 		if r := intact.Running(); r.Consensus().IsLeader() {
-			_, err = r.Replica().Own().Transfer(t.Context(), wrong.ID, &request.Trace{})
+			err = changeMembers(t.Context(), r.Replica().Own(), replica.MemberChange{Transfer: &wrong.ID})
 		}
 		return errors.Join(errors.New("there is none"), err)
 	})

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/settkv/sett/internal/request"
+	"github.com/settkv/sett/cluster/replica"
 	"github.com/settkv/sett/internal/wait"
 	"github.com/settkv/sett/test/long"
 )
@@ -180,7 +180,7 @@ func TestReturningNodeKnowsTheTime(t *testing.T) {
 	must(t, back.Start())
 	c.AwaitReady(30 * time.Second)
 	before := clockOf(t, leader)
-	_, err := leader.Running().Replica().Own().Transfer(t.Context(), back.ID, &request.Trace{})
+	err := changeMembers(t.Context(), own(leader), replica.MemberChange{Transfer: &back.ID})
 	must(t, err)
 	// The response of a write shows that the new leader has set its clock.
 	c.must(back, Request{Method: http.MethodPut, Path: "/v1/kv/next", Body: "v"}, http.StatusCreated)

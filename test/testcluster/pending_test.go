@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/cluster/replica"
 	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/internal/roster"
 	"github.com/settkv/sett/internal/wait"
@@ -20,16 +21,20 @@ import (
 type memberChange func(ctx context.Context, n, m *Node) error
 
 func removeMember(ctx context.Context, n, m *Node) error {
-	return own(n).RemoveMember(ctx, m.ID, false, &request.Trace{})
+	return changeMembers(ctx, own(n), replica.MemberChange{Remove: m.ID})
 }
 
 func demoteMember(ctx context.Context, n, m *Node) error {
-	_, err := own(n).Demote(ctx, m.ID, false, &request.Trace{})
-	return err
+	return changeMembers(ctx, own(n), replica.MemberChange{Demote: m.ID})
 }
 
 func addMember(ctx context.Context, n, m *Node) error {
-	_, _, err := own(n).AddMember(ctx, kv.MemberSpec{ID: m.ID, RaftAddr: m.cfg.RaftAdvertise, HTTPAddr: m.cfg.HTTPAdvertise}, &request.Trace{})
+	spec := kv.MemberSpec{ID: m.ID, RaftAddr: m.cfg.RaftAdvertise, HTTPAddr: m.cfg.HTTPAdvertise}
+	return changeMembers(ctx, own(n), replica.MemberChange{Add: &spec})
+}
+
+func changeMembers(ctx context.Context, s *replica.Session, c replica.MemberChange) error {
+	_, err := s.ChangeMembers(ctx, c, &request.Trace{})
 	return err
 }
 
@@ -132,7 +137,8 @@ func TestRepeatedMemberAddMakesOneMember(t *testing.T) {
 	leader := c.Leader()
 	add := func(number uint64, url string, limit time.Duration) ([]roster.Entry, error) {
 		change := roster.Change{Action: roster.Add, Member: roster.ListedMember{Number: number, PeerURLs: []string{url}}}
-		return own(leader).ChangeRoster(within(t, limit), change, &request.Trace{})
+		res, err := own(leader).ChangeMembers(within(t, limit), replica.MemberChange{Roster: &change}, &request.Trace{})
+		return res.Roster, err
 	}
 	insist := func(number uint64, url string) (list []roster.Entry) {
 		c.Await(time.Minute, "the addition of "+url, func() (err error) {

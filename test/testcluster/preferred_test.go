@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/settkv/sett/cluster/replica"
 	"github.com/settkv/sett/internal/request"
 	"github.com/settkv/sett/kv"
 )
@@ -28,7 +29,7 @@ func TestLeadershipReturnsToAPreferredLeader(t *testing.T) {
 	must(t, a.Stop())
 	c.until(time.Minute, "the second preferred node to lead", func() bool { return leadsReady(b) })
 
-	must(t, own(other).RemoveMember(ctx, a.ID, false, &request.Trace{}))
+	must(t, changeMembers(ctx, own(other), replica.MemberChange{Remove: a.ID}))
 	must(t, prefer(a.ID+","+b.ID)) // a client may write back the settings that it has read
 	must(t, prefer(""))
 	if err := prefer(a.ID); !errors.Is(err, kv.ErrInvalidArgument) {

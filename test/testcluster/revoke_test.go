@@ -234,12 +234,13 @@ func TestWaitingChangeOfMembersEndsWithItsToken(t *testing.T) {
 	var first sync.WaitGroup
 	defer first.Wait()
 	first.Go(func() { // holds up all other changes
-		_, _, _ = s.AddMember(t.Context(), kv.MemberSpec{ID: "silent", RaftAddr: "silent:70", HTTPAddr: "silent:80"}, &request.Trace{})
+		spec := kv.MemberSpec{ID: "silent", RaftAddr: "silent:70", HTTPAddr: "silent:80"}
+		_ = changeMembers(t.Context(), s, replica.MemberChange{Add: &spec})
 	})
 	conn, err := silent.Accept()
 	must(t, err)
 	go func() {
-		_, err := s.Transfer(t.Context(), "n1", &request.Trace{})
+		err := changeMembers(t.Context(), s, replica.MemberChange{Transfer: new("n1")})
 		ended <- err
 	}()
 	l.revoke()

@@ -20,7 +20,7 @@ import (
 )
 
 // batchHandler responds to a batch.
-type batchHandler func(w http.ResponseWriter, r *http.Request, calls []wire.BatchCall)
+type batchHandler func(w http.ResponseWriter, r *http.Request, calls []wire.BatchLine)
 
 // busyClient returns a client with so many calls in progress that it batches all further ones. Its node passes batches to
 // batched, and single requests to alone. It comes before the endpoints of cfg.
@@ -36,9 +36,10 @@ func busyClient(t *testing.T, cfg client.Config, batched batchHandler, alone htt
 			held <- struct{}{}
 			hang(w, r)
 		case wire.BatchPath:
-			var calls []wire.BatchCall
+			var calls []wire.BatchLine
 			for line := range bytes.Lines(body) {
-				c, err := wire.ParseBatchCall(line)
+				var c wire.BatchLine
+				err := c.ParseCall(line)
 				if calls = append(calls, c); err != nil {
 					t.Error(err)
 				}
@@ -64,17 +65,19 @@ func busyClient(t *testing.T, cfg client.Config, batched batchHandler, alone htt
 }
 
 // sendResult sends a success of call i whose revision is the call's value.
-func sendResult(w http.ResponseWriter, calls []wire.BatchCall, i int) {
+func sendResult(w http.ResponseWriter, calls []wire.BatchLine, i int) {
 	w.Header().Set("Sett-Node", "n1")
 	w.Header().Set("Content-Type", wire.NDJSON)
-	_, _ = w.Write(wire.AppendBatchResult(nil, &wire.BatchResult{Call: i, Status: 204, Header: http.Header{"Sett-Revision": {string(calls[i].Body)}}}))
+	r := wire.BatchLine{Call: i, Status: 204}
+	r.Headers.Set("Sett-Revision", string(calls[i].Body))
+	_, _ = w.Write(r.AppendResult(nil))
 	_ = http.NewResponseController(w).Flush()
 }
 
 func TestBatchedCallsGetTheirOwnResults(t *testing.T) {
 	t.Parallel()
 	var shared atomic.Bool
-	c := busyClient(t, client.Config{}, func(w http.ResponseWriter, _ *http.Request, calls []wire.BatchCall) {
+	c := busyClient(t, client.Config{}, func(w http.ResponseWriter, _ *http.Request, calls []wire.BatchLine) {
 		shared.CompareAndSwap(false, len(calls) > 1)
 		for i := range slices.Backward(calls) {
 			sendResult(w, calls, i)
@@ -116,8 +119,8 @@ func TestFailedBatchHasHonestOutcome(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			keys := make(chan string, 9)
-			c := busyClient(t, client.Config{}, func(w http.ResponseWriter, r *http.Request, calls []wire.BatchCall) {
-				keys <- calls[0].Header.Get("Idempotency-Key")
+			c := busyClient(t, client.Config{}, func(w http.ResponseWriter, r *http.Request, calls []wire.BatchLine) {
+				keys <- calls[0].Headers.Get("Idempotency-Key")
 				tc.batch(w, r)
 			}, func(w http.ResponseWriter, r *http.Request) {
 				keys <- r.Header.Get("Idempotency-Key")
@@ -137,7 +140,7 @@ func TestFailedBatchHasHonestOutcome(t *testing.T) {
 func TestRefusedRouteIsNotTriedAgain(t *testing.T) {
 	t.Parallel()
 	var batches atomic.Int32
-	c := busyClient(t, client.Config{}, func(w http.ResponseWriter, r *http.Request, _ []wire.BatchCall) {
+	c := busyClient(t, client.Config{}, func(w http.ResponseWriter, r *http.Request, _ []wire.BatchLine) {
 		batches.Add(1)
 		foreign(404, "")(w, r)
 	}, respondWith(204, ""))
@@ -154,11 +157,11 @@ func TestCanceledCallLeavesItsBatch(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		canceled, size := make(chan struct{}), make(chan int, 1)
 		var batched sync.Map // has the idempotency keys
-		c := busyClient(t, client.Config{}, func(w http.ResponseWriter, r *http.Request, calls []wire.BatchCall) {
+		c := busyClient(t, client.Config{}, func(w http.ResponseWriter, r *http.Request, calls []wire.BatchLine) {
 			for _, call := range calls {
-				batched.Store(call.Header.Get("Idempotency-Key"), true)
+				batched.Store(call.Headers.Get("Idempotency-Key"), true)
 			}
-			victim := slices.IndexFunc(calls, func(c wire.BatchCall) bool { return len(c.Body) == 0 })
+			victim := slices.IndexFunc(calls, func(c wire.BatchLine) bool { return len(c.Body) == 0 })
 			if victim >= 0 {
 				cancel()
 				<-canceled
@@ -200,7 +203,7 @@ func TestCanceledCallLeavesItsBatch(t *testing.T) {
 func TestCallLeavesAHangingBatchForAnotherEndpoint(t *testing.T) {
 	t.Parallel()
 	cfg := client.Config{Endpoints: []string{newRawNode(t, respondWith(204, ""))}}
-	c := busyClient(t, cfg, func(w http.ResponseWriter, r *http.Request, _ []wire.BatchCall) { hang(w, r) }, hang)
+	c := busyClient(t, cfg, func(w http.ResponseWriter, r *http.Request, _ []wire.BatchLine) { hang(w, r) }, hang)
 	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Second) // the first attempt gets half of it
 	defer cancel()
 	if _, err := c.Put(ctx, "k", nil, client.WriteOptions{}); err != nil {
@@ -216,7 +219,8 @@ func TestBusyWriterFindsTheLeader(t *testing.T) {
 		found.CompareAndSwap(false, r.Method != http.MethodGet)
 		respondWith(204, "", "Sett-Node", "n2")(w, r)
 	})
-	c := busyClient(t, client.Config{Endpoints: []string{leader}}, func(w http.ResponseWriter, _ *http.Request, calls []wire.BatchCall) {
+	cfg := client.Config{Endpoints: []string{leader}}
+	c := busyClient(t, cfg, func(w http.ResponseWriter, _ *http.Request, calls []wire.BatchLine) {
 		w.Header().Set("Sett-Leader", "n2")
 		sendResult(w, calls, 0)
 	}, respondWith(204, ""))
@@ -244,7 +248,8 @@ func TestCallsThatGoAlone(t *testing.T) {
 		"own transport": {cfg: client.Config{HTTPClient: &http.Client{Transport: wrappedTransport{&http.Transport{}}}}},
 		"big value":     {value: strings.Repeat("v", 17<<10)},
 	} {
-		c := busyClient(t, tc.cfg, func(http.ResponseWriter, *http.Request, []wire.BatchCall) { t.Errorf("%s: got a batch", name) }, respondWith(204, ""))
+		batched := func(http.ResponseWriter, *http.Request, []wire.BatchLine) { t.Errorf("%s: got a batch", name) }
+		c := busyClient(t, tc.cfg, batched, respondWith(204, ""))
 		if _, err := c.Put(t.Context(), "k", []byte(tc.value), client.WriteOptions{}); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}

@@ -19,19 +19,19 @@ import (
 const takenJob = `{"id":"a","key":"q/_jobs/a","claim":"q/_held/a","fence":7,"attempt":1,"value":"v"}`
 
 // sendResults gives all calls of a batch the same result.
-func sendResults(w http.ResponseWriter, calls []wire.BatchCall, status int, body string) {
+func sendResults(w http.ResponseWriter, calls []wire.BatchLine, status int, body string) {
 	w.Header().Set("Sett-Node", "n1")
 	w.Header().Set("Content-Type", wire.NDJSON)
 	for i := range calls {
-		_, _ = w.Write(wire.AppendBatchResult(nil, &wire.BatchResult{Call: i, Status: status, Body: []byte(body)}))
+		_, _ = w.Write((&wire.BatchLine{Call: i, Status: status, Body: []byte(body)}).AppendResult(nil))
 	}
 }
 
 func TestCallsOfAQueueGoInBatches(t *testing.T) {
 	t.Parallel()
 	paths := make(chan string, 9)
-	c := busyClient(t, client.Config{}, func(w http.ResponseWriter, _ *http.Request, calls []wire.BatchCall) {
-		if calls[0].Header.Get("Idempotency-Key") == "" {
+	c := busyClient(t, client.Config{}, func(w http.ResponseWriter, _ *http.Request, calls []wire.BatchLine) {
+		if calls[0].Headers.Get("Idempotency-Key") == "" {
 			t.Errorf("%s has no idempotency key", calls[0].Path)
 		}
 		paths <- calls[0].Path
@@ -54,7 +54,7 @@ func TestCallsOfAQueueGoInBatches(t *testing.T) {
 func TestTakeWaitsAloneAfterAnEmptyTry(t *testing.T) {
 	t.Parallel()
 	var tries atomic.Int32
-	c := busyClient(t, client.Config{}, func(w http.ResponseWriter, _ *http.Request, calls []wire.BatchCall) {
+	c := busyClient(t, client.Config{}, func(w http.ResponseWriter, _ *http.Request, calls []wire.BatchLine) {
 		tries.Add(1)
 		sendResults(w, calls, 204, "")
 	}, func(w http.ResponseWriter, r *http.Request) {
@@ -74,7 +74,7 @@ func TestTakeWaitsAloneAfterAnEmptyTry(t *testing.T) {
 
 func TestBigCallOfAQueueGoesAlone(t *testing.T) {
 	t.Parallel()
-	c := busyClient(t, client.Config{}, func(http.ResponseWriter, *http.Request, []wire.BatchCall) {
+	c := busyClient(t, client.Config{}, func(http.ResponseWriter, *http.Request, []wire.BatchLine) {
 		t.Error("got a batch")
 	}, respondWith(200, takenJob))
 	big := strings.Repeat("v", 17<<10)
@@ -96,8 +96,8 @@ type strandedTake struct {
 	key string
 }
 
-func (n *strandedTake) batch(w http.ResponseWriter, r *http.Request, calls []wire.BatchCall) {
-	key := calls[0].Header.Get("Idempotency-Key")
+func (n *strandedTake) batch(w http.ResponseWriter, r *http.Request, calls []wire.BatchLine) {
+	key := calls[0].Headers.Get("Idempotency-Key")
 	n.mu.Lock()
 	first := n.key == ""
 	if first {
@@ -158,7 +158,7 @@ func TestTakeWithoutAResultInItsBatchFreesItsJob(t *testing.T) {
 
 func TestWorkerOfABusyClientWaitsAlone(t *testing.T) {
 	t.Parallel()
-	c := busyClient(t, client.Config{}, func(w http.ResponseWriter, _ *http.Request, calls []wire.BatchCall) {
+	c := busyClient(t, client.Config{}, func(w http.ResponseWriter, _ *http.Request, calls []wire.BatchLine) {
 		if strings.Contains(calls[0].Path, "/take?") {
 			t.Errorf("a batch has %s", calls[0].Path)
 		}

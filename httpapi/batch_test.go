@@ -19,15 +19,16 @@ import (
 )
 
 // batch sends the lines as a batch, and returns the result of each with its whole body.
-func (f *fixture) batch(t *testing.T, lines []string, headers ...string) []wire.BatchResult {
+func (f *fixture) batch(t *testing.T, lines []string, headers ...string) []wire.BatchLine {
 	t.Helper()
 	w := f.do(t, "POST", "/v1/batch", strings.Join(lines, "\n")+"\n", headers...)
 	if w.Code != http.StatusOK {
 		t.Fatalf("status %d: %s", w.Code, w.Body)
 	}
-	results := make([]wire.BatchResult, len(lines))
+	results := make([]wire.BatchLine, len(lines))
 	for line := range bytes.Lines(w.Body.Bytes()) {
-		r, err := wire.ParseBatchResult(line)
+		var r wire.BatchLine
+		err := r.ParseResult(line)
 		if err != nil || results[r.Call].Status != 0 {
 			t.Fatalf("line %.200s: %v", line, err)
 		}
@@ -40,7 +41,7 @@ func (f *fixture) batch(t *testing.T, lines []string, headers ...string) []wire.
 	return results
 }
 
-func wantStatuses(t *testing.T, results []wire.BatchResult, want ...int) {
+func wantStatuses(t *testing.T, results []wire.BatchLine, want ...int) {
 	t.Helper()
 	for i, r := range results {
 		if r.Status != want[i] {
@@ -79,8 +80,9 @@ func TestBatchCallsAreIndependent(t *testing.T) {
 		t.Error("a value or its type has changed on the way")
 	}
 	for i, key := range []string{"a", "\xff"} {
-		if rev := fmt.Sprint(f.store.item(key).ModRevision); got[i].Header.Get("Sett-Revision") != rev || rev == got[1-i].Header.Get("Sett-Revision") {
-			t.Errorf("call %d has the headers %v, want its own revision %s", i, got[i].Header, rev)
+		rev := fmt.Sprint(f.store.item(key).ModRevision)
+		if got[i].Headers.Get("Sett-Revision") != rev || rev == got[1-i].Headers.Get("Sett-Revision") {
+			t.Errorf("call %d has the headers %v, want its own revision %s", i, got[i].Headers, rev)
 		}
 	}
 	if log := audit.String(); strings.Count(log, "\n") != 6 || strings.Contains(log, "/v1/batch") || !strings.Contains(log, "/v1/kv/none") {
@@ -100,7 +102,8 @@ func TestIdempotencyKeyHoldsAloneAndInBatch(t *testing.T) {
 		}
 		alone := f.do(t, "POST", "/v1/kv/batch/n?op=incr", "", "Idempotency-Key: "+once)
 		r := f.batch(t, line(once))[0]
-		if r.Status != 200 || string(r.Body) != alone.Body.String() || r.Header.Get("Sett-Replayed") != "true" || r.Header.Get("Sett-Revision") != alone.Header().Get("Sett-Revision") {
+		if r.Status != 200 || string(r.Body) != alone.Body.String() || r.Headers.Get("Sett-Replayed") != "true" ||
+			r.Headers.Get("Sett-Revision") != alone.Header().Get("Sett-Revision") {
 			t.Errorf("%s: %+v in a batch, %v alone", once, r, alone)
 		}
 	}

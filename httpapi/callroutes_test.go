@@ -75,7 +75,7 @@ func TestJobIsAddedOnceAloneAndInABatch(t *testing.T) {
 	f := newFixture(t)
 	alone := f.do(t, "POST", "/v1/queues/q/add", "v", "Idempotency-Key: k")
 	r := f.batch(t, []string{`{"method":"POST","path":"/v1/queues/q/add","body":"v","headers":{"Idempotency-Key":"k"}}`})
-	if r[0].Status != 201 || string(r[0].Body) != alone.Body.String() || r[0].Header.Get("Sett-Replayed") != "true" {
+	if r[0].Status != 201 || string(r[0].Body) != alone.Body.String() || r[0].Headers.Get("Sett-Replayed") != "true" {
 		t.Errorf("%+v in a batch, %v alone", r[0], alone)
 	}
 }

@@ -28,7 +28,7 @@ func TestCallOfBatchGetsTheResponseThatItGetsAlone(t *testing.T) {
 	f.do(t, "PUT", "/v1/kv/rich?ttl=1h", "a long value", "Content-Type: text/plain")
 	f.do(t, "PUT", "/v1/kv/plain", "")
 	var lines []string
-	var want []wire.BatchResult
+	var want []wire.BatchLine
 	for _, c := range [][]string{
 		{"GET", "/v1/kv/rich"},
 		{"GET", "/v1/kv/rich", "If-None-Match: *"},
@@ -39,25 +39,26 @@ func TestCallOfBatchGetsTheResponseThatItGetsAlone(t *testing.T) {
 		{"DELETE", "/v1/kv/none"},
 	} {
 		for _, c := range [][]string{c, {"GET", "/v1/kv/plain"}} {
-			call := wire.BatchCall{Method: c[0], Path: c[1], Header: http.Header{}}
+			call := wire.BatchLine{Method: c[0], Path: c[1]}
 			headers := append([]string{"Sett-Request-Id: id"}, c[2:]...)
 			for _, h := range headers {
 				name, value, _ := strings.Cut(h, ": ")
-				call.Header.Set(name, value)
+				call.Headers.Set(name, value)
 			}
 			alone := f.do(t, c[0], c[1], "", headers...)
-			r := wire.BatchResult{Call: len(lines), Status: alone.Code, Header: http.Header{}, Body: alone.Body.Bytes()}
+			r := wire.BatchLine{Call: len(lines), Status: alone.Code, Body: alone.Body.Bytes()}
 			for _, name := range []string{"Etag", "Content-Type", "Sett-Revision", "Sett-Create-Revision", "Sett-Version", "Sett-Expires-At"} {
 				if v := alone.Header()[name]; v != nil {
-					r.Header[name] = v
+					r.Headers.Set(name, strings.Join(v, ", "))
 				}
 			}
-			lines, want = append(lines, strings.TrimSpace(string(wire.AppendBatchCall(nil, &call)))), append(want, r)
+			lines, want = append(lines, strings.TrimSpace(string(call.AppendCall(nil)))), append(want, r)
 		}
 	}
 	for i, got := range f.batch(t, lines) {
-		if got.Status != want[i].Status || !reflect.DeepEqual(got.Header, want[i].Header) || !bytes.Equal(got.Body, want[i].Body) {
-			t.Errorf("%s:\n got %d %v %s\nwant %d %v %s", lines[i], got.Status, got.Header, got.Body, want[i].Status, want[i].Header, want[i].Body)
+		sameHeaders := reflect.DeepEqual(got.Headers.Header(), want[i].Headers.Header())
+		if got.Status != want[i].Status || !sameHeaders || !bytes.Equal(got.Body, want[i].Body) {
+			t.Errorf("%s:\n got %s\nwant %s", lines[i], got.AppendResult(nil), want[i].AppendResult(nil))
 		}
 	}
 }
@@ -162,13 +163,14 @@ func TestSlowWriteHoldsNeitherResultsNorTimeoutsOfItsBatch(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
-	lines, results := bufio.NewReader(resp.Body), make([]wire.BatchResult, 5)
+	lines, results := bufio.NewReader(resp.Body), make([]wire.BatchLine, 5)
 	for i := range results {
 		if i == len(results)-1 {
 			release()
 		}
 		line, _ := lines.ReadBytes('\n')
-		r, err := wire.ParseBatchResult(line)
+		var r wire.BatchLine
+		err := r.ParseResult(line)
 		if err != nil {
 			t.Fatalf("after %d results: %v", i, err)
 		}

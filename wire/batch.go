@@ -17,23 +17,12 @@ const (
 	MaxBatchBytes = 1 << 20
 )
 
-// BatchCall is a line of a batch: a request for one key. The values of its headers must be valid UTF-8, and so must Path, which
-// is percent-encoded and includes the query.
-type BatchCall struct {
-	Method, Path string
-	Header       http.Header
-	Body         []byte
-}
-
-// BatchResult is a line of the response to a batch. Call is the position of the call in the batch, from 0. A line without a
-// Status has a piece of a long body, which the call's later lines continue.
-type BatchResult struct {
-	Call, Status int
-	Header       http.Header
-	Body         []byte
-}
-
-// BatchLine is a BatchCall or a BatchResult whose headers are a list. That is cheaper than a map, and can be used for the next line.
+// BatchLine is a line of a batch, which is a call for one key, or a line of the response, which is a result. It can be
+// used again for the next line.
+//
+// The values of its headers must be valid UTF-8, and so must Path, which is percent-encoded and includes the query.
+// Call is the position of a call in its batch, from 0. A result without a Status has a piece of a long body, which the
+// call's later results continue.
 type BatchLine struct {
 	Method, Path string // of a call
 	Call, Status int    // of a result
@@ -121,16 +110,6 @@ func (h *headerForm) UnmarshalJSONFrom(dec *jsontext.Decoder) error {
 
 var errHeaderForm = errors.New("it takes an object with one text for each header")
 
-// AppendBatchCall appends the line of c with its line feed.
-func AppendBatchCall(dst []byte, c *BatchCall) []byte {
-	return (&BatchLine{Method: c.Method, Path: c.Path, Headers: BatchHeaders{}.Append(c.Header), Body: c.Body}).AppendCall(dst)
-}
-
-// AppendBatchResult appends the line of r with its line feed.
-func AppendBatchResult(dst []byte, r *BatchResult) []byte {
-	return (&BatchLine{Call: r.Call, Status: r.Status, Headers: BatchHeaders{}.Append(r.Header), Body: r.Body}).AppendResult(dst)
-}
-
 // AppendCall appends l as a call, with its line feed.
 func (l *BatchLine) AppendCall(dst []byte) []byte {
 	dst = appendNamed(append(dst, '{'), "method", l.Method, true)
@@ -160,25 +139,7 @@ func (l *BatchLine) appendMessage(dst []byte) []byte {
 	return append(dst, "}\n"...)
 }
 
-// ParseBatchCall parses a line of a batch as Parse does. The call's Header is never nil.
-func ParseBatchCall(line []byte) (BatchCall, error) {
-	var l BatchLine
-	err := l.ParseCall(line)
-	return BatchCall{Method: l.Method, Path: l.Path, Header: l.Headers.Header(), Body: l.Body}, err
-}
-
-// ParseBatchResult parses a line of the response to a batch. It ignores unknown fields.
-func ParseBatchResult(line []byte) (BatchResult, error) {
-	var l BatchLine
-	err := l.ParseResult(line)
-	r := BatchResult{Call: l.Call, Status: l.Status, Body: l.Body}
-	if len(l.Headers) > 0 {
-		r.Header = l.Headers.Header()
-	}
-	return r, err
-}
-
-// ParseCall is ParseBatchCall into l. It reuses the memory of l.Headers, and keeps no reference to line.
+// ParseCall parses a call as Parse does. It reuses the memory of l.Headers, and keeps no reference to line.
 func (l *BatchLine) ParseCall(line []byte) error {
 	if l.cutCall(line) {
 		return nil
@@ -186,7 +147,7 @@ func (l *BatchLine) ParseCall(line []byte) error {
 	return l.unmarshalCall(line)
 }
 
-// ParseResult is ParseBatchResult into l. It treats memory as ParseCall does.
+// ParseResult parses a result, and ignores unknown fields. It treats memory as ParseCall does.
 func (l *BatchLine) ParseResult(line []byte) error {
 	if l.cutResult(line) {
 		return nil

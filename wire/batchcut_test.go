@@ -10,8 +10,9 @@ import (
 func batchLines() (lines [][]byte) {
 	for _, h := range []http.Header{nil, {"Etag": {"1"}, "Content-Type": {"é"}}, {"Etag": {`"17"`}}, {"Etag": {"a"}, "Etah": {""}}} {
 		for _, body := range []string{"", "text", `{"a":"\n"},"body":"`, "\xff\x00"} {
-			lines = append(lines, AppendBatchCall(nil, &BatchCall{Method: "PUT", Path: "/v1/kv/k?ttl=1s", Header: h, Body: []byte(body)}))
-			lines = append(lines, AppendBatchResult(nil, &BatchResult{Call: 10, Status: 200, Header: h, Body: []byte(body)}))
+			l := BatchLine{Method: "PUT", Path: "/v1/kv/k?ttl=1s", Call: 10, Status: 200, Body: []byte(body)}
+			l.Headers = l.Headers.Append(h)
+			lines = append(lines, l.AppendCall(nil), l.AppendResult(nil))
 		}
 	}
 	return lines

@@ -18,7 +18,8 @@ func TestHugeObjectsAreRejectedBeforeTheyAreParsed(t *testing.T) {
 	limits, grow := kv.ClusterSettings{MaxKeyBytes: 100, MaxValueBytes: 1 << 20, MaxRequestBytes: 32 << 20}, func(int64) error { return nil }
 	_, cond := wire.ParseTxn([]byte(`{"if":[{"key":"k","version":{`+fields+`}}]}`), limits, grow)
 	_, _, line := new(wire.LineParser).Parse([]byte(`{"end":true,` + fields + `}`))
-	_, call := wire.ParseBatchCall([]byte(`{"method":"GET","path":"/v1/kv/k","headers":{` + strings.ReplaceAll(fields, ":1", `:""`) + `}}`))
+	headers := strings.ReplaceAll(fields, ":1", `:""`)
+	call := new(wire.BatchLine).ParseCall([]byte(`{"method":"GET","path":"/v1/kv/k","headers":{` + headers + `}}`))
 	for name, err := range map[string]error{"condition": cond, "line of a load": line, "call of a batch": call} {
 		if err == nil || !strings.Contains(err.Error(), "more than 8192 fields") {
 			t.Errorf("%s: %.200v", name, err)

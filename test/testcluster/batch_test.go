@@ -14,13 +14,14 @@ import (
 )
 
 // sendBatch returns the results of lines in their order.
-func sendBatch(t *testing.T, n *Node, header http.Header, lines ...string) []wire.BatchResult {
+func sendBatch(t *testing.T, n *Node, header http.Header, lines ...string) []wire.BatchLine {
 	t.Helper()
 	a, err := n.cluster.Do(t.Context(), n, Request{Method: http.MethodPost, Path: wire.BatchPath, Header: header, Body: strings.Join(lines, "\n")})
 	must(t, err)
-	results := make([]wire.BatchResult, len(lines))
+	results := make([]wire.BatchLine, len(lines))
 	for line := range bytes.Lines(a.Body) {
-		r, err := wire.ParseBatchResult(line)
+		var r wire.BatchLine
+		err := r.ParseResult(line)
 		must(t, err)
 		results[r.Call] = r
 	}
@@ -59,7 +60,7 @@ func TestWritesOfABatchOutliveTheirLeader(t *testing.T) {
 			`{"method":"POST","path":"/v1/kv/bare?op=incr&timeout=2m"}`)
 	}
 	c.Net.Isolate(leader.ID, c.others(leader.ID)...)
-	done := make(chan []wire.BatchResult, 1)
+	done := make(chan []wire.BatchLine, 1)
 	go func() {
 		defer close(done)
 		done <- sendBatch(t, leader, nil, lines...)

@@ -74,24 +74,11 @@ func (c *Client) TxnJSON(ctx context.Context, body []byte, idempotencyKey string
 	return a.body, nil
 }
 
-// onlyReads reports whether body is a transaction that cannot change a key. For an invalid body
-// the result has no meaning.
+// onlyReads reports whether body is a valid transaction that cannot change a key.
 func onlyReads(body []byte) bool {
-	var t struct {
-		Then []map[string]any `json:"then"`
-		Else []map[string]any `json:"else"`
-	}
-	if err := wire.Unmarshal(body, &t); err != nil {
-		return false
-	}
-	for _, op := range append(t.Then, t.Else...) {
-		for name := range op {
-			if name != "get" && name != "range" {
-				return false
-			}
-		}
-	}
-	return true
+	limits := kv.ClusterSettings{MaxKeyBytes: kv.MaxKeyBytesBound, MaxValueBytes: kv.MaxValueBytesBound}
+	t, err := wire.ParseTxn(body, limits, func(int64) error { return nil })
+	return err == nil && t.ReadOnly()
 }
 
 // txnRequest returns the request of a read-only transaction.

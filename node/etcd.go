@@ -29,8 +29,7 @@ func (n *Node) serveEtcd(l net.Listener, shared *gate.Gate) {
 		CORSOrigins: n.cfg.CORSOrigins, FullServers: n.fullServers,
 		SecurePeers: n.opts.PeerTLS != nil && !n.opts.PlainPeers,
 		Metrics:     n.metrics.registry, Shown: n.openMetrics(), Logger: log, Options: n.opts.Etcd,
-		Nonvoter: n.replica.Load().Nonvoter, Trim: n.fsm.Trim, Histograms: n.opts.EtcdHistograms,
-		Limits: etcdapi.Limits{TxnOps: n.opts.EtcdTxnOps, WriteBytes: n.opts.EtcdWriteBytes, QuotaBytes: n.opts.EtcdQuotaBytes},
+		Nonvoter: n.replica.Load().Nonvoter, Trim: n.fsm.Trim,
 		StoredBytes: func() int64 {
 			info := n.fsm.Info()
 			return int64(info.LiveBytes + info.HistoryBytes - info.UndoBytes)

@@ -84,15 +84,9 @@ type Options struct {
 	SharedDataDir bool
 	// Takeover, if not nil, keeps clients out until the cluster has the data of etcd.
 	Takeover *Takeover
-	// EtcdTxnOps, EtcdWriteBytes and EtcdQuotaBytes are etcd's --max-txn-ops, --max-request-bytes and --quota-backend-bytes. They
-	// hold on etcd-addr besides Sett's own limits. 0 means none.
-	EtcdTxnOps, EtcdWriteBytes int
-	EtcdQuotaBytes             int64
-	// EtcdHistograms adds the metric grpc_server_handling_seconds, like etcd's --metrics=extensive.
-	EtcdHistograms bool
 	// EtcdHosts gives allowed-hosts the meaning of etcd's --host-whitelist: the only names, or all names if it is empty.
 	EtcdHosts bool
-	// Etcd has etcd's further options for etcd-addr.
+	// Etcd has etcd's options for etcd-addr.
 	Etcd etcdapi.Options
 	// Phase, if not nil, is called when storage work of a phase begins and when it ends (see sett_phase_seconds). It may block, to
 	// simulate a slow disk.

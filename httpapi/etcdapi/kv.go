@@ -50,7 +50,7 @@ func (s kvService) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, 
 	if err != nil {
 		return nil, err
 	}
-	if limit := s.cfg.Limits.TxnOps; limit > 0 && !fitsOps(r, limit) {
+	if limit := s.cfg.Options.Limits.TxnOps; limit > 0 && !fitsOps(r, limit) {
 		return nil, rpctypes.ErrGRPCTooManyOps
 	}
 	if _, ok := writesOf(t); !ok {

@@ -54,7 +54,7 @@ func putBytes(t *kv.Txn) (most int64) {
 
 // write executes t, which is the translation of r and writes, unless it exceeds the Limits.
 func (s *Server) write(ctx context.Context, r proto.Message, t kv.Txn) (kv.TxnResult, error) {
-	limits := &s.cfg.Limits
+	limits := &s.cfg.Options.Limits
 	if limits.WriteBytes > 0 && proto.Size(r) > limits.WriteBytes {
 		return kv.TxnResult{}, rpctypes.ErrGRPCRequestTooLarge
 	}
@@ -95,7 +95,7 @@ func (s *Server) WithQuota(ready []kv.Check) []kv.Check {
 // sizes returns etcd's size of the database, and the size at which puts fail.
 func (s *Server) sizes(d kv.DiskStatus) (size, quota int64) {
 	stored := int64(max(d.LiveBytes+d.HistoryBytes-d.UndoBytes, 1))
-	if limit := s.cfg.Limits.QuotaBytes; limit > 0 {
+	if limit := s.cfg.Options.Limits.QuotaBytes; limit > 0 {
 		return stored, min(limit, stored+int64(d.FreeBytes))
 	}
 	size = max(int64(d.DataBytes), stored)

@@ -16,7 +16,7 @@ import (
 
 func TestQuotaRejectsPutsUntilHistoryIsCompacted(t *testing.T) {
 	t.Parallel()
-	n, c := start(t, func(_ *config.Config, o *node.Options) { o.EtcdQuotaBytes = 10_500 })
+	n, c := start(t, func(_ *config.Config, o *node.Options) { o.Etcd.Limits.QuotaBytes = 10_500 })
 	ctx, w := withinAMinute(t), newWeb(t, n)
 	put := func() error { _, err := c.Put(ctx, "a", strings.Repeat("v", 3000)); return err }
 	wantAlarms := func(want int) {
@@ -64,7 +64,7 @@ func TestQuotaRejectsPutsUntilHistoryIsCompacted(t *testing.T) {
 
 func TestEtcdsLimitsOnOneRequest(t *testing.T) {
 	t.Parallel()
-	_, c := start(t, func(_ *config.Config, o *node.Options) { o.EtcdTxnOps, o.EtcdWriteBytes = 3, 256 })
+	_, c := start(t, func(_ *config.Config, o *node.Options) { o.Etcd.Limits.TxnOps, o.Etcd.Limits.WriteBytes = 3, 256 })
 	gets := func(n int) []clientv3.Op { return slices.Repeat([]clientv3.Op{clientv3.OpGet("a")}, n) }
 	nested := func(n int) []clientv3.Op { return []clientv3.Op{clientv3.OpTxn(nil, gets(n), nil)} }
 	for name, tt := range map[string]struct {

@@ -20,7 +20,7 @@ type counts struct {
 	pending, failed atomic.Int64  // writes
 	// requests has the unary calls and the streams, by the minor version of the client's API 3. The last one is for all others.
 	requests [2][11]atomic.Uint64
-	seconds  *prometheus.HistogramVec // nil without Config.Histograms
+	seconds  *prometheus.HistogramVec // nil without Options.Histograms
 }
 
 // callCounts counts the calls of one method.
@@ -70,7 +70,7 @@ func (s *Server) serveCounted(ctx context.Context, x *exchange) error {
 
 // registerMetrics registers the metrics of etcd that describe the API and the size of the data.
 func (s *Server) registerMetrics() {
-	if s.cfg.Histograms {
+	if s.cfg.Options.Histograms {
 		s.counts.seconds = prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "grpc_server_handling_seconds", Help: "Duration of calls."}, callLabels)
 		s.cfg.Metrics.MustRegister(s.counts.seconds)
 	}

@@ -42,7 +42,7 @@ func awaitMetric(t *testing.T, n *node.Node, prefix string, fits func(float64) b
 
 func TestMetricsOfEtcdCountCallsAndKeys(t *testing.T) {
 	t.Parallel()
-	n, c := start(t, func(_ *config.Config, o *node.Options) { o.EtcdHistograms, o.EtcdQuotaBytes = true, 5000 })
+	n, c := start(t, func(_ *config.Config, o *node.Options) { o.Etcd.Histograms, o.Etcd.Limits.QuotaBytes = true, 5000 })
 	ctx, cancel := context.WithCancel(withinAMinute(t))
 	defer cancel()
 	<-c.Watch(ctx, "a", clientv3.WithCreatedNotify())

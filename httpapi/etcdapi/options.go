@@ -31,6 +31,9 @@ type Options struct {
 	NoGateway bool
 	// OpenMetrics serves /metrics to every client that may connect.
 	OpenMetrics bool
+	// Histograms adds the metric grpc_server_handling_seconds.
+	Histograms bool
+	Limits     Limits
 }
 
 func (o *Options) pings() keepalive.ServerParameters {

@@ -49,7 +49,6 @@ type Config struct {
 	SecurePeers bool
 	// FullServers returns the ids of the servers whose disks are full.
 	FullServers func(ctx context.Context) []string
-	Limits      Limits
 	Options     Options
 	// StoredBytes returns the size that Limits.QuotaBytes bounds. It is called for each write.
 	StoredBytes func() int64
@@ -57,8 +56,6 @@ type Config struct {
 	Floor func() kv.Revision
 	// Trim removes the compacted history from this node.
 	Trim func(ctx context.Context) (removed int, err error)
-	// Histograms adds the metric grpc_server_handling_seconds.
-	Histograms bool
 	// ProgressInterval is the interval of the progress marks of a watch that requests them.
 	ProgressInterval time.Duration
 	// TLS is nil for plain text. With CertLogin, the common name of a verified client certificate stands for the token of that name.

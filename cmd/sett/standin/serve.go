@@ -101,7 +101,6 @@ func Serve(ctx context.Context, p daemon.Process, plan *etcdflags.Plan, loaded *
 	}
 	o := p.Options(loaded.Config)
 	o.Logger = daemon.AsEtcd(daemon.Process{Stderr: io.MultiWriter(outputs...)}.Options(loaded.Config).Logger)
-	o.EtcdTxnOps, o.EtcdWriteBytes, o.EtcdQuotaBytes, o.EtcdHistograms = plan.API.MaxTxnOps, plan.API.MaxWriteBytes, plan.API.QuotaBytes, plan.API.Histograms
 	o.ClientURL, o.Network = plan.ClientURL, newNetwork(plan)
 	o.Listeners, o.PlainPeers, o.HeartbeatTimeout = listeners(plan), plan.PlainPeers, plan.ElectionTimeout
 	o.ClusterToken, o.KeepsAddr = plan.ClusterToken, plan.KeepsAddr

@@ -5,17 +5,12 @@ import (
 	"fmt"
 	"strconv"
 
+	"github.com/settkv/sett/httpapi/etcdapi"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/kv/input"
 )
 
-// API has the flags that concern only etcd's API. A limit is 0 if its flag is not given.
-type API struct {
-	MaxTxnOps, MaxWriteBytes int
-	QuotaBytes               int64
-	Histograms               bool
-}
-
+// api adds the limits to p.Options.
 func (p *Plan) api(v values) error {
 	ops, err := strconv.ParseUint(cmp.Or(v["max-txn-ops"], "0"), 10, 63)
 	if err != nil {
@@ -25,10 +20,10 @@ func (p *Plan) api(v values) error {
 	if err != nil {
 		return fmt.Errorf("bad value %q for --quota-backend-bytes: want a number of bytes", v["quota-backend-bytes"])
 	}
-	p.API = API{MaxTxnOps: int(min(ops, 1<<30)), QuotaBytes: max(quota, 0), Histograms: v["metrics"] == "extensive"}
+	p.Options.Limits = etcdapi.Limits{TxnOps: int(min(ops, 1<<30)), QuotaBytes: max(quota, 0)}
 	// The setting max-request-bytes has all bigger values, and reports a bad one.
 	if n, err := input.Size(v["max-request-bytes"]); err == nil && n < kv.MaxRequestBytesFloor {
-		p.API.MaxWriteBytes = int(n)
+		p.Options.Limits.WriteBytes = int(n)
 	}
 	return nil
 }

@@ -22,6 +22,7 @@ func (p *Plan) options(v values) error {
 	learners, badLearners := v.count("max-learners")
 	p.Options = Options{
 		MinPingInterval: least, MaxStreams: streams, NoGateway: v["enable-grpc-gateway"] == "false", OpenMetrics: true,
+		Histograms: v["metrics"] == "extensive",
 		// As in etcd, a lease outlasts an election.
 		MinLeaseTTL: (p.ElectionTimeout*3/2 + time.Second - 1).Truncate(time.Second),
 	}

@@ -48,7 +48,6 @@ type Plan struct {
 	Login access.LoginConfig
 	// LogOutputs lists "stderr", "stdout" and paths.
 	LogOutputs []string
-	API        API
 	Options    Options
 	// Notes are lines for the log.
 	Notes []string
@@ -119,7 +118,7 @@ func (p *Plan) translate(v values, environ []string) {
 	p.logging(v)
 	for _, err := range []error{
 		p.logins(v, environ), p.clients(v), p.peers(v), p.members(v, name),
-		p.limits(v), p.compaction(v), p.tuning(v), p.api(v), p.options(v),
+		p.limits(v), p.compaction(v), p.tuning(v), p.options(v), p.api(v),
 	} {
 		p.fail(p.locate(err))
 	}

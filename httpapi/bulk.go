@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"bufio"
 	"bytes"
 	"cmp"
 	"context"
@@ -9,6 +10,7 @@ import (
 	"mime"
 
 	"github.com/settkv/sett/httpapi/gate"
+	"github.com/settkv/sett/internal/format"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/kv/input"
 	"github.com/settkv/sett/snapshot/jsonfile"
@@ -150,7 +152,15 @@ func (r *batchReader) run() {
 // read reads the body up to its end or the first error. Whole lines may be left in buf.
 func (r *batchReader) read() error {
 	r.buf = make([]byte, 0, firstReadBytes)
-	text := input.Text(&formatCheck{r: &r.x.body})
+	body := bufio.NewReader(&r.x.body)
+	if _, err := body.Peek(1); err != nil && !errors.Is(err, io.EOF) {
+		return r.x.bodyError(err, "line", r.limit)
+	}
+	head, _ := body.Peek(body.Buffered()) // more may only come after a response
+	if k := format.OfBytes(head); k.Binary() {
+		return kv.Errorf(kv.CodeInvalidArgument, "the body can't be read: it is %s", k.Advice())
+	}
+	text := input.Text(body)
 	for {
 		if err := r.makeSpace(); err != nil {
 			return err

@@ -2991,7 +2991,6 @@ components:
           minimum: 0
           description: the time since the first waiting job was added or became due
         dead_jobs: {type: array, items: {$ref: "#/components/schemas/DeadJob"}}
-        note: {type: string, description: advice for people}
     DeadJob:
       type: object
       additionalProperties: false

@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+	dto "github.com/prometheus/client_model/go"
 
 	"github.com/settkv/sett/httpapi/gate"
 	"github.com/settkv/sett/httpapi/listener"
@@ -34,14 +35,16 @@ type Probed struct {
 // neither a gate nor a store, so it can run while a node starts and stops.
 type ProbeServer struct {
 	node     func() *Probed
-	scrapes  chan struct{} // has an element for each request of /metrics in progress
+	metrics  http.Handler
 	listener *listener.Listener
 	http     *http.Server
 }
 
 // NewProbeServer creates a server for the connections of l. It calls node for each request. The caller must call Serve.
 func NewProbeServer(l net.Listener, node func() *Probed, log *slog.Logger) *ProbeServer {
-	s := &ProbeServer{node: node, scrapes: make(chan struct{}, maxProbeScrapes)}
+	gather := prometheus.GathererFunc(func() ([]*dto.MetricFamily, error) { return node().Metrics.Gather() })
+	opts := promhttp.HandlerOpts{EnableOpenMetrics: true, MaxRequestsInFlight: maxProbeScrapes}
+	s := &ProbeServer{node: node, metrics: promhttp.HandlerFor(gather, opts)}
 	unlimited := func(net.Addr) (func(), *kv.Error) { return func() {}, nil }
 	s.listener = &listener.Listener{
 		Listener: l, Pool: listener.NewPool(listener.Config{MaxConns: maxProbeConns, Connect: unlimited, Logger: log}),
@@ -77,7 +80,7 @@ func (s *ProbeServer) serve(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Allow", "GET, HEAD")
 		http.Error(w, "use GET or HEAD", http.StatusMethodNotAllowed)
 	case respond == nil:
-		s.scrape(w, r, node.Metrics)
+		s.metrics.ServeHTTP(w, r)
 	default:
 		resp := respond()
 		defer resp.Body.Close()
@@ -102,15 +105,6 @@ func (p *Probed) probe(r *http.Request) func() *http.Response {
 		return func() *http.Response { return probeResponse(r, p.ID, checks()) }
 	}
 	return nil
-}
-
-func (s *ProbeServer) scrape(w http.ResponseWriter, r *http.Request, metrics prometheus.Gatherer) {
-	select {
-	case s.scrapes <- struct{}{}:
-		defer func() { <-s.scrapes }()
-		promhttp.HandlerFor(metrics, promhttp.HandlerOpts{EnableOpenMetrics: true}).ServeHTTP(w, r)
-	case <-r.Context().Done():
-	}
 }
 
 // respondWhenFull serves the probes beyond maxProbeConns, except the one that waits.

@@ -3,10 +3,8 @@ package httpapi
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"math"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -51,21 +49,7 @@ func (s *Server) getQueue(ctx context.Context, x *exchange) error {
 		return err
 	}
 	status, err := queues.Status(ctx, x.session, x.pathName(), limit)
-	f := wire.NewQueueStatus(status)
-	if f.Waiting+f.Delayed+f.Taken+f.Dead == 0 {
-		f.Note = guessedPath(x.pathName())
-	}
-	return x.writeResult(f, err)
-}
-
-// guessedPath returns advice if the name of an empty queue looks like the path of a part of another one.
-func guessedPath(name string) string {
-	i := strings.LastIndexByte(name, '/')
-	if i < 0 || !slices.Contains([]string{"stats", "dead", "jobs", "count", "size", "length", "info"}, name[i+1:]) {
-		return ""
-	}
-	return fmt.Sprintf("this is the empty queue %s; the path without %s has the counts and the dead jobs of %s",
-		quote(name), name[i:], quote(name[:i]))
+	return x.writeResult(wire.NewQueueStatus(status), err)
 }
 
 // listQueues serves GET /v1/queues.

@@ -61,8 +61,7 @@ func queueSteps() []step {
 			want: line(`{"queues":[{"name":"r","waiting":0,"delayed":1,"taken":0,"dead":0,"oldest_age_ms":0}],"more":false}`)},
 		{req: "GET /v1/queues?prefix=s", status: 200, want: line(`{"queues":[],"more":false}`)},
 		{req: "GET /v1/queues/q%2Fdead", status: 200, want: line(`{"waiting":0,"taken":0,"dead":0,"holders":[]` + noDelay +
-			`[],"note":"this is the empty queue \"q/dead\"; ` +
-			`the path without /dead has the counts and the dead jobs of \"q\""}`)},
+			`[]}`)},
 	}
 }
 

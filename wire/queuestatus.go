@@ -17,8 +17,6 @@ type (
 		Delayed     uint64        `json:"delayed"`
 		OldestAgeMS int64         `json:"oldest_age_ms"`
 		DeadJobs    []deadJobForm `json:"dead_jobs"`
-		// Note is advice for people.
-		Note string `json:"note,omitzero"`
 	}
 	holderForm struct {
 		idForm

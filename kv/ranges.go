@@ -73,13 +73,13 @@ func (g grants) with(rules []RangeRule) grants {
 		}
 	}
 	for permission, ranges := range g {
-		g[permission] = mergeRanges(ranges)
+		g[permission] = MergeRanges(ranges)
 	}
 	return g
 }
 
-// mergeRanges sorts ranges, and joins those that overlap or touch.
-func mergeRanges(ranges []Range) (merged []Range) {
+// MergeRanges sorts ranges, and joins those that overlap or touch. None may be empty.
+func MergeRanges(ranges []Range) (merged []Range) {
 	slices.SortFunc(ranges, func(a, b Range) int { return strings.Compare(a.Start, b.Start) })
 	for _, r := range ranges {
 		switch last := len(merged) - 1; {
@@ -99,7 +99,7 @@ func (p *Policy) Granted(permission Permission) []Range {
 	for i := range p.parts {
 		ranges = append(ranges, p.parts[i].Granted(permission)...)
 	}
-	return mergeRanges(ranges)
+	return MergeRanges(ranges)
 }
 
 // AllowsSome reports whether the policy gives a permission on any key.

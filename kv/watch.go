@@ -91,7 +91,7 @@ func (w *Watch) SetPrefixes(first string, more ...string) {
 	for _, prefix := range more {
 		shared, parts = commonPrefix(shared, prefix), append(parts, PrefixRange(prefix))
 	}
-	w.Range, w.parts = PrefixRange(shared), new(mergeRanges(parts))
+	w.Range, w.parts = PrefixRange(shared), new(MergeRanges(parts))
 }
 
 // Ranges returns Range, or the ranges of SetPrefixes. They are sorted, don't overlap, and must not be modified.
@@ -112,7 +112,7 @@ func (w *Watch) Narrowed() (parts []Range) {
 	for _, p := range w.Match.parsed {
 		matching = append(matching, p.keys())
 	}
-	for _, keys := range mergeRanges(matching) {
+	for _, keys := range MergeRanges(matching) {
 		for _, r := range w.Ranges() {
 			if part := r.intersect(keys); !part.Empty() {
 				parts = append(parts, part)

@@ -91,10 +91,14 @@ func checkOwn(dir, name string) error {
 	return fmt.Errorf("%s exists, and is no certificate of sett cert; move it away, or use another directory", path)
 }
 
-// writeCertificate completes a certificate, calls Sign, and writes the result to dir.
 func writeCertificate(dir, name string, c *x509.Certificate, hosts []string, ca *tls.Certificate) error {
+	return Write(filepath.Join(dir, name+".pem"), filepath.Join(dir, name+"-key.pem"), c, hosts, ca)
+}
+
+// Write makes a certificate for hosts from the template c, and writes it and its new key. Without ca it signs itself.
+func Write(path, keyPath string, c *x509.Certificate, hosts []string, ca *tls.Certificate) error {
 	c.NotBefore = time.Now().Add(-backdating)
-	der, key, err := Sign(c, hosts, ca)
+	der, key, err := sign(c, hosts, ca)
 	if err != nil {
 		return err
 	}
@@ -102,10 +106,9 @@ func writeCertificate(dir, name string, c *x509.Certificate, hosts []string, ca 
 	if err != nil {
 		return err
 	}
-	if err := files.Replace(filepath.Join(dir, name+"-key.pem"), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: secret})); err != nil {
+	if err := files.Replace(keyPath, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: secret})); err != nil {
 		return err
 	}
-	path := filepath.Join(dir, name+".pem")
 	if err := files.Replace(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})); err != nil {
 		return err
 	}

@@ -91,7 +91,7 @@ func (i *Issuer) issue(names []string, from, until time.Time) (*tls.Certificate,
 		Subject: pkix.Name{CommonName: "Sett node"}, NotBefore: from, NotAfter: until, BasicConstraintsValid: true,
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	}
-	der, key, err := Sign(template, names, &tls.Certificate{Leaf: i.signer.cert, PrivateKey: i.signer.key})
+	der, key, err := sign(template, names, &tls.Certificate{Leaf: i.signer.cert, PrivateKey: i.signer.key})
 	if err != nil {
 		return nil, fmt.Errorf("make the certificate for clients: %w", err)
 	}
@@ -102,8 +102,8 @@ func (i *Issuer) issue(names []string, from, until time.Time) (*tls.Certificate,
 	return &tls.Certificate{Certificate: append([][]byte{der}, i.links...), PrivateKey: key, Leaf: leaf}, nil
 }
 
-// Sign adds hosts to the template c, and returns its certificate in DER for a new key. Without ca it signs itself.
-func Sign(c *x509.Certificate, hosts []string, ca *tls.Certificate) (der []byte, key *ecdsa.PrivateKey, err error) {
+// sign adds hosts to the template c, and returns its certificate in DER for a new key. Without ca it signs itself.
+func sign(c *x509.Certificate, hosts []string, ca *tls.Certificate) (der []byte, key *ecdsa.PrivateKey, err error) {
 	if key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader); err != nil {
 		return nil, nil, err
 	}

@@ -3,7 +3,6 @@ package standin
 import (
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/pem"
 	"net"
 	"os"
 	"path/filepath"
@@ -11,7 +10,6 @@ import (
 
 	"github.com/settkv/sett/cmd/sett/standin/etcdflags"
 	"github.com/settkv/sett/internal/certs"
-	"github.com/settkv/sett/internal/files"
 	"github.com/settkv/sett/kv/input"
 )
 
@@ -26,24 +24,11 @@ func selfSign(dataDir string, want etcdflags.SelfSigned) (certFile, keyFile stri
 	if pair, err := input.KeyPair(certFile, keyFile); err == nil && time.Until(pair.Leaf.NotAfter) > renewBefore {
 		return certFile, keyFile, nil
 	}
-	cert, key, err := newSelfSigned(want)
-	if err == nil {
-		err = os.MkdirAll(dir, 0o700)
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return "", "", err
 	}
-	if err == nil {
-		err = files.Replace(keyFile, pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: key}))
-	}
-	if err == nil {
-		err = files.Replace(certFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}))
-	}
-	return certFile, keyFile, err
-}
-
-// newSelfSigned returns a certificate and its key in DER.
-func newSelfSigned(want etcdflags.SelfSigned) (cert, key []byte, err error) {
-	now := time.Now()
 	template := &x509.Certificate{
-		Subject: pkix.Name{Organization: []string{"Sett"}}, NotBefore: now.Add(-time.Hour), NotAfter: now.AddDate(want.Years, 0, 0),
+		Subject: pkix.Name{Organization: []string{"Sett"}}, NotAfter: time.Now().AddDate(want.Years, 0, 0),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 		BasicConstraintsValid: true,
 	}
@@ -53,10 +38,5 @@ func newSelfSigned(want etcdflags.SelfSigned) (cert, key []byte, err error) {
 			hosts = append(hosts, host)
 		}
 	}
-	cert, private, err := certs.Sign(template, hosts, nil)
-	if err != nil {
-		return nil, nil, err
-	}
-	key, err = x509.MarshalECPrivateKey(private)
-	return cert, key, err
+	return certFile, keyFile, certs.Write(certFile, keyFile, template, hosts, nil)
 }

@@ -3,7 +3,6 @@ package etcdreplay
 import (
 	"slices"
 	"sort"
-	"strings"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -65,20 +64,7 @@ func rangeOf(key, end []byte) kv.Range {
 // ranges is a set of keys. Its methods need a result of merge.
 type ranges []kv.Range
 
-// merge sorts ranges, and joins those that overlap or touch.
-func merge(list ranges) (merged ranges) {
-	slices.SortFunc(list, func(a, b kv.Range) int { return strings.Compare(a.Start, b.Start) })
-	for _, r := range list {
-		switch last := len(merged) - 1; {
-		case r.Empty(), merged.cover(r):
-		case last >= 0 && r.Start <= merged[last].End:
-			merged[last].End = r.End
-		default:
-			merged = append(merged, r)
-		}
-	}
-	return merged
-}
+func merge(list ranges) ranges { return kv.MergeRanges(slices.DeleteFunc(list, kv.Range.Empty)) }
 
 // around returns the range that has key.
 func (rs ranges) around(key string) (r kv.Range, ok bool) {

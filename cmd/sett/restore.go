@@ -67,11 +67,6 @@ input deletes keys only with --prefix or --force. A --prefix that the input lack
 
 // open checks the flags, and opens the backup.
 func (r *restoreCommand) open(args []string) (*openTransfer, error) {
-	return r.openWith(source.Config{Addresses: args})
-}
-
-// openWith adds the options of the flags to c.
-func (r *restoreCommand) openWith(c source.Config) (*openTransfer, error) {
 	o := restore.Restore()
 	o.Prefix, o.KeepRevisions = r.prefix, r.keepRevisions
 	if r.missingOnly {
@@ -83,6 +78,5 @@ func (r *restoreCommand) openWith(c source.Config) (*openTransfer, error) {
 	if err := chooseSetup(r.conn.cmd, r.keysOnly, &o); err != nil {
 		return nil, err
 	}
-	c.Options = o
-	return r.transferFlags.open(c)
+	return r.transferFlags.open(source.Config{Addresses: args, Options: o})
 }

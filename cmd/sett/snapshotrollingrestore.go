@@ -16,7 +16,6 @@ import (
 	"github.com/settkv/sett/cmd/sett/rolling"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/kv/input"
-	"github.com/settkv/sett/snapshot/restore/source"
 )
 
 // rollingRestore is sett snapshot rolling-restore. It extends sett restore, and so has all of its flags.
@@ -72,7 +71,7 @@ func (r *rollingRestore) run(cmd *cobra.Command, args []string) error {
 		config.Source = rolling.NewSource(args, selectingFlags(cmd))
 	}
 	config.SHA256 = func(ctx context.Context) (string, error) {
-		t, err := r.openWith(source.Config{Addresses: args, OnlyRead: true}) // the endpoint may have left the cluster
+		t, err := r.open(args)
 		if err != nil {
 			return "", err
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/settkv/sett/internal/format"
 	"github.com/settkv/sett/kv"
+	"github.com/settkv/sett/kv/input"
 	"github.com/settkv/sett/snapshot/setup"
 )
 
@@ -68,7 +69,8 @@ func Decide(from Description, to State, o Options) (*Plan, error) {
 }
 
 func (p *Plan) decideKeys() error {
-	kind := p.From.Format
+	kind, newest := p.From.Format, p.From.Newest
+	foreign := newest.File != "" && !p.Offline && newest.ClusterID != p.To.Cluster.ID
 	switch {
 	case !p.Switches() && (p.KeepRevisions || p.Setup != KeysOnly):
 		return Usage("revisions, tokens and settings come only with all keys")
@@ -77,6 +79,9 @@ func (p *Plan) decideKeys() error {
 	case p.OnlyIfEmpty && p.To.Keys > 0:
 		return fmt.Errorf("the cluster has %d keys, which the import would delete; "+
 			"use a new cluster, or give --replace", p.To.Keys)
+	case foreign && p.Mode == Replace && p.To.Status.Keys > 0: // a directory outlives its cluster
+		return fmt.Errorf("nothing was changed: the newest backup is of another cluster; "+
+			"to replace this cluster's keys with it, name the file %s", input.Printable(newest.File))
 	case p.KeepRevisions && kind == format.Etcd:
 		return p.decideRevision()
 	}

@@ -124,6 +124,8 @@ func (p preset) refusalOf(s sample) string {
 	switch {
 	case p.name == "PUT" && s.format != format.Sett:
 		return "sett restore FILE"
+	case s.name == "rolling directory" && p.options.Mode == restore.Replace && !p.options.Offline:
+		return "the newest backup is of another cluster"
 	case p.options.KeepRevisions && (s.format == format.JSON || s.format == format.Badger):
 		return "no revisions"
 	case p.options.Setup == restore.WithSetup && !s.users:

@@ -47,7 +47,12 @@ type Description struct {
 	SetupErr error
 	// Target is nil unless the source is a moment at a backup target.
 	Target *Target
+	// Newest is zero unless the user has named a directory of sett snapshot rolling.
+	Newest Newest
 }
+
+// Newest is the backup that a directory stands for.
+type Newest struct{ File, ClusterID string }
 
 // protected reports whether the source's cluster is known to have required tokens.
 func (d Description) protected() bool {

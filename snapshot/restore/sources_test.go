@@ -53,10 +53,6 @@ func (s sample) open(t *testing.T, o restore.Options, cl *client.Client) restore
 		c.Addresses, c.Stdin = []string{"-"}, func() (io.Reader, error) { return bytes.NewReader(s.content(t)), nil }
 	}
 	src, release, err := source.Open(t.Context(), c)
-	if _, file, ok := strings.Cut(fmt.Sprint(err), "name the file "); ok && s.name == "rolling directory" {
-		c.Addresses = []string{file} // the destination is another cluster
-		src, release, err = source.Open(t.Context(), c)
-	}
 	check.Must(t, err)
 	t.Cleanup(release)
 	return src

@@ -103,11 +103,8 @@ func (o *opener) openRolled(ctx context.Context, dir string) (restore.Source, er
 	}
 	if newest != nil {
 		file := filepath.Join(dir, newest.Name)
-		if err := o.checkRolled(ctx, newest, file); err != nil {
-			return nil, err
-		}
 		o.Report.Note("the newest backup is " + input.Printable(file))
-		o.Addresses = []string{file}
+		o.Addresses, o.newest = []string{file}, restore.Newest{File: file, ClusterID: newest.ClusterID}
 	}
 	return o.openFiles(ctx) // it rejects a directory
 }

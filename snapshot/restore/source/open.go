@@ -35,8 +35,6 @@ type Config struct {
 	Options restore.Options
 	Client  *client.Client
 	Report  restore.Reporter
-	// OnlyRead says that nothing is restored, so a directory may hold the backups of another cluster.
-	OnlyRead bool
 	// Limits are those of an offline destination. Without them, all is accepted that any cluster can hold.
 	Limits kv.ClusterSettings
 
@@ -69,7 +67,8 @@ func Open(ctx context.Context, c Config) (_ restore.Source, release func(), _ er
 
 type opener struct {
 	Config
-	held []io.Closer // pipes, and their temporary copies
+	held   []io.Closer // pipes, and their temporary copies
+	newest restore.Newest
 }
 
 func (o *opener) open(ctx context.Context) (restore.Source, error) {
@@ -149,7 +148,7 @@ func (o *opener) wrongAddress(text string) error {
 
 func (o *opener) openChain(ctx context.Context, files []restore.File) (restore.Source, error) {
 	c := &Chain{files: files, secret: o.Secret, Increments: o.Options.Mode == restore.Merge}
-	c.about = restore.Description{Format: format.Sett, Unread: true}
+	c.about = restore.Description{Format: format.Sett, Unread: true, Newest: o.newest}
 	if o.Options.Setup == restore.SetupIfSafe {
 		if err := readBeginning(ctx, c, &files[0]); err != nil {
 			return nil, fmt.Errorf("nothing was restored, because the backup cannot be read: %w", err)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/settkv/sett/backup"
 	"github.com/settkv/sett/kv/input"
-	"github.com/settkv/sett/snapshot/restore"
 )
 
 // rolledName matches the files of sett snapshot rolling, and captures the revision.
@@ -52,22 +51,4 @@ func NewestRolled(ctx context.Context, dir string, secret *backup.Secret) (*List
 		}
 	}
 	return newest, nil
-}
-
-// checkRolled returns an error if b would replace the keys of another cluster. A directory outlives its cluster,
-// so its name alone does not show that the user wants that.
-func (o *opener) checkRolled(ctx context.Context, b *Listed, file string) error {
-	if o.Client == nil || o.OnlyRead || o.Options.Mode != restore.Replace {
-		return nil
-	}
-	info, err := o.Client.Cluster(ctx)
-	if err != nil || info.ID == b.ClusterID {
-		return err
-	}
-	s, err := o.Client.Status(ctx)
-	if err != nil || s.Keys == 0 {
-		return err
-	}
-	return fmt.Errorf("nothing was changed: the newest backup is of another cluster; "+
-		"to replace this cluster's keys with it, name the file %s", input.Printable(file))
 }

@@ -164,9 +164,8 @@ func parseChangeKey(k []byte) (rev kv.Revision, deleted bool, err error) {
 
 // checkPages checks the tree of the buckets, and then those of the buckets that are read.
 func (f *file) checkPages() error {
-	p := pages{in: f.in, bytes: int64(f.db.Info().PageSize)}
-	p.left = f.tx.Size() / p.bytes
-	err := p.checkTree(uint64(f.tx.Cursor().Bucket().Root()), 0)
+	p := pages{in: f.in, pageBytes: uint64(f.db.Info().PageSize), left: uint64(f.tx.Size())}
+	err := p.walkTree(uint64(f.tx.Cursor().Bucket().Root()), 0, nil)
 	for _, name := range []string{
 		etcdfile.KeyBucket, etcdfile.LeaseBucket, etcdfile.MetaBucket, etcdfile.MembersBucket, etcdfile.AuthBucket, etcdfile.UsersBucket, etcdfile.RolesBucket,
 		alarmBucket,
@@ -174,8 +173,8 @@ func (f *file) checkPages() error {
 		if err != nil {
 			return err
 		}
-		if b := f.tx.Bucket([]byte(name)); b != nil {
-			err = p.checkTree(uint64(b.Root()), 0)
+		if b := f.tx.Bucket([]byte(name)); b != nil && b.Root() != 0 { // a small bucket has no page of its own
+			err = p.walkTree(uint64(b.Root()), 0, nil)
 		}
 	}
 	return err

@@ -52,7 +52,7 @@ func (c *Conn) Auth(ctx context.Context) (auth etcdfile.Auth, err error) {
 	err = (&file{path: "etcd's snapshot"}).guard(func() error {
 		err := c.download(ctx, spool)
 		if err == nil {
-			auth, err = readAuth((&spooled{in: spool, left: maxMessageBytes}).each)
+			auth, err = readAuth((&pages{in: spool, left: maxMessageBytes}).each)
 		}
 		return err
 	})

@@ -7,43 +7,92 @@ import (
 	"github.com/settkv/sett/snapshot/etcdfile"
 )
 
-// maxDepth is more than any tree of bbolt has, because each branch has two children at least.
-const maxDepth = 64
+const (
+	// The first page of a snapshot has the size of a page u32, and the top page of the tree of all buckets u64.
+	pageSizeAt = etcdfile.PageHeadBytes + 8
+	rootAt     = etcdfile.PageHeadBytes + 16
+	// A bucket begins with its top page u64. If that is 0, its only page follows after bucketHeadBytes.
+	bucketHeadBytes = 16
+	// maxDepth is more than any tree of bbolt has, because each branch has two children at least.
+	maxDepth = 64
+)
 
-// pages checks the trees of a bbolt file. bbolt follows a cycle of pages until it is out of memory, and the copy of a file that
-// was being written can have one.
+// pages walks the trees of a bbolt file, where bbolt can't: it maps its file, which would have to be in plain text,
+// and it follows a cycle of pages until it is out of memory. The copy of a file that was being written can have one.
+// Like bbolt, pages may panic on a corrupt page: see file.guard.
 type pages struct {
-	in    io.ReaderAt
-	bytes int64 // of a page
-	left  int64 // pages of the file that no tree has used yet
+	in        io.ReaderAt
+	pageBytes uint64
+	left      uint64 // bytes of the pages that may still be visited
 }
 
-// checkTree checks the tree below a page. The page 0 stands for a small bucket without pages of its own.
-func (p *pages) checkTree(id uint64, depth int) error {
-	if id == 0 && depth == 0 {
-		return nil
+// each is like file.each.
+func (s *pages) each(bucket string, do func(k, v []byte) error) error {
+	meta, err := s.read(0, rootAt+bucketHeadBytes)
+	if err != nil {
+		return err
 	}
-	if p.left--; p.left < 0 || depth > maxDepth {
-		return corrupt("its pages form a cycle")
+	if string(meta[etcdfile.PageHeadBytes:][:len(etcdfile.Magic)]) != etcdfile.Magic {
+		return corrupt("it is not a database of bbolt")
 	}
-	var head [etcdfile.PageHeadBytes]byte
-	at := int64(id) * p.bytes
-	_, err := p.in.ReadAt(head[:], at)
-	flags := binary.LittleEndian.Uint16(head[8:])
-	if err != nil || binary.LittleEndian.Uint64(head[:]) != id || flags != etcdfile.BranchPage && flags != etcdfile.LeafPage {
-		return corrupt("the page %d can't be read", id)
-	}
-	if flags == etcdfile.LeafPage {
-		return nil
-	}
-	elements := make([]byte, etcdfile.ElementBytes*max(1, int(binary.LittleEndian.Uint16(head[10:]))))
-	if _, err := p.in.ReadAt(elements, at+etcdfile.PageHeadBytes); err != nil {
-		return corrupt("the page %d can't be read", id)
-	}
-	for ; len(elements) > 0; elements = elements[etcdfile.ElementBytes:] {
-		if err := p.checkTree(binary.LittleEndian.Uint64(elements[8:]), depth+1); err != nil {
-			return err
+	s.pageBytes = uint64(binary.LittleEndian.Uint32(meta[pageSizeAt:]))
+	return s.walkTree(binary.LittleEndian.Uint64(meta[rootAt:]), 0, func(name, head []byte) error {
+		if string(name) != bucket {
+			return nil
 		}
+		if top := binary.LittleEndian.Uint64(head); top != 0 {
+			return s.walkTree(top, 0, do)
+		}
+		return s.walkPage(head[bucketHeadBytes:], 0, do)
+	})
+}
+
+func (s *pages) read(at, size uint64) ([]byte, error) {
+	b := make([]byte, size)
+	if _, err := s.in.ReadAt(b, int64(at)); err != nil {
+		return nil, corrupt("a page can't be read (%v)", err)
 	}
-	return nil
+	return b, nil
+}
+
+// walkTree calls do for the entries below a page. If do is nil, it only checks the tree, and reads no entries.
+func (s *pages) walkTree(id uint64, depth int, do func(k, v []byte) error) error {
+	order := binary.LittleEndian
+	head, err := s.read(id*s.pageBytes, etcdfile.PageHeadBytes)
+	if err != nil || order.Uint64(head) != id {
+		return corrupt("the page %d can't be read", id)
+	}
+	size := (1 + uint64(order.Uint32(head[12:]))) * s.pageBytes
+	if size > s.left || depth > maxDepth {
+		return corrupt("its pages form a cycle, or are too many")
+	}
+	s.left -= size
+	if do == nil && order.Uint16(head[8:]) == etcdfile.LeafPage {
+		return nil
+	}
+	page, err := s.read(id*s.pageBytes, size)
+	if err != nil {
+		return err
+	}
+	return s.walkPage(page, depth, do)
+}
+
+func (s *pages) walkPage(page []byte, depth int, do func(k, v []byte) error) (err error) {
+	order := binary.LittleEndian
+	flags, count := order.Uint16(page[8:]), int(order.Uint16(page[10:]))
+	if flags == etcdfile.BranchPage {
+		count = max(count, 1) // bbolt follows the first element in any case
+	} else if flags != etcdfile.LeafPage {
+		return corrupt("its pages form no tree")
+	}
+	for i := 0; i < count && err == nil; i++ {
+		element := page[etcdfile.PageHeadBytes+i*etcdfile.ElementBytes:]
+		if flags == etcdfile.BranchPage {
+			err = s.walkTree(order.Uint64(element[8:]), depth+1, do)
+			continue
+		}
+		entry, keyBytes := element[order.Uint32(element[4:]):], order.Uint32(element[8:])
+		err = do(entry[:keyBytes], entry[keyBytes:][:order.Uint32(element[12:])])
+	}
+	return err
 }

@@ -199,7 +199,7 @@ func (j *Jobs) LogSettings() {
 		{"preferred_leaders", old.PreferredLeaders, now.PreferredLeaders},
 	} {
 		if s.from != s.to {
-			attrs = append(attrs, slog.Group(s.name, "from", s.from, "to", s.to))
+			attrs = append(attrs, s.name+".from", s.from, s.name+".to", s.to)
 		}
 	}
 	j.cfg.Logger.Info("the cluster settings have changed", attrs...)

@@ -10,12 +10,11 @@ import (
 )
 
 // uniqueKeys is a slog.Handler whose lines repeat no key. The keys of the line itself, such as level, keep their names. Of two
-// attributes with one key, the later keeps it, and the other gets the suffix "_". Groups become prefixes of keys.
+// attributes with one key, the later keeps it, and the other gets the suffix "_".
 type uniqueKeys struct {
 	slog.Handler
-	etcd   bool // each line also has etcd's keys ts and caller
-	attrs  []slog.Attr
-	prefix string
+	etcd  bool // each line also has etcd's keys ts and caller
+	attrs []slog.Attr
 }
 
 // AsEtcd returns a logger like log, which must come from Process.Options, whose lines also have the keys of etcd's.
@@ -26,13 +25,12 @@ func AsEtcd(log *slog.Logger) *slog.Logger {
 }
 
 func (h uniqueKeys) WithAttrs(attrs []slog.Attr) slog.Handler {
-	h.attrs = appendFlat(slices.Clip(h.attrs), h.prefix, attrs...)
+	h.attrs = slices.Concat(h.attrs, attrs)
 	return h
 }
 
 func (h uniqueKeys) WithGroup(name string) slog.Handler {
-	h.prefix += name + "."
-	return h
+	return h.Handler.WithAttrs(h.attrs).WithGroup(name) // a node's log has no groups
 }
 
 func (h uniqueKeys) Handle(ctx context.Context, r slog.Record) error {
@@ -43,10 +41,7 @@ func (h uniqueKeys) Handle(ctx context.Context, r slog.Record) error {
 		line.AddAttrs(slog.String("ts", r.Time.Format("2006-01-02T15:04:05.000000Z0700")),
 			slog.String("caller", fmt.Sprintf("%s/%s:%d", path.Base(path.Dir(at.File)), path.Base(at.File), at.Line)))
 	}
-	attrs := slices.Clone(h.attrs)
-	for a := range r.Attrs {
-		attrs = appendFlat(attrs, h.prefix, a)
-	}
+	attrs := slices.AppendSeq(slices.Clone(h.attrs), r.Attrs)
 	for i := range slices.Backward(attrs) {
 		for taken[attrs[i].Key] {
 			attrs[i].Key += "_"
@@ -55,19 +50,4 @@ func (h uniqueKeys) Handle(ctx context.Context, r slog.Record) error {
 	}
 	line.AddAttrs(attrs...)
 	return h.Handler.Handle(ctx, line)
-}
-
-// appendFlat appends attrs, and the members of groups instead of the groups.
-func appendFlat(to []slog.Attr, prefix string, attrs ...slog.Attr) []slog.Attr {
-	for _, a := range attrs {
-		switch v := a.Value.Resolve(); {
-		case v.Kind() != slog.KindGroup:
-			to = append(to, slog.Attr{Key: prefix + a.Key, Value: v})
-		case a.Key == "":
-			to = appendFlat(to, prefix, v.Group()...)
-		default:
-			to = appendFlat(to, prefix+a.Key+".", v.Group()...)
-		}
-	}
-	return to
 }

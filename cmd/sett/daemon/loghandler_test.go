@@ -15,9 +15,10 @@ func TestLogLinesRepeatNoKey(t *testing.T) {
 	var out strings.Builder
 	log := Process{Stderr: &out}.Options(config.Config{}).Logger
 	log.With("id", "a", "id", "b").Info("text", "level", 2, "id", "c", "ts", 3)
-	AsEtcd(log).With("ts", 1).WithGroup("g").Warn("text", "k", 1, "k", 2)
+	AsEtcd(log).With("ts", 1).Warn("text", "k", 1, "k", 2)
 	want := `^\{"time":"[^"]+","level":"INFO","msg":"text","id__":"a","id_":"b","level_":2,"id":"c","ts":3\}
-\{"time":"[^"]+","level":"WARN","msg":"text","ts":"[-0-9]+T[:0-9]+\.\d{6}[^"]+","caller":"daemon/loghandler_test.go:\d+","ts_":1,"g.k_":1,"g.k":2\}
+\{"time":"[^"]+","level":"WARN","msg":"text","ts":"[-0-9]+T[:0-9]+\.\d{6}[^"]+",` +
+		`"caller":"daemon/loghandler_test.go:\d+","ts_":1,"k_":1,"k":2\}
 $`
 	if !regexp.MustCompile(want).MatchString(out.String()) {
 		t.Errorf("logged:\n%s", &out)

@@ -32,8 +32,8 @@ type KubeConfig struct {
 	Keep bool
 	// Settle waits for the background work that follows writes. Default: a pause of a second.
 	Settle func(context.Context)
-	// WrittenBytes, if not nil, returns the bytes that all nodes have written to their disks so far. With Compact,
-	// the rows that count them also count the removal of their history.
+	// WrittenBytes, if not nil, returns the bytes that all nodes have written to their disks so far. It needs
+	// Compact, because the rows that count them also count the removal of their history.
 	WrittenBytes func() int64
 	// SuspendUndo, if not nil, makes compactions remove the history that the store would keep for an undo, until resume
 	// is called.

@@ -120,16 +120,6 @@ func TestPeriodsOfTheBigClusterAddUp(t *testing.T) {
 	}
 }
 
-func TestUpdatesCountTheWritesThatFollowThem(t *testing.T) {
-	r := newRig(t)
-	var written int64
-	r.cfg.Settle, r.cfg.WrittenBytes = func(context.Context) { written += 6000 }, func() int64 { return written }
-	r.cfg.Rows = []string{"update/pods"}
-	if err := RunKube(t.Context(), r.cfg, "update"); err != nil || r.reported[0].WrittenBytes != 6000/60 {
-		t.Errorf("%+v, %v", r.reported, err)
-	}
-}
-
 func TestUpdatesCountTheirBytesWithoutAnUndoWindow(t *testing.T) {
 	r := newRig(t)
 	var written, step int64

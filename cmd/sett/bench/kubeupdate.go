@@ -42,13 +42,12 @@ func (r *resource) saturate(name string, n int) {
 	if !t.wants(name, name+"-writes") {
 		return
 	}
-	before, began := t.writtenBytes(), time.Now()
+	began := time.Now()
 	r.burst(n)
 	written := time.Since(began)
 	r.awaitEvents()
 	figures := rate(n, time.Since(began))
 	t.settle()
-	figures.WrittenBytes = (t.writtenBytes() - before) / int64(n)
 	if t.WrittenBytes != nil && t.Compact && t.wants(name) {
 		figures.WrittenBytes = r.steadyBytes(n)
 	}
@@ -80,20 +79,13 @@ func (r *resource) steadyBytes(n int) int64 {
 		t.must(err)
 	}
 	t.compactAll()
-	before := t.writtenBytes()
+	before := t.WrittenBytes()
 	for range steadyBursts {
 		r.burst(n)
 		r.awaitEvents()
 		t.compactAll()
 	}
-	written := t.writtenBytes() - before
+	written := t.WrittenBytes() - before
 	t.must(resume())
 	return written / int64(steadyBursts*n)
-}
-
-func (t *trial) writtenBytes() int64 {
-	if t.WrittenBytes == nil {
-		return 0
-	}
-	return t.WrittenBytes()
 }

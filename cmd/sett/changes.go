@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/cmd/sett/cli"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/kv/input"
 	"github.com/settkv/sett/wire"
@@ -194,7 +195,7 @@ func describeRevision(r *kv.RevisionSummary) string {
 	var parts []string
 	for i, n := range []uint64{r.Created, r.Updated, r.Deleted, r.Expired} {
 		if n > 0 {
-			parts = append(parts, []string{"created ", "updated ", "deleted ", "expired "}[i]+counted(n, "key"))
+			parts = append(parts, []string{"created ", "updated ", "deleted ", "expired "}[i]+cli.Counted(n, "key"))
 		}
 	}
 	if r.Prefix == "" {

@@ -152,14 +152,6 @@ func (c *printer) warn(warnings []string) {
 // warnOf prints a warning to standard error.
 func (a *app) warnOf(text string) { fmt.Fprintln(a.err, "sett: warning: "+text) }
 
-// counted returns n with a noun, such as "1 key" or "2 keys".
-func counted(n uint64, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}
-
 // noMatch returns the error for a filter that matches no key. It names a likely mistake in the prefix.
 func noMatch(prefix string) error {
 	if mistake := cli.PrefixMistake(prefix); mistake != "" {

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/cmd/sett/cli"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/kv/input"
 	"github.com/settkv/sett/wire"
@@ -223,10 +224,10 @@ func (c *connection) retryAll(ctx context.Context, q client.Queue) error {
 	if res.Returned+res.Skipped == 0 {
 		return kv.NotApplied(kv.CodeNotFound, "the queue has no dead jobs; sett queue list shows all queues")
 	}
-	err = c.printResult(wire.Retried(res), res.Returned, "returned "+counted(res.Returned, "job"))
+	err = c.printResult(wire.Retried(res), res.Returned, "returned "+cli.Counted(res.Returned, "job"))
 	if err != nil || res.Skipped == 0 {
 		return err
 	}
 	return &codedError{exitPrecondition, fmt.Errorf("%s stayed dead, because the queue has other jobs with those "+
-		"ids, or they have changed meanwhile; retry when the others are finished", counted(res.Skipped, "job"))}
+		"ids, or they have changed meanwhile; retry when the others are finished", cli.Counted(res.Skipped, "job"))}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"os"
 	"os/signal"
@@ -20,6 +21,7 @@ import (
 	"github.com/settkv/sett/cmd/sett/cli"
 	"github.com/settkv/sett/cmd/sett/supervise"
 	"github.com/settkv/sett/config"
+	"github.com/settkv/sett/internal/logging"
 	"github.com/settkv/sett/kv"
 )
 
@@ -141,9 +143,16 @@ func (w *queueWorker) work() error {
 	// This lasts until the last message is printed. With signal.Ignore, the commands would ignore SIGPIPE too.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 	return w.stream(func(ctx context.Context, cl *client.Client) error {
-		w.app.err, w.program.Stderr = &lossyWriter{to: w.app.err}, &lossyWriter{to: w.program.Stderr}
+		w.app.err, w.program.Stderr = lossy(w.app.err), lossy(w.program.Stderr)
 		return w.serve(ctx, cl.Queue(w.name), signals)
 	})
+}
+
+// lossy keeps the standard error of a worker from failing or blocking its jobs.
+func lossy(stderr io.Writer) io.Writer {
+	w := &logging.Writer{Out: stderr, Patience: 2 * time.Second}
+	w.Resumed = func(int) { fmt.Fprintln(w, "\nsett: warning: dropped text, because the standard error was blocked") }
+	return w
 }
 
 // serve works on the queue. The first signal begins the drain, and the second one stops the commands.

@@ -197,7 +197,7 @@ func (s *syncer) step(dir *syncedDir, state prefixState) (changed bool, err erro
 	if err != nil {
 		return changed, fmt.Errorf("%q can't take revision %d: %w", s.to, state.revision, err)
 	}
-	line := fmt.Sprintf("%s has %s of revision %d", shownName(s.to), counted(uint64(len(state.files)), "file"),
+	line := fmt.Sprintf("%s has %s of revision %d", shownName(s.to), cli.Counted(len(state.files), "file"),
 		state.revision)
 	if !changed {
 		line = "nothing to do: " + line

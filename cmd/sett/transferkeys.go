@@ -9,6 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/settkv/sett/cmd/sett/cli"
 	"github.com/settkv/sett/snapshot/restore"
 )
 
@@ -63,7 +64,7 @@ func (k *keyPrinter) printCounts(total restore.Changes, dryRun bool) error {
 		return err
 	}
 	return &codedError{exitPrecondition, errors.New("the cluster keeps its own state of " +
-		counted(total.Conflicts, "key") + " in conflict. To see the other side's values, import the same files into " +
+		cli.Counted(total.Conflicts, "key") + " in conflict. To see the other side's values, import the same files into " +
 		"the empty cluster of sett dev, and use sett get there; a key that is absent there was deleted or has expired")}
 }
 
@@ -95,7 +96,7 @@ func (k *keyPrinter) printSummary(total restore.Changes, dryRun bool) error {
 		line = "would add %d, change %d and delete %d keys%s\n"
 	}
 	if total.Conflicts > 0 {
-		conflicts = "; " + counted(total.Conflicts, "key") + " in conflict"
+		conflicts = "; " + cli.Counted(total.Conflicts, "key") + " in conflict"
 	}
 	return k.app.printf(line, total.Added, total.Changed, total.Deleted, conflicts)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/cmd/sett/cli"
 	"github.com/settkv/sett/kv"
 	"github.com/settkv/sett/wire"
 )
@@ -137,7 +138,7 @@ func (c *connection) printUndone(q *kv.Undo, res *kv.UndoResult, unnamed uint64)
 	case err != nil:
 		return err
 	case !q.Partial && res.Skipped > 0:
-		return errNotWhole("nothing was changed, because the undo would skip " + counted(res.Skipped, "key"))
+		return errNotWhole("nothing was changed, because the undo would skip " + cli.Counted(res.Skipped, "key"))
 	case !q.Partial && res.Torn != 0:
 		return errNotWhole(fmt.Sprint("nothing was changed, because the undo would take back only a part of revision ",
 			res.Torn))
@@ -196,7 +197,7 @@ func describeUndo(r *kv.UndoResult, dryRun bool) string {
 	var parts []string
 	for i, n := range []uint64{r.Returned, r.Reverted, r.Removed, r.Skipped} {
 		if n > 0 {
-			parts = append(parts, counted(n, "key")+" "+verbs[i])
+			parts = append(parts, cli.Counted(n, "key")+" "+verbs[i])
 		}
 	}
 	if len(parts) == 0 {

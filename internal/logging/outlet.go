@@ -1,23 +1,22 @@
 package logging
 
 import (
+	"cmp"
 	"io"
 	"slices"
 	"sync"
 	"time"
 )
 
-const (
-	// patience is how long writers wait for a reader. It lies well below Raft's timeouts.
-	patience = 250 * time.Millisecond
-	// maxQueuedBytes bounds the lines that wait for a stalled reader.
-	maxQueuedBytes = 1 << 20
-)
+// maxQueuedBytes bounds the lines that wait for a stalled reader.
+const maxQueuedBytes = 1 << 20
 
 // Writer passes lines on in their order. Write returns when its line is written, so that a crash loses none, unless
 // the reader has stalled. Then lines are queued, and dropped when the queue is full.
 type Writer struct {
 	Out io.Writer
+	// Patience is how long Write waits for the reader. The default of 250 ms lies well below Raft's timeouts.
+	Patience time.Duration
 	// Dropped is called for each line that is dropped. It may be nil, and must not write to this Writer.
 	Dropped func()
 	// Resumed is called when the reader has caught up after lines were dropped. It may write to this Writer.
@@ -36,7 +35,7 @@ type Writer struct {
 func (w *Writer) Write(line []byte) (int, error) {
 	w.mu.Lock()
 	if w.drained == nil {
-		w.drained, w.deadline = make(chan struct{}), time.Now().Add(patience)
+		w.drained, w.deadline = make(chan struct{}), time.Now().Add(cmp.Or(w.Patience, 250*time.Millisecond))
 		go w.drain()
 	}
 	if w.bytes < maxQueuedBytes {

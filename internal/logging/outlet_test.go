@@ -34,7 +34,7 @@ func TestStalledReaderDelaysOneLine(t *testing.T) {
 				fmt.Fprintf(&want, "%*d\n", lineBytes-1, i)
 			}
 		}
-		if waited := time.Since(start); waited != patience || counted != extra {
+		if waited := time.Since(start); waited != 250*time.Millisecond || counted != extra {
 			t.Errorf("waited for %s of simulated time, and dropped %d lines", waited, counted)
 		}
 		close(out.open)

@@ -76,6 +76,14 @@ func Line(err error) string {
 	return OneLine(text)
 }
 
+// Counted returns n with a noun, such as "1 key" or "2 keys".
+func Counted[N int | uint64](n N, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
 // OneLine joins the lines of text.
 func OneLine(text string) string {
 	return strings.Join(strings.FieldsFunc(text, func(r rune) bool { return r == '\n' || r == '\r' }), "; ")

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/settkv/sett/client"
+	"github.com/settkv/sett/cmd/sett/cli"
 	"github.com/settkv/sett/kv"
 )
 
@@ -55,8 +56,8 @@ type cluster struct {
 	options  Options
 	dir      string
 	plan     clusterPlan
-	listener net.Listener  // may be nil
-	requests chan net.Conn // nil until the cluster has an id
+	server   http.Server
+	requests chan Request // nil until the cluster has an id
 }
 
 type process struct {
@@ -107,12 +108,12 @@ func Run(ctx context.Context, o Options) (err error) {
 	if temporary {
 		kept = "removed at exit"
 	}
-	fmt.Fprintf(o.Out, "Starting a cluster of %s in %s (%s)\n", countNodes(len(plan.Nodes)), dir, kept)
+	fmt.Fprintf(o.Out, "Starting a cluster of %s in %s (%s)\n", cli.Counted(len(plan.Nodes), "node"), dir, kept)
 
 	c := &cluster{out: o.Out, signals: signals, exits: make(chan *process, len(plan.Nodes))}
 	c.options, c.dir, c.plan = o, dir, plan
 	defer func() { err = cmp.Or(err, c.stop()) }()
-	defer c.stopListening()
+	defer c.server.Close()
 	for _, n := range plan.Nodes {
 		if err := c.start(n); err != nil {
 			return err
@@ -123,13 +124,6 @@ func Run(ctx context.Context, o Options) (err error) {
 	}
 	c.welcome()
 	return c.watch(ctx)
-}
-
-func countNodes(n int) string {
-	if n == 1 {
-		return "1 node"
-	}
-	return strconv.Itoa(n) + " nodes"
 }
 
 func (c *cluster) start(n node) error {
@@ -189,8 +183,8 @@ func (c *cluster) form(ctx context.Context) (bool, error) {
 		case p := <-c.exits:
 			c.ended(p)
 			return false, fmt.Errorf("%s stopped while starting (%s)", p.ID, p.end())
-		case conn := <-c.requests: // a node that an interrupted rolling restore has removed is never ready
-			c.serve(conn)
+		case r := <-c.requests: // a node that an interrupted rolling restore has removed is never ready
+			r.done <- c.replace(r)
 		case <-tick:
 		}
 		progress, all := c.poll(ctx)
@@ -257,7 +251,8 @@ func (c *cluster) welcome() {
 		fmt.Fprintf(c.out, "\nClients of etcd connect to %s\n", strings.Join(etcd, ","))
 	}
 	if missing := len(urls) - len(etcd); missing > 0 {
-		fmt.Fprintf(c.out, "\nThe port for etcd's API of %s is in use: choose other ports with --etcd-base\n", countNodes(missing))
+		fmt.Fprintf(c.out, "\nThe port for etcd's API of %s is in use: choose other ports with --etcd-base\n",
+			cli.Counted(missing, "node"))
 	}
 	fmt.Fprintf(c.out, `
 The web console is at %s/console/
@@ -289,8 +284,8 @@ func (c *cluster) watch(ctx context.Context) error {
 			if len(c.procs) == 0 {
 				return errors.New("no node is left; see their logs")
 			}
-		case conn := <-c.requests:
-			c.serve(conn)
+		case r := <-c.requests:
+			r.done <- c.replace(r)
 		case <-tick:
 			if now := c.leader(ctx); now != "" && now != leader {
 				leader = now
@@ -311,7 +306,7 @@ func (c *cluster) stop() error {
 	if len(c.procs) == 0 {
 		return nil
 	}
-	fmt.Fprintf(c.out, "\nStopping %s\n", countNodes(len(c.procs)))
+	fmt.Fprintf(c.out, "\nStopping %s\n", cli.Counted(len(c.procs), "node"))
 	c.signal(syscall.SIGTERM)
 	timeout := time.After(stopTimeout)
 	var failed error

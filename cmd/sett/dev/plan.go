@@ -12,6 +12,7 @@ import (
 
 	"github.com/gofrs/flock"
 
+	"github.com/settkv/sett/cmd/sett/cli"
 	"github.com/settkv/sett/internal/files"
 	"github.com/settkv/sett/kv"
 )
@@ -80,7 +81,8 @@ func makePlan(dir string, o Options) (clusterPlan, error) {
 			plan.Nodes = append(plan.Nodes, node{ID: "node" + strconv.Itoa(i+1)})
 		}
 	} else if o.NodesGiven && len(plan.Nodes) != o.Nodes {
-		return plan, kv.NotApplied(kv.CodeInvalidArgument, "%s holds a cluster of %s: leave --nodes out, or choose another --data-dir", dir, countNodes(len(plan.Nodes)))
+		return plan, kv.NotApplied(kv.CodeInvalidArgument, "%s holds a cluster of %s: leave --nodes out, "+
+			"or choose another --data-dir", dir, cli.Counted(len(plan.Nodes), "node"))
 	}
 	held := portSet{reserved: &plan.reserved}
 	defer held.open.close()

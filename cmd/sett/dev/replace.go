@@ -2,14 +2,16 @@ package dev
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"net"
+	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -20,14 +22,14 @@ import (
 	"github.com/settkv/sett/internal/roster"
 )
 
-const maxMessageBytes = 4 << 10
-
 // Request asks sett dev about one of its nodes.
 type Request struct {
-	Node string `json:"node"`
+	Node string
 	// Erase is the id of a removed server. If the node has its data, it restarts with an empty directory. With "", the
 	// request only checks that sett dev runs the node.
-	Erase string `json:"erase"`
+	Erase string
+
+	done chan error // gets the result in sett dev
 }
 
 // socketPath returns the address of the sett dev that runs a cluster. Such paths are limited to about 100 bytes.
@@ -38,22 +40,18 @@ func socketPath(clusterID string) string {
 
 // Ask sends a request to the sett dev that runs a cluster, and waits until it is done.
 func Ask(ctx context.Context, clusterID string, r Request) error {
-	conn, err := new(net.Dialer).DialContext(ctx, "unix", socketPath(clusterID))
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "unix", socketPath(clusterID))
+	}
+	query := url.Values{"node": {r.Node}, "erase": {r.Erase}}.Encode()
+	req, _ := http.NewRequestWithContext(ctx, http.MethodPost, "http://dev/?"+query, nil) // the URL is valid
+	resp, err := (&http.Transport{DialContext: dial, DisableKeepAlives: true}).RoundTrip(req)
 	if err != nil {
-		return errors.New("no sett dev of this version, user and TMPDIR runs the cluster")
+		return cmp.Or(ctx.Err(), errors.New("no sett dev of this version, user and TMPDIR runs the cluster"))
 	}
-	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	var failure string
-	err = json.NewEncoder(conn).Encode(r)
-	if err == nil {
-		err = json.NewDecoder(io.LimitReader(conn, maxMessageBytes)).Decode(&failure)
-	}
-	if err != nil {
-		return fmt.Errorf("ask sett dev: %w", err)
-	}
-	if failure != "" {
-		return errors.New(failure)
+	defer resp.Body.Close()
+	if failure, _ := io.ReadAll(resp.Body); resp.StatusCode != http.StatusOK {
+		return errors.New(string(bytes.TrimSpace(failure)))
 	}
 	return nil
 }
@@ -68,7 +66,7 @@ func (c *cluster) listen() {
 		if err != nil || state.ClusterID() == "" {
 			continue
 		}
-		c.requests = make(chan net.Conn)
+		c.requests = make(chan Request)
 		if err := c.accept(socketPath(state.ClusterID())); err != nil {
 			fmt.Fprintf(c.out, "A rolling restore will not work: %v\n", err)
 		}
@@ -84,48 +82,21 @@ func (c *cluster) accept(path string) error {
 	if err := os.Chmod(path, 0o600); err != nil {
 		return errors.Join(err, l.Close())
 	}
-	c.listener = l
-	go func() {
-		defer close(c.requests)
-		for {
-			conn, err := l.Accept()
-			if errors.Is(err, net.ErrClosed) {
-				return
-			}
-			if err != nil { // such as a lack of descriptors
-				<-time.After(pollInterval)
-				continue
-			}
-			c.requests <- conn
-		}
-	}()
+	c.server.Handler = c
+	go func() { _ = c.server.Serve(l) }() // it ends when the server is closed
 	return nil
 }
 
-func (c *cluster) stopListening() {
-	if c.listener == nil {
-		return
+// ServeHTTP passes a request to the goroutine that runs the nodes.
+func (c *cluster) ServeHTTP(w http.ResponseWriter, req *http.Request) {
+	r := Request{req.FormValue("node"), req.FormValue("erase"), make(chan error, 1)}
+	select {
+	case c.requests <- r:
+		if err := <-r.done; err != nil {
+			http.Error(w, err.Error(), http.StatusConflict)
+		}
+	case <-req.Context().Done(): // the connection is closed
 	}
-	c.listener.Close()
-	for conn := range c.requests {
-		conn.Close()
-	}
-}
-
-// serve executes the request on conn.
-func (c *cluster) serve(conn net.Conn) {
-	defer conn.Close()
-	_ = conn.SetReadDeadline(time.Now().Add(reportAfter)) // the read fails too
-	var r Request
-	err := json.NewDecoder(io.LimitReader(conn, maxMessageBytes)).Decode(&r)
-	if err == nil {
-		err = c.replace(r)
-	}
-	failure := ""
-	if err != nil {
-		failure = err.Error()
-	}
-	_ = json.NewEncoder(conn).Encode(failure) // the client may be gone
 }
 
 func (c *cluster) replace(r Request) error {

@@ -60,9 +60,9 @@ func (o *forcedStandby) open(t *testing.T, bin, dir string) {
 	}
 	c.sett("del", "data/copied")
 	c.stop(c.Nodes...)
-	const self = `(\(id "[^"]+", endpoints \([^()]*\)\)[, ]*)?` // its id may sort first
-	sibling := regexp.MustCompile(`siblings \(` + self + `\(id "[^"]+", endpoints \("` +
-		regexp.QuoteMeta(o.Sibling) + `"\).*enrolled`)
+	const self = `(\{"id":"[^"]+","endpoints":\[[^\]]*\]\},)?` // its id may sort first
+	sibling := regexp.MustCompile(`"siblings":\[` + self + `\{"id":"[^"]+","endpoints":\["` +
+		regexp.QuoteMeta(o.Sibling) + `"\].*enrolled`)
 	if out := c.sett("node", "inspect", "--data-dir", c.Nodes[0].Dir, "--keys"); !sibling.MatchString(out) {
 		t.Errorf("the record lacks the sibling at %q:\n%s", o.Sibling, out)
 	}

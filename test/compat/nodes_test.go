@@ -97,7 +97,7 @@ func (a *nodesArchive) openCluster(t *testing.T) {
 	// The pin and the result of the idempotency key "once" have expired, so only a stopped node shows them.
 	records := c.sett("node", "inspect", "--data-dir", c.Nodes[0].Dir, "--keys")
 	const result = "stored result of 200651a8b2d5912f692db89468a7d47d"
-	for _, want := range []string{"pin/.* revision " + a.Pinned + ",", result} {
+	for _, want := range []string{`pin/.*"revision":` + a.Pinned + ",", result} {
 		if !regexp.MustCompile(want).MatchString(records) {
 			t.Errorf("the data has no record %q", want)
 		}

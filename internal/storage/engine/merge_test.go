@@ -79,10 +79,12 @@ func TestGarbageThatAMergeMissesIsNoOverhead(t *testing.T) {
 	e := filledEngine(t)
 	e.SetNeeded(0)
 	e.tree.FlushesEarly = false // or thousands of small flushes would be joined before level 0 is full
+	overlapAll := func() { commitAll(t, e, "", put("a", ""), del("z")) }
+	overlapAll() // so that the merge has a step at level 1
 	must(t, e.freeGarbage(t.Context(), func(s tree.MergeStep, _ uint64) bool {
 		// A compaction runs beside the merge. The engine can't know whether it has kept deletions from the merge.
 		for before := e.tree.Compactions(); s.Level == 1 && e.tree.Compactions() == before; {
-			commitAll(t, e, "", put("a", ""), del("z"))
+			overlapAll()
 			if e.flush(t.Context()) != nil {
 				return false
 			}

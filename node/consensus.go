@@ -21,7 +21,9 @@ func (n *Node) openConsensus(l net.Listener) (err error) {
 		HeartbeatTimeout: n.opts.HeartbeatTimeout, CheckOwnVote: n.checkOwnVote,
 		SnapshotInterval: n.cfg.SnapshotInterval, SnapshotThreshold: n.cfg.SnapshotThreshold,
 		SnapshotThresholdBytes: n.cfg.SnapshotThresholdBytes, TrailingLogsBytes: n.cfg.TrailingLogsBytes,
-		TrailingLogs: max(n.cfg.TrailingLogs, 1), // the newest entry always stays
+		// consensus treats 0 as its default, so pass at least 1. That keeps no more log than 0 would, because the
+		// newest entry always stays.
+		TrailingLogs: max(n.cfg.TrailingLogs, 1),
 		InstallRate:  n.cfg.InstallRate, DiskFull: disk{n}.Full,
 		// A snapshot's label and its data are in one directory. fsm.Open has checked that the data covers the newest snapshot.
 		NoSnapshotRestoreOnStart: true,

@@ -63,9 +63,10 @@ type Config struct {
 	// least 1 s.
 	RPCTimeout time.Duration
 
-	// A snapshot is taken every SnapshotInterval if at least SnapshotThreshold entries were appended since the last one.
-	// It is also taken as soon as SnapshotThresholdBytes of log were appended. TrailingLogs entries stay in the log after
-	// a snapshot, or fewer if they exceed TrailingLogsBytes. All five are required.
+	// A snapshot is taken every SnapshotInterval (default 30 s) if at least SnapshotThreshold entries (default
+	// 65536) were appended since the last one. It is also taken as soon as SnapshotThresholdBytes (default 256
+	// MiB) of log were appended. TrailingLogs entries (default 65536) stay in the log after a snapshot, or
+	// fewer if they exceed TrailingLogsBytes (default 64 MiB).
 	SnapshotInterval       time.Duration
 	SnapshotThreshold      uint64
 	SnapshotThresholdBytes uint64
@@ -111,6 +112,11 @@ func (c *Config) setDefaults() {
 	c.ElectionTimeout = cmp.Or(c.ElectionTimeout, c.HeartbeatTimeout)
 	c.LeaseTimeout = cmp.Or(c.LeaseTimeout, c.HeartbeatTimeout/2)
 	c.RPCTimeout = cmp.Or(c.RPCTimeout, max(2*c.HeartbeatTimeout, time.Second))
+	c.SnapshotInterval = cmp.Or(c.SnapshotInterval, 30*time.Second)
+	c.SnapshotThreshold = cmp.Or(c.SnapshotThreshold, 65536)
+	c.SnapshotThresholdBytes = cmp.Or(c.SnapshotThresholdBytes, 256<<20)
+	c.TrailingLogs = cmp.Or(c.TrailingLogs, 65536)
+	c.TrailingLogsBytes = cmp.Or(c.TrailingLogsBytes, 64<<20)
 	if c.DiskFull == nil {
 		c.DiskFull = func() bool { return false }
 	}

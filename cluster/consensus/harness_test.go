@@ -353,8 +353,6 @@ func (tc *testCluster) config(n *testNode) Config {
 			return fmt.Appendf(nil, "lead %d %s", term, n.id), nil
 		},
 		HeartbeatTimeout: testHeartbeat, LeaseTimeout: testLease, RPCTimeout: testHeartbeat,
-		SnapshotInterval: 30 * time.Second, SnapshotThreshold: 65536, SnapshotThresholdBytes: 256 << 20,
-		TrailingLogs: 65536, TrailingLogsBytes: 64 << 20,
 		Logger: tc.logger.With("node", n.id),
 	}
 	if tc.tune != nil {

@@ -70,7 +70,7 @@ func Decide(from Description, to State, o Options) (*Plan, error) {
 
 func (p *Plan) decideKeys() error {
 	kind, newest := p.From.Format, p.From.Newest
-	foreign := newest.File != "" && !p.Offline && newest.ClusterID != p.To.Cluster.ID
+	foreign := newest.File != "" && newest.ClusterID != p.To.Cluster.ID
 	switch {
 	case !p.Switches() && (p.KeepRevisions || p.Setup != KeysOnly):
 		return Usage("revisions, tokens and settings come only with all keys")
@@ -79,13 +79,18 @@ func (p *Plan) decideKeys() error {
 	case p.OnlyIfEmpty && p.To.Keys > 0:
 		return fmt.Errorf("the cluster has %d keys, which the import would delete; "+
 			"use a new cluster, or give --replace", p.To.Keys)
-	case foreign && p.Mode == Replace && p.To.Status.Keys > 0: // a directory outlives its cluster
+	case foreign && p.replacesKeys(): // a directory outlives its cluster
 		return fmt.Errorf("nothing was changed: the newest backup is of another cluster; "+
 			"to replace this cluster's keys with it, name the file %s", input.Printable(newest.File))
 	case p.KeepRevisions && kind == format.Etcd:
 		return p.decideRevision()
 	}
 	return nil
+}
+
+// replacesKeys reports whether a running cluster may lose keys. Its revision is 0 if a proxy withholds its status.
+func (p *Plan) replacesKeys() bool {
+	return p.Mode == Replace && !p.Offline && (p.To.Status.Keys > 0 || p.To.Status.Revision == 0)
 }
 
 // objectToLosses objects if the source may lack keys or writes that the user wants to keep.
@@ -95,7 +100,7 @@ func (p *Plan) objectToLosses() {
 	}
 	p.Before = slices.Concat(p.Before, p.From.Doubts)
 	t, h, has := p.From.Target, p.From.Header, p.To.Status
-	deletes := p.Mode == Replace && !p.Offline && (has.Keys > 0 || has.Revision == 0) // 0 if a proxy withholds it
+	deletes := p.replacesKeys()
 	hasRevisions := p.From.Format == format.Sett || p.From.Format == format.Etcd
 	ownNewest := t != nil && !t.Dated && h.ClusterID == p.To.Cluster.ID && p.To.used()
 	switch {

@@ -48,6 +48,7 @@ var twists = map[string]func(*facts){
 	"part":       func(f *facts) { f.Prefix, f.Setup = "shop/a", KeysOnly },
 
 	"file":      func(f *facts) { f.from.Setup, f.from.Target = nil, nil },
+	"rolled":    func(f *facts) { f.from.Newest = Newest{File: "dir/n1-50.backup", ClusterID: "lost"} },
 	"open":      func(f *facts) { f.from.Setup = SetupOfBackup(&manifest.Setup{}) },
 	"own":       func(f *facts) { f.from.Header.ClusterID = "new" },
 	"marked":    func(f *facts) { f.from.Header.RequiresTokens = true },
@@ -135,6 +136,9 @@ func TestPlan(t *testing.T) {
 
 		{Restore(), "badger", "keys", ""},
 		{Restore(), "badger used", refused, "incremental"},
+		{Restore(), "file rolled", "keys", ""},
+		{Restore(), "file rolled used force", refused, "name the file dir/n1-50.backup"},
+		{Restore(), "file rolled keys-only withheld", refused, "another cluster"},
 		{Restore(), "badger withheld", refused, "incremental"},
 		{Restore(), "badger used part", "keys", ""},
 		{Restore(), "badger used force", "keys", ""},

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"errors"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -26,7 +28,11 @@ func TestBackupTargetInTheDataDirectoryIsAFinding(t *testing.T) {
 		freeAddrs(&cfg)
 		cfg.BackupTarget = t.TempDir()
 		if inside {
-			cfg.BackupTarget = filepath.Join(cfg.DataDir, "backups")
+			link := filepath.Join(t.TempDir(), "link")
+			if err := errors.Join(os.MkdirAll(cfg.DataDir, 0o700), os.Symlink(cfg.DataDir, link)); err != nil {
+				t.Fatal(err)
+			}
+			cfg.DataDir, cfg.BackupTarget = link, filepath.Join(link, "backups")
 		}
 		n := openAlone(t, cfg)
 		list := n.findings()

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -32,8 +31,9 @@ func (n *Node) volumeFacts() (v health.Volumes, targetInData bool) {
 			return slices.ContainsFunc(places, func(dir string) bool { return sameVolume(dir, at) })
 		})
 		targetInData = unlessHanging(targetPatience, func() bool {
-			_, inside := files.Within(resolved(n.cfg.DataDir), cmp.Or(resolved(at), at))
-			return inside
+			_, named := files.Within(n.cfg.DataDir, at) // it may not exist yet
+			_, linked := files.Within(resolved(n.cfg.DataDir), resolved(at))
+			return named || linked
 		})
 	}
 	return v, targetInData

@@ -139,7 +139,7 @@ func (d *decoder) fromBackup(r framing.Record) (record engine.Record, live bool,
 	if err := d.order.add(r.Key); err != nil {
 		return record, false, fmt.Errorf("%w: Badger's Stream.Backup keeps the order only if NumGo is 1", err)
 	}
-	if r.Deleted {
+	if r.Deleted || string(r.Key) == "\x00f" { // merges have written that key up to 0.3.0
 		return record, false, nil
 	}
 	// In a Backup of the engine's database all values have checksums. The engine's own keys come first and tell.

@@ -52,6 +52,8 @@ func TestWayHomeRevertsNoWritesOfTheOtherSite(t *testing.T) {
 	operator{t, "", nil}.do("secret new --file " + files + "/secret")
 	east := newOperator(t, dir, secret, "--backup-target", dir, "--backup-changes-interval", "250ms")
 	east.await("snapshot list DIR", "backup +full")
+	// The name of a full backup has whole seconds, and must show that east is the older cluster.
+	<-time.After(time.Until(time.Now().Truncate(time.Second).Add(time.Second)))
 	var noWayBack atomic.Bool
 	addr := strings.TrimPrefix(freeURLs(t, "http", 1)[0], "http://")
 	wayBack := lineTo(operator{t, dir, []string{addr}}, &noWayBack).Listener.Addr().String()

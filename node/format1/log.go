@@ -193,7 +193,7 @@ func (r replayer) unapplied(d *codec.Decoder, keyHash []byte) (err error) {
 	d.Byte() // flags
 	key := d.Bytes()
 	if d.Err != nil || conditions > 0 || ops == 0 {
-		return nil
+		return nil //nolint:nilerr // a malformed transaction makes no revision
 	}
 	if keyHash != nil {
 		if retry, err := r.has(spaceResults, keyHash); retry || err != nil {

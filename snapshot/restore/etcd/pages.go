@@ -67,7 +67,9 @@ func (s *pages) walkTree(id uint64, depth int, do func(k, v []byte) error) error
 		return corrupt("its pages form a cycle, or are too many")
 	}
 	s.left -= size
-	if do == nil && order.Uint16(head[8:]) == etcdfile.LeafPage {
+	if order.Uint16(head[8:]) != etcdfile.LeafPage { // only the elements, because a corrupt size can be the file's
+		size = etcdfile.PageHeadBytes + etcdfile.ElementBytes*max(uint64(order.Uint16(head[10:])), 1)
+	} else if do == nil {
 		return nil
 	}
 	page, err := s.read(id*s.pageBytes, size)

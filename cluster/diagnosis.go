@@ -89,7 +89,7 @@ func (c *Cluster) examine(ctx context.Context, s roster.Server) examination {
 
 // examineAll examines all servers, which takes at most ReportTimeout.
 func (c *Cluster) examineAll(ctx context.Context) []examination {
-	ctx, cancel := context.WithTimeout(ctx, ReportTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timing.Report)
 	defer cancel()
 	return forEachServer(ctx, c, c.examine)
 }

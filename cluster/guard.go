@@ -38,7 +38,7 @@ func (c *Cluster) checkRemoval(ctx context.Context, w *world, s roster.Server, a
 
 // servesNothing reports whether a server is gone, or says that it does not serve.
 func (c *Cluster) servesNothing(ctx context.Context, s roster.Server) bool {
-	ctx, cancel := context.WithTimeout(ctx, ReportTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timing.Report)
 	defer cancel()
 	if !c.inContact(s.ID) {
 		return true

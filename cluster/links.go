@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/settkv/sett/cluster/peer"
 	"github.com/settkv/sett/internal/health"
@@ -20,12 +19,9 @@ import (
 // node that collects the margin therefore has each voter call each other one. The call is too big for one packet, so
 // that it fails on a link with a wrong MTU, as entries would.
 // While a link is broken, a scrape of the metrics and the choice of a successor take up to ReportTimeout.
-const (
-	// pingBytes exceeds a jumbo frame, and fits TCP's first window.
-	pingBytes = 10 << 10
-	// pingTimeout leaves a third of ReportTimeout for the way to the voter and back.
-	pingTimeout = time.Second
-)
+
+// pingBytes exceeds a jumbo frame, and fits TCP's first window.
+const pingBytes = 10 << 10
 
 type ping struct {
 	Padding string `json:"padding"`
@@ -98,7 +94,7 @@ func (c *Cluster) unreachedBy(ctx context.Context, from string, ids ...string) (
 	if from == c.cfg.ServerID {
 		return c.unreached(ctx, ids), nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, ReportTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timing.Report)
 	defer cancel()
 	err = c.call(ctx, c.Target(from), pathLinkFaults, ids, &found)
 	if errors.Is(err, kv.ErrNotFound) { // 0.3.0 names no cause, so none of its links is known to be broken
@@ -119,7 +115,8 @@ func (c *Cluster) onLinks(ctx context.Context, ids []string) ([]string, error) {
 
 // unreached calls the servers with the given server ids, and returns the ids of those that don't respond.
 func (c *Cluster) unreached(ctx context.Context, ids []string) (found linkFaults) {
-	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
+	// A third of the time is left for the way to this node and back.
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timing.Report*2/3)
 	defer cancel()
 	servers, request := c.cfg.Consensus.Configuration(), ping{strings.Repeat("-", pingBytes)}
 	for i, err := range forEach(ctx, servers, func(ctx context.Context, s roster.Server) error {

@@ -32,7 +32,7 @@ func TestPingFailsWhileOnlyOpenConnectionsWork(t *testing.T) {
 
 func TestLinkTestTellsATimeoutFromARejection(t *testing.T) {
 	t.Parallel()
-	r, asker, followers := formLed(t, 3)
+	r, asker, followers := formLed(t, 3, func(c *Config) { c.Timing.Report = ReportTimeout })
 	from, to := followers[0], followers[1]
 	await := func(what string, timeouts int) {
 		eventually(t, what, func() bool {

@@ -41,7 +41,7 @@ type voterReports []kv.NodeReport
 // askVoters returns a report for each voter. It asks only the chosen ones, so that it need not wait for the others.
 // Those count as gone.
 func (c *Cluster) askVoters(ctx context.Context, chosen func(serverID string) bool) voterReports {
-	ctx, cancel := context.WithTimeout(ctx, ReportTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timing.Report)
 	defer cancel()
 	var asked []roster.Server
 	var gone []kv.NodeReport

@@ -29,6 +29,7 @@ type Timing struct {
 	Formation   time.Duration // interval of formation's steps; default 100 ms
 	Reconcile   time.Duration // interval of the reconciler's steps; default 500 ms
 	Call        time.Duration // timeout of a call to another node; default 3 s
+	Report      time.Duration // wait for the checks and the link tests of other nodes; default 1.5 s
 	Stabilize   time.Duration // interval at which a leader looks whether a preferred one is fit; default 2 s
 	LiveWithin  time.Duration // a server with Raft contact this recent is live; default 3 s
 	WarnEvery   time.Duration // shortest interval between equal warnings; default 30 s

@@ -59,8 +59,11 @@ func (s *pages) read(at, size uint64) ([]byte, error) {
 func (s *pages) walkTree(id uint64, depth int, do func(k, v []byte) error) error {
 	order := binary.LittleEndian
 	head, err := s.read(id*s.pageBytes, etcdfile.PageHeadBytes)
-	if err != nil || order.Uint64(head) != id {
-		return corrupt("the page %d can't be read", id)
+	if err != nil {
+		return err
+	}
+	if order.Uint64(head) != id {
+		return corrupt("the page %d has a wrong number", id)
 	}
 	size := (1 + uint64(order.Uint32(head[12:]))) * s.pageBytes
 	if size > s.left || depth > maxDepth {

@@ -85,8 +85,8 @@ type Config struct {
 	// was committed.
 	AppliedIndex uint64
 
-	// MaxInflightBytes bounds the size of the commands that were passed to Propose and have no result yet. The
-	// default is 64 MiB.
+	// MaxInflightBytes bounds the size of the commands that were passed to Propose and have no result yet. On a
+	// follower it bounds the entries that wait for the state machine. The default is 64 MiB.
 	MaxInflightBytes int64
 
 	Logger *slog.Logger // default: discard
@@ -145,6 +145,7 @@ type Consensus struct {
 	rounds    *Rounds
 	kick      chan struct{} // holds a token while raft should send heartbeats at once
 	keep      logKeeper
+	ceiling   atomic.Uint64               // the value of logs.bytes from which entries wait; see backlog.go
 	lastBatch atomic.Pointer[time.Time]   // when the last entry of commands was done
 	echo      atomic.Bool                 // see isEcho; for the newest entry of commands
 	heard     atomic.Pointer[time.Time]   // when the last message of a leader came, or when this server started
@@ -196,6 +197,7 @@ func Open(cfg Config) (*Consensus, error) {
 	c.keep.installs = map[string]*install{}
 	c.queue.init(cfg.MaxInflightBytes)
 	c.heard.Store(new(time.Now()))
+	c.ceiling.Store(noCeiling)
 
 	bridge := newLogBridge(c.log)
 	c.stream = &streamLayer{
@@ -222,7 +224,7 @@ func Open(cfg Config) (*Consensus, error) {
 	// rc.RestoreCommittedLogs stays off: it deadlocks and loses the configuration.
 
 	if f, ok := cfg.FSM.(raft.BatchingFSM); ok {
-		cfg.FSM = announcingFSM{f, c}
+		cfg.FSM = announcingFSM{backlogFSM{f, c}, c}
 	}
 	var err error
 	c.raft, err = raft.NewRaft(rc, cfg.FSM, raftLogs{c.logs, c.trans}, &votes{StableStore: cfg.Stable, c: c}, &keepingSnapshots{cfg.Snapshots, c}, c.trans)

@@ -51,6 +51,7 @@ func (t *transport) receive() {
 // within RPCTimeout, because its sender no longer waits. Otherwise a late TimeoutNow could depose a leader that has
 // carried on after a failed transfer.
 func (t *transport) deliver(rpc raft.RPC) {
+	t.c.awaitBacklog(rpc.Command)
 	if err := cmp.Or(t.c.checkLeader(rpc.Command), t.c.checkCandidate(rpc.Command)); err != nil {
 		rpc.Respond(nil, err)
 		return

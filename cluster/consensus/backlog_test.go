@@ -1,0 +1,57 @@
+package consensus
+
+import (
+	"bytes"
+	"testing"
+	"time"
+)
+
+// heldFollower forms a cluster whose servers may hold maxFlightBytes, and stops the state machine of one follower. write
+// commits five times that much.
+func heldFollower(t *testing.T) (tc *testCluster, leader, held *testNode, write, release func()) {
+	t.Helper()
+	tc = newCluster(t, 3, func(id string, cfg *Config) {
+		production(id, cfg)
+		cfg.MaxInflightBytes = maxFlightBytes
+	})
+	leader = tc.put("first")
+	tc.sameEverywhere()
+	held = tc.followers(leader)[0]
+	write = func() {
+		for range 40 {
+			if _, _, err := leader.c.Propose(tc.ctx(testPatience), bytes.Repeat([]byte("x"), mib)); err != nil {
+				t.Error(err)
+			}
+		}
+	}
+	return tc, leader, held, write, held.fsm.holdApply()
+}
+
+func TestFollowerStoresLittleThatItHasNotApplied(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		tc, _, held, write, release := heldFollower(t)
+		write()
+		<-time.After(held.c.cfg.RPCTimeout / 4)
+		if stored := held.c.logs.bytes.Load(); stored > 2*maxFlightBytes {
+			t.Errorf("the follower has stored %d MiB", stored/mib)
+		}
+		release()
+		tc.sameEverywhere()
+		tc.until("the ceiling is gone", func() bool { return held.c.ceiling.Load() == noCeiling })
+	})
+}
+
+func TestFollowerThatAppliesNothingStillMakesAQuorum(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		tc, leader, held, write, release := heldFollower(t)
+		defer release()
+		tc.stop(tc.followers(leader)[1])
+		term := leader.c.Term()
+		write()
+		if !leader.c.IsLeader() || leader.c.Term() != term {
+			t.Errorf("%s in term %d after %d", leader.c.Role(), leader.c.Term(), term)
+		}
+	})
+}

@@ -9,11 +9,13 @@ import (
 	"github.com/settkv/sett/internal/wait"
 )
 
-// raft queues up to 128 batches for the state machine, whatever their size. A follower that catches up would so hold
-// 256 MiB, which a small node doesn't have. So it takes no entries while it has stored too much that it has not applied.
-// It may use Config.MaxInflightBytes for that, because only a leader has proposals in flight.
+// raft queues batches for the state machine, whatever their size. A follower that catches up would so hold 256 MiB,
+// which a small node doesn't have. So it slows its leader's messages down while it has stored more than it has applied
+// by Config.MaxInflightBytes, and at least by maxFlightBytes. The entries of the log from before a start don't count.
 
 const (
+	// queuedBatches is the length of raft's queue.
+	queuedBatches = 128
 	// noCeiling is Consensus.ceiling while the state machine has nothing to do.
 	noCeiling = math.MaxUint64
 	// backlogPause is the time between two checks whether the state machine has caught up enough.
@@ -37,15 +39,23 @@ func (f backlogFSM) ApplyBatch(logs []*raft.Log) []any {
 		return results
 	}
 	for _, l := range logs {
-		c.ceiling.Add(uint64(entryBytes(l)))
+		if l.Index > c.cfg.AppliedIndex { // raft repeats the others after a start
+			c.ceiling.Add(uint64(entryBytes(l)))
+		}
 	}
 	return results
 }
 
-// awaitBacklog delays a message with entries while the log exceeds its ceiling. The message goes on before its sender
-// gives up, so that a state machine that hangs stops no commits.
+// awaitBacklog delays a message while the log exceeds its ceiling. The message goes on before its sender gives up, so
+// that a long transaction slows commits down and does not stop them.
 func (c *Consensus) awaitBacklog(message any) {
-	if a, ok := message.(*raft.AppendEntriesRequest); !ok || len(a.Entries) == 0 {
+	var size int64
+	if a, ok := message.(*raft.AppendEntriesRequest); ok {
+		for _, l := range a.Entries {
+			size += entryBytes(l)
+		}
+	}
+	if size <= maxFlightBytes/queuedBatches { // a queue full of these is small, and those of a new leader must not wait
 		return
 	}
 	for began := time.Now(); c.logs.bytes.Load() > c.ceiling.Load(); {

@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
-// heldFollower forms a cluster whose servers may hold maxFlightBytes, and stops the state machine of one follower. write
-// commits five times that much.
+// heldFollower forms a cluster whose servers may hold maxFlightBytes, and stops the state machine of one follower.
+// write commits 24 MiB, in fewer entries than raft queues.
 func heldFollower(t *testing.T) (tc *testCluster, leader, held *testNode, write, release func()) {
 	t.Helper()
 	tc = newCluster(t, 3, func(id string, cfg *Config) {
@@ -18,7 +20,7 @@ func heldFollower(t *testing.T) (tc *testCluster, leader, held *testNode, write,
 	tc.sameEverywhere()
 	held = tc.followers(leader)[0]
 	write = func() {
-		for range 40 {
+		for range 24 {
 			if _, _, err := leader.c.Propose(tc.ctx(testPatience), bytes.Repeat([]byte("x"), mib)); err != nil {
 				t.Error(err)
 			}
@@ -45,13 +47,28 @@ func TestFollowerStoresLittleThatItHasNotApplied(t *testing.T) {
 func TestFollowerThatAppliesNothingStillMakesAQuorum(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T) {
-		tc, leader, held, write, release := heldFollower(t)
+		tc, leader, _, write, release := heldFollower(t)
 		defer release()
 		tc.stop(tc.followers(leader)[1])
 		term := leader.c.Term()
 		write()
 		if !leader.c.IsLeader() || leader.c.Term() != term {
 			t.Errorf("%s in term %d after %d", leader.c.Role(), leader.c.Term(), term)
+		}
+	})
+}
+
+func TestBacklogDelaysNoNewLeader(t *testing.T) {
+	t.Parallel()
+	simulate(t, func(t *testing.T) {
+		tc, _, held, write, release := heldFollower(t)
+		defer release()
+		write()
+		tc.until("the log exceeds its ceiling", func() bool { return held.c.logs.bytes.Load() > held.c.ceiling.Load() })
+		began := time.Now() // of the simulated clock
+		held.c.awaitBacklog(&raft.AppendEntriesRequest{Entries: []*raft.Log{{Type: raft.LogNoop}}})
+		if waited := time.Since(began); waited > 0 {
+			t.Errorf("a no-op has waited for %v", waited)
 		}
 	})
 }

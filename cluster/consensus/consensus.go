@@ -85,8 +85,8 @@ type Config struct {
 	// was committed.
 	AppliedIndex uint64
 
-	// MaxInflightBytes bounds the size of the commands that were passed to Propose and have no result yet. On a
-	// follower it bounds the entries that wait for the state machine. The default is 64 MiB.
+	// MaxInflightBytes bounds the size of the commands that were passed to Propose and have no result yet. A
+	// follower takes entries slowly while more bytes wait for its state machine. The default is 64 MiB.
 	MaxInflightBytes int64
 
 	Logger *slog.Logger // default: discard

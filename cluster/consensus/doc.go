@@ -9,7 +9,8 @@
 // Invariants (docs/develop/invariants.md explains those with a name):
 //
 //   - No entry exceeds MaxEntryBytes. Proposals in flight are bounded in bytes
-//     (Config.MaxInflightBytes), and so are each AppendEntries message and a follower's backlog (backlog.go).
+//     (Config.MaxInflightBytes), and so is each AppendEntries message. A follower's backlog slows its
+//     messages down (backlog.go).
 //   - Log for the installer: while a follower installs a snapshot, the leader keeps the log
 //     after it (retention.go).
 //   - No commit before a quorum: a majority forms without a commit and without the other servers. A follower

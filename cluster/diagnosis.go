@@ -87,7 +87,7 @@ func (c *Cluster) examine(ctx context.Context, s roster.Server) examination {
 	return f
 }
 
-// examineAll examines all servers, which takes at most ReportTimeout.
+// examineAll examines all servers, which takes at most Timing.Report.
 func (c *Cluster) examineAll(ctx context.Context) []examination {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timing.Report)
 	defer cancel()
@@ -158,7 +158,7 @@ func (c *Cluster) runDiagnosis(ctx context.Context) {
 }
 
 // Diagnose examines the other servers if this node is a member that knows no leader, and updates the result of WhyNoLeader.
-// It takes at most ReportTimeout, and statusTimeout more on an only voter.
+// It takes at most Timing.Report, and statusTimeout more on an only voter.
 func (c *Cluster) Diagnose(ctx context.Context) {
 	if c.cfg.Consensus.Leader() != "" || c.Removed() || !c.inConfiguration(c.cfg.ServerID) {
 		c.diagnosis.Store(nil)

@@ -18,7 +18,7 @@ import (
 // Followers send each other no entries, so a broken link between two of them has no effect until the leader fails. A
 // node that collects the margin therefore has each voter call each other one. The call is too big for one packet, so
 // that it fails on a link with a wrong MTU, as entries would.
-// While a link is broken, a scrape of the metrics and the choice of a successor take up to ReportTimeout.
+// While a link is broken, a scrape of the metrics and the choice of a successor take up to Timing.Report.
 
 // pingBytes exceeds a jumbo frame, and fits TCP's first window.
 const pingBytes = 10 << 10

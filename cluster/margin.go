@@ -28,7 +28,7 @@ type recentMargin struct {
 }
 
 // Margin returns the margin of the last second. It asks the voters that Raft or gossip sees, which takes at most
-// ReportTimeout.
+// Timing.Report.
 func (c *Cluster) Margin() kv.Margin {
 	last := &c.margin
 	last.mu.Lock()

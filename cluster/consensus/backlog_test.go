@@ -19,6 +19,10 @@ func heldFollower(t *testing.T) (tc *testCluster, leader, held *testNode, write,
 	leader = tc.put("first")
 	tc.sameEverywhere()
 	held = tc.followers(leader)[0]
+	tc.until("the state machine is idle", func() bool { return held.c.ceiling.Load() == noCeiling })
+	release = held.fsm.holdApply()
+	tc.put("held")
+	tc.until("the state machine has stopped", func() bool { return held.c.ceiling.Load() != noCeiling })
 	write = func() {
 		for range 24 {
 			if _, _, err := leader.c.Propose(tc.ctx(testPatience), bytes.Repeat([]byte("x"), mib)); err != nil {
@@ -26,7 +30,7 @@ func heldFollower(t *testing.T) (tc *testCluster, leader, held *testNode, write,
 			}
 		}
 	}
-	return tc, leader, held, write, held.fsm.holdApply()
+	return tc, leader, held, write, release
 }
 
 func TestFollowerStoresLittleThatItHasNotApplied(t *testing.T) {

@@ -22,8 +22,8 @@ const (
 	// the last measurement may have met a stall.
 	usualWindows = 24
 	// A snapshot counts as slowing requests down if their mean latency exceeds tolerance times the usual latency, plus
-	// toleranceSeconds.
-	tolerance, toleranceSeconds = 1.25, 0.0005
+	// toleranceSeconds. On a busy machine, windows at the same rate differ by nearly that much.
+	tolerance, toleranceSeconds = 2, 0.0005
 	// Up to pollReads reads in a window are the nodes' own trials, probes and polls, unless they take a fifth of it.
 	pollReads = 25
 	// installPause is the time between two checks whether more of a snapshot may be sent.
@@ -58,7 +58,7 @@ func (m *metrics) traffic() (t traffic) {
 }
 
 // governor chooses the rate of a snapshot, window by window. It sets no limit while there are no requests, adds an
-// eighth while requests are about as fast as at baseInstallRate, and halves it otherwise.
+// eighth while requests are within the tolerance, and halves it otherwise.
 type governor struct {
 	rate float64 // of this window, in bytes a second
 	seen traffic // at the start of this window

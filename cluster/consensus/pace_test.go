@@ -46,6 +46,10 @@ func TestInstallRateFollowsClients(t *testing.T) {
 			}
 		}
 	}
+	// The latency of these writes has nothing to do with the snapshot.
+	uneven := func(c *Consensus, _ float64) {
+		c.metrics.proposeSeconds.Observe([]float64{0.010, 0.012, 0.018}[time.Now().UnixMilli()/300%3])
+	}
 	stuck := func(c *Consensus, _ float64) { c.queue.inflight.Store(1) }
 	stall := func(c *Consensus, _ float64) { c.metrics.proposeSeconds.Observe(1) }
 	for name, tt := range map[string]struct {
@@ -55,14 +59,15 @@ func TestInstallRateFollowsClients(t *testing.T) {
 	}{
 		"idle":                      {0, idle, idle, 390, 400},
 		"writes that don't suffer":  {0, idle, writes(1000), 340, 400},
-		"writes that suffer":        {0, idle, writes(20), 31, 40},
-		"reads that suffer":         {0, idle, reads, 31, 40},
+		"writes that vary":          {0, uneven, uneven, 340, 400},
+		"writes that suffer":        {0, idle, writes(20), 31, 55},
+		"reads that suffer":         {0, idle, reads, 31, 55},
 		"polls":                     {0, idle, every(50*time.Millisecond, 0.0005), 390, 400},
-		"a lone, distant reader":    {0, idle, every(50*time.Millisecond, 0.05), 31, 55},
+		"a lone, distant reader":    {0, idle, every(50*time.Millisecond, 0.05), 31, 80},
 		"writes that allow 150":     {0, writes(150), writes(150), 100, 175},
 		"writes that never end":     {0, idle, stuck, 31, 33},
 		"clients that have left":    {0, writes(20), idle, 390, 400},
-		"a stall at the start":      {0, stall, writes(20), 31, 40},
+		"a stall at the start":      {0, stall, writes(20), 31, 55},
 		"a fixed rate, idle":        {8 * mib, idle, idle, 7.9, 8.1},
 		"a fixed rate, with writes": {200 * mib, idle, writes(20), 199, 201},
 	} {

@@ -55,7 +55,7 @@ func (c *Consensus) awaitBacklog(message any) {
 			size += entryBytes(l)
 		}
 	}
-	if size <= maxFlightBytes/queuedBatches { // a queue full of these is small, and those of a new leader must not wait
+	if size <= maxFlightBytes/queuedBatches { // a queue full of these is small, and a new leader's no-op must not wait
 		return
 	}
 	for began := time.Now(); c.logs.bytes.Load() > c.ceiling.Load(); {

@@ -62,7 +62,7 @@ func TestFollowerThatAppliesNothingStillMakesAQuorum(t *testing.T) {
 	})
 }
 
-func TestBacklogDelaysNoNewLeader(t *testing.T) {
+func TestBacklogDelaysNoSmallMessage(t *testing.T) {
 	t.Parallel()
 	simulate(t, func(t *testing.T) {
 		tc, _, held, write, release := heldFollower(t)

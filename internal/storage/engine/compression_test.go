@@ -24,7 +24,10 @@ func TestDefaultCompressesOlderData(t *testing.T) {
 		commitAll(t, e, "", en)
 		want.apply(en)
 	}
-	eventually(t, "a table on level 2", func() bool { return e.tableBytes(allLevels) > e.tableBytes(2) })
+	eventually(t, "a table on level 2", func() bool {
+		_, deep := e.tree.FileBytes()
+		return deep > 0
+	})
 	must(t, e.Compact(t.Context()))
 	must(t, e.Close())
 	e = open(t, dir, func(c *Config) { c.Compression = "none" })

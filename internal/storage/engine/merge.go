@@ -28,8 +28,6 @@ const (
 	// mergeBelowBytes is the value of Room below which levels 0 and 1 are merged to gain space. It is above zero because a
 	// delete already has to wait when Room is less than the delete needs.
 	mergeBelowBytes = 4 << 20
-	// allLevels is greater than the number of Badger's levels.
-	allLevels = 100
 )
 
 // garbage estimates how much data in the tables is no longer needed, and schedules merges. Its sizes are those before compression.
@@ -88,8 +86,8 @@ func (e *Engine) shouldMerge() bool {
 	if g.needed.Load() < 0 || time.Since(g.ended) < max(g.rest, backoff) {
 		return false
 	}
-	upper := e.tableBytes(2)
-	if (e.Room() < mergeBelowBytes && upper > 0 || e.Full() && upper > e.cfg.MemTableBytes) && upper < e.tableBytes(allLevels) {
+	upper, deep := e.tree.FileBytes()
+	if (e.Room() < mergeBelowBytes && upper > 0 || e.Full() && upper > e.cfg.MemTableBytes) && deep > 0 {
 		return true // the reserve shrinks when levels 0 and 1 are empty
 	}
 	return tables-g.keptLocked()-g.overheadLocked() >= least
@@ -190,22 +188,13 @@ func (e *Engine) merge(ctx context.Context, may func(s tree.MergeStep, flush uin
 	return complete, ctx.Err()
 }
 
-// tableBytes returns the approximate size on disk of the tables of the given number of upper levels.
-func (e *Engine) tableBytes(levels int) (n int64) {
-	for _, t := range e.db.Tables(false) {
-		if t.Level < levels {
-			n += int64(t.EstimatedSz)
-		}
-	}
-	return n
-}
-
 // upperBytes returns the size of the tables in the levels 0 and 1.
 func (e *Engine) upperBytes() uint64 {
-	if e.db == nil { // not open yet
+	if e.tree == nil { // not open yet
 		return 0
 	}
-	return uint64(e.tableBytes(2))
+	upper, _ := e.tree.FileBytes()
+	return uint64(upper)
 }
 
 // flushBytes is the most bytes that a merge writes before its first step: the tables of the memtable and of a full one that

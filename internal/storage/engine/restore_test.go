@@ -96,3 +96,27 @@ func TestRestoreReportsFailedTable(t *testing.T) {
 	}
 	eventually(t, "goroutines end", func() bool { return runtime.NumGoroutine() <= before+2 })
 }
+
+// Writes ask for the reserve twenty times a second, so it must not list the tables.
+func TestReserveCountsUpperTablesWithoutListingThem(t *testing.T) {
+	dir := freshDir(t)
+	w, err := CreateRestore(testConfig(t, dir, smallLevels))
+	must(t, err)
+	must(t, w.Write(mixedRecords()...))
+	must(t, w.Close())
+	tableFiles := func(e *Engine) uint64 {
+		lsm, _ := e.Sizes()
+		return lsm
+	}
+	e := open(t, dir)
+	before, deep := e.reserve(), tableFiles(e)
+	commitAll(t, e, "", put("a", "b"))
+	must(t, e.Close()) // writes the memtable to level 0
+	e = open(t, dir)
+	if got, want := e.reserve()-before, tableFiles(e)-deep; got != want || want == 0 {
+		t.Errorf("the reserve has grown by %d bytes, and the tables by %d", got, want)
+	}
+	if n := testing.AllocsPerRun(1000, func() { e.reserve() }); n > 0 {
+		t.Errorf("%v allocations", n)
+	}
+}

@@ -238,6 +238,18 @@ func (t *Tree) DataBytes() (total int64) {
 	return total
 }
 
+// FileBytes returns the size on disk of the tables in the levels 0 and 1, and of the others, in constant time.
+func (t *Tree) FileBytes() (upper, deep int64) {
+	for i, l := range t.open.Load().levels {
+		if size, _ := l.Bytes(); i < deepLevel {
+			upper += size
+		} else {
+			deep += size
+		}
+	}
+	return upper, deep
+}
+
 // LevelZero returns the number of tables on level 0, in constant time.
 func (t *Tree) LevelZero() int { return t.open.Load().levels[0].Count() }
 

@@ -104,9 +104,8 @@ func (in *opened) holdRemnant(limit int64) (remnant []*sst.Table, release func()
 // levels 0 and 1 and a compaction at three tables, flushes of 2 KB are joined up to 200 KB.
 func (in *opened) joinBytes(memtable int64) int64 {
 	full := in.options.MaxTableSize
-	zero, _ := in.levels[0].Bytes()
-	one, _ := in.levels[1].Bytes()
-	share := max(full/tailShare, (zero+one)/int64(in.options.NumLevelZeroTables))
+	upper, _ := in.fileBytes()
+	share := max(full/tailShare, upper/int64(in.options.NumLevelZeroTables))
 	cheapest := int64(math.Sqrt(2 * float64(share) * float64(memtable)))
 	return min(cheapest, max(full-memtable, full/tailShare))
 }

@@ -239,8 +239,10 @@ func (t *Tree) DataBytes() (total int64) {
 }
 
 // FileBytes returns the size on disk of the tables in the levels 0 and 1, and of the others, in constant time.
-func (t *Tree) FileBytes() (upper, deep int64) {
-	for i, l := range t.open.Load().levels {
+func (t *Tree) FileBytes() (upper, deep int64) { return t.open.Load().fileBytes() }
+
+func (in *opened) fileBytes() (upper, deep int64) {
+	for i, l := range in.levels {
 		if size, _ := l.Bytes(); i < deepLevel {
 			upper += size
 		} else {

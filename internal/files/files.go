@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -56,7 +55,7 @@ const abandonedAfter = time.Hour
 // Write replaces the file at path, or creates it, with what write writes. When it returns nil, the content is durable.
 // Only the owner can read the file. Write uses a temporary file of its own in the same directory, so several processes
 // may write the same file; the last one wins. It first deletes the temporary files that killed writers have left there.
-func Write(path string, write func(io.Writer) error) error {
+func Write(path string, write func(*os.File) error) error {
 	removePartial(filepath.Dir(path))
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*"+PartialSuffix)
 	if err != nil {

@@ -227,8 +227,8 @@ func (s *copySite) backup(ctx context.Context) (time.Duration, error) {
 		return 0, err
 	}
 	defer snapshot.Close()
-	err = files.Write(s.file(), func(w io.Writer) error {
-		_, err := io.Copy(w, snapshot)
+	err = files.Write(s.file(), func(f *os.File) error { // like etcdctl, it syncs once
+		_, err := io.Copy(f, snapshot)
 		return err
 	})
 	return time.Since(began), err

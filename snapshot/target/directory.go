@@ -24,11 +24,9 @@ func (t directory) Put(ctx context.Context, name string, write func(io.Writer) e
 	if err := t.makeParents(name); err != nil {
 		return t.explain(err)
 	}
-	return t.explain(files.Write(t.path(name), func(w io.Writer) error {
-		if f, ok := w.(*os.File); ok {
-			t.share(f)
-		}
-		if err := write(contextWriter{ctx, w}); err != nil {
+	return t.explain(files.Write(t.path(name), func(f *os.File) error {
+		t.share(f)
+		if err := write(contextWriter{ctx, files.WritingBack(f)}); err != nil {
 			return err
 		}
 		return ctx.Err()

@@ -95,7 +95,7 @@ func Update(path string, change func(*File) error) error {
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	return files.Write(path, func(w io.Writer) error {
+	return files.Write(path, func(w *os.File) error {
 		enc := json.NewEncoder(w)
 		enc.SetIndent("", "  ")
 		return enc.Encode(f)

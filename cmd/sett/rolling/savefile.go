@@ -27,7 +27,7 @@ func WriteWhole(name string, write func(io.Writer) error) error {
 		}
 		name = path
 	}
-	return files.Write(name, write)
+	return files.Write(name, func(f *os.File) error { return write(files.WritingBack(f)) })
 }
 
 func writeTo(name string, write func(io.Writer) error) error {

@@ -73,7 +73,7 @@ func (c *comparison) measureCopyLoads(ctx context.Context, loads ...copyLoad) er
 	for _, l := range loads {
 		size := fmt.Sprintf("%d × %d bytes", l.keys, l.valueBytes)
 		for number := range c.rounds {
-			r := round{"copies of " + size, number, stores[:], 3}
+			r := round{load: "copies of " + size, number: number, stores: stores[:], nodes: 3}
 			took, err := play(ctx, r, func(ctx context.Context, cl *cluster) ([]time.Duration, error) {
 				return (&copySite{cluster: cl, copyLoad: l, etcdutl: c.etcdutl}).measure(ctx)
 			})

@@ -6,6 +6,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 // tailSpan is the least length of a row whose p99 is reported. That of a shorter row varies up to twenty times.
@@ -28,34 +30,60 @@ func turns(round, sides int) []int {
 	return order
 }
 
-// round is one run of a load on a new cluster of each store. Only one cluster exists at a time.
+// round is one run of a load on a new cluster of each store. Unless it is together, only one cluster exists at a time.
 type round struct {
-	load   string
-	number int // from 0
-	stores []store
-	nodes  int
+	load     string
+	number   int // from 0
+	stores   []store
+	nodes    int
+	together bool
 }
 
 func (o options) round(load string, number int) round {
 	stores := o.stores()
-	return round{load, number, stores[:], o.nodes}
+	return round{load, number, stores[:], o.nodes, o.together}
 }
 
 // play returns the result of measure for each store.
 func play[T any](ctx context.Context, r round, measure func(context.Context, *cluster) (T, error)) ([]T, error) {
-	results := make([]T, len(r.stores))
-	for _, i := range turns(r.number, len(r.stores)) {
-		title, began := fmt.Sprintf("%s, round %d, %s", r.load, r.number+1, r.stores[i].name), time.Now()
-		c, err := r.stores[i].start(ctx, r.nodes)
-		started := time.Since(began)
-		if err == nil {
-			results[i], err = measure(ctx, c)
-			c.stop()
-		}
+	results, atOnce := make([]T, len(r.stores)), 1
+	if r.together {
+		atOnce = len(r.stores)
+	}
+	for sides := range slices.Chunk(turns(r.number, len(r.stores)), atOnce) {
+		err := r.run(ctx, sides, func(side int, c *cluster) (err error) {
+			results[side], err = measure(ctx, c)
+			return err
+		})
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", title, err)
+			return nil, err
 		}
-		fmt.Printf("%s: %v, of which the start took %v\n", title, short(time.Since(began)), short(started))
 	}
 	return results, nil
+}
+
+// run starts the clusters of some stores, and then measures all of them at the same time.
+func (r round) run(ctx context.Context, sides []int, measure func(side int, c *cluster) error) error {
+	title := func(side int) string { return fmt.Sprintf("%s, round %d, %s", r.load, r.number+1, r.stores[side].name) }
+	began, clusters := time.Now(), make([]*cluster, len(r.stores))
+	for _, side := range sides {
+		c, err := r.stores[side].start(ctx, r.nodes)
+		if err != nil {
+			return fmt.Errorf("%s: %w", title(side), err)
+		}
+		defer c.stop()
+		clusters[side] = c
+	}
+	started := time.Since(began)
+	var g errgroup.Group
+	for _, side := range sides {
+		g.Go(func() error {
+			if err := measure(side, clusters[side]); err != nil {
+				return fmt.Errorf("%s: %w", title(side), err)
+			}
+			fmt.Printf("%s: %v, of which the start took %v\n", title(side), short(time.Since(began)), short(started))
+			return nil
+		})
+	}
+	return g.Wait()
 }

@@ -19,7 +19,7 @@ func (c *comparison) measureWaits(ctx context.Context) error {
 	}
 	stores := c.stores()
 	for number := range c.rounds {
-		took, err := play(ctx, round{"one node", number, stores[:], 1}, measureStarts)
+		took, err := play(ctx, round{load: "one node", number: number, stores: stores[:], nodes: 1}, measureStarts)
 		if err != nil {
 			return err
 		}

@@ -30,6 +30,24 @@ func TestSidesTakeTurns(t *testing.T) {
 	}
 }
 
+func TestLoadsMeetUntilOneLeaves(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, rows := newMeeting(), make(chan int, 3)
+		go func() {
+			for row := range cap(rows) {
+				rows <- row
+				m.await()
+			}
+		}()
+		for want, step := range []func(){m.await, m.leave, func() {}} {
+			if synctest.Wait(); len(rows) != want+1 {
+				t.Fatalf("the other load has begun %d rows, want %d", len(rows), want+1)
+			}
+			step()
+		}
+	})
+}
+
 func TestTableShowsTheMedianOfTheRatios(t *testing.T) {
 	var rows table
 	for _, round := range [][2]float64{{100, 100}, {400, 100}, {900, 450}} { // the ratio of the medians would be 4

@@ -44,6 +44,8 @@ type cluster struct {
 	data  string
 	nodes []*procs.Node
 	links map[*procs.Node]net.Listener // to each node, if there is a round trip
+
+	meeting *meeting // with the other cluster of a round that is together
 }
 
 // start starts a new cluster and waits until each node responds to a linearizable read.

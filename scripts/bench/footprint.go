@@ -46,6 +46,7 @@ func (c *comparison) measureMemory(ctx context.Context) error {
 // clusters, one at a time: of two that run side by side, the one that is filled first gets lower figures.
 func (c *comparison) measureMemoryOf(ctx context.Context, keys int) error {
 	o, rests := c.options, keys == c.memoryKeys
+	o.together = false
 	o.keys, o.duration = keys, max(o.duration, o.memorySpan)
 	measure := func(ctx context.Context, cl *cluster) (sample, error) {
 		// The warm-up also pushes the big entries of the fill out of the log that etcd keeps in memory.

@@ -15,7 +15,10 @@ import (
 func (c *cluster) kubeConfig(scale float64) bench.KubeConfig {
 	cfg := bench.KubeConfig{Target: c.target(bench.Etcd), Prefix: "/", Scale: scale, Compact: true, Keep: true}
 	cfg.Target.Timeout = time.Minute
-	cfg.Settle = func(ctx context.Context) { c.awaitQuiet(ctx, 4*time.Second) }
+	cfg.Settle = func(ctx context.Context) {
+		c.awaitQuiet(ctx, 4*time.Second)
+		c.meeting.await()
+	}
 	return cfg
 }
 
@@ -84,6 +87,7 @@ func (o options) runKubeLoad(ctx context.Context, c *cluster, load string) (rows
 		if rows = append(rows, r); r.Note != "" {
 			fmt.Printf("%s, %s: %s\n", r.Name, c.name, r.Note)
 		}
+		c.meeting.await()
 	}
 	err = bench.RunKube(ctx, cfg, load)
 	return rows, err

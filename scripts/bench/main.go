@@ -85,7 +85,7 @@ func main() {
 	flag.StringVar(&o.settFlags, "sett-flags", "", "more flags for sett serve, separated by spaces")
 	flag.StringVar(&o.againstFlags, "against-flags", "", "the same for the binary of -against")
 	flag.BoolVar(&o.together, "together", false, "with -against: load both builds at once, so that both meet the same "+
-		"noise; not in the parts cold, copies and waits")
+		"noise; for the rates and latencies of the parts kube, http, rest, go, kv and queue")
 	partNames := flag.String("parts", defaultParts, "with -etcd or -against: the parts to run, out of "+strings.Join(allParts(), ", ")+"; http stands for all that begin with http-, and so on")
 	flag.StringVar(&o.chart, "chart", "", "with -etcd or -against: draw the ratios into this SVG file")
 	flag.Func("rows", "the loads and rows of the part kube, as for sett bench (default all but big)", func(text string) error {

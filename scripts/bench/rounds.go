@@ -75,9 +75,15 @@ func (r round) run(ctx context.Context, sides []int, measure func(side int, c *c
 		clusters[side] = c
 	}
 	started := time.Since(began)
+	var m *meeting
+	if len(sides) == 2 {
+		m = newMeeting()
+	}
 	var g errgroup.Group
 	for _, side := range sides {
+		clusters[side].meeting = m
 		g.Go(func() error {
+			defer m.leave()
 			if err := measure(side, clusters[side]); err != nil {
 				return fmt.Errorf("%s: %w", title(side), err)
 			}

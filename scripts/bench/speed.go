@@ -90,6 +90,7 @@ func (c *comparison) runSpeedRows(ctx context.Context, on *cluster) (samples []s
 		if r.part == tailPart {
 			o.duration = max(o.duration, tailSpan)
 		}
+		on.meeting.await()
 		s, err := o.side(on, r.api, r.work).run(ctx)
 		if err != nil {
 			return nil, err

@@ -260,16 +260,21 @@ type pair [2]*cluster
 
 // withPair calls measure with a new cluster of each store.
 func withPair(ctx context.Context, stores [2]store, nodes int, measure func(pair) error) error {
-	var p pair
+	return withClusters(ctx, stores[:], nodes, func(all []*cluster) error { return measure(pair(all)) })
+}
+
+// withClusters calls measure with a new cluster of each store, and stops them afterwards.
+func withClusters(ctx context.Context, stores []store, nodes int, measure func([]*cluster) error) error {
+	all := make([]*cluster, len(stores))
 	for i, s := range stores {
 		c, err := s.start(ctx, nodes)
 		if err != nil {
-			return err
+			return fmt.Errorf("%s: %w", s.name, err)
 		}
 		defer c.stop()
-		p[i] = c
+		all[i] = c
 	}
-	return measure(p)
+	return measure(all)
 }
 
 func mapped[T, U any](list []T, f func(T) U) []U {

@@ -64,32 +64,30 @@ func play[T any](ctx context.Context, r round, measure func(context.Context, *cl
 
 // run starts the clusters of some stores, and then measures all of them at the same time.
 func (r round) run(ctx context.Context, sides []int, measure func(side int, c *cluster) error) error {
-	title := func(side int) string { return fmt.Sprintf("%s, round %d, %s", r.load, r.number+1, r.stores[side].name) }
-	began, clusters := time.Now(), make([]*cluster, len(r.stores))
-	for _, side := range sides {
-		c, err := r.stores[side].start(ctx, r.nodes)
-		if err != nil {
-			return fmt.Errorf("%s: %w", title(side), err)
-		}
-		defer c.stop()
-		clusters[side] = c
-	}
-	started := time.Since(began)
+	title, began := fmt.Sprintf("%s, round %d", r.load, r.number+1), time.Now()
 	var m *meeting
 	if len(sides) == 2 {
 		m = newMeeting()
 	}
-	var g errgroup.Group
-	for _, side := range sides {
-		clusters[side].meeting = m
-		g.Go(func() error {
-			defer m.leave()
-			if err := measure(side, clusters[side]); err != nil {
-				return fmt.Errorf("%s: %w", title(side), err)
-			}
-			fmt.Printf("%s: %v, of which the start took %v\n", title(side), short(time.Since(began)), short(started))
-			return nil
-		})
+	stores := mapped(sides, func(side int) store { return r.stores[side] })
+	err := withClusters(ctx, stores, r.nodes, func(clusters []*cluster) error {
+		started := time.Since(began)
+		var g errgroup.Group
+		for i, c := range clusters {
+			c.meeting = m
+			g.Go(func() error {
+				defer m.leave()
+				if err := measure(sides[i], c); err != nil {
+					return fmt.Errorf("%s: %w", c.name, err)
+				}
+				fmt.Printf("%s, %s: %v, of which the start took %v\n", title, c.name, short(time.Since(began)), short(started))
+				return nil
+			})
+		}
+		return g.Wait()
+	})
+	if err != nil {
+		return fmt.Errorf("%s, %w", title, err)
 	}
-	return g.Wait()
+	return nil
 }
